@@ -7,6 +7,7 @@ pub mod guest;
 mod hosts;
 pub mod lifecycle;
 mod local;
+pub mod log_limit;
 pub mod maelstrom;
 pub mod outcome;
 pub mod simulation;
@@ -222,9 +223,10 @@ pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunErro
     let Some(kept_by) = backend.sandbox(options)? else {
         return Ok(());
     };
-    let entered = sandbox::enter(sandbox::Options {
+    let sandbox = sandbox::Options {
         kept_by,
         ..sandbox::Options::default()
-    });
+    };
+    let entered = sandbox::enter_to_write(sandbox, &options.store);
     Ok(entered.map(drop).map_err(|error| error.to_string())?)
 }

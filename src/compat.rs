@@ -27,6 +27,18 @@ pub mod root {
     pub mod execute {
         pub use crate::backend::guest::inside as guest;
         pub use crate::backend::{Options, ProgressOf, guest as virtual_time};
+
+        use crate::backend::lifecycle::Running;
+        use crate::verdict::results::Results;
+
+        /// Runs a plan, and saves the run with its page.
+        pub fn execute(plan: crate::plan::Plan, options: &Options) -> Result<Results, String> {
+            let (_, stop) = crate::runner::stop::stop_pair();
+            let judged = Running::new(plan, None, options, &stop).execute();
+            judged
+                .map_err(|error| error.to_string())?
+                .keep(&options.store)
+        }
     }
 
     #[cfg(can_run)]
@@ -68,6 +80,20 @@ pub mod root {
     pub mod outcome {
         pub use crate::backend::outcome::*;
         renamed!(Ran => FinishedRun);
+
+        use crate::verdict::results::Results;
+        use crate::verdict::run_dir::RunDir;
+
+        /// Writes the results and the page to the run directory.
+        pub fn keep(
+            dir: &RunDir,
+            mut results: Results,
+            _: crate::report::html::survey::Survey,
+        ) -> Result<Results, String> {
+            save(dir, &mut results)?;
+            let page = crate::report::html::write_run_page(dir, &results);
+            page.map(|()| results).map_err(|error| error.to_string())
+        }
     }
 
     pub mod shrink {
@@ -177,5 +203,69 @@ impl crate::Judged {
         let page = crate::report::html::write_run_page(&dir, &self.results);
         page.map(|()| self.results)
             .map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(can_run)]
+pub mod maelstrom {
+    use std::path::Path;
+
+    use crate::backend::Options;
+    use crate::backend::maelstrom::options::Output;
+    use crate::plan::Plan;
+    use crate::text::log::RunLog;
+    use crate::verdict::results::Results;
+
+    /// Whether a plan file is for Maelstrom nodes. Their names no longer need preparation.
+    pub fn adopt_names(plan: &Path) -> bool {
+        plan.is_file() && Plan::load(plan).is_ok_and(|plan| plan.setting.is_maelstrom())
+    }
+
+    pub fn run(
+        plan: &Plan,
+        store: &Path,
+        limits: crate::Limits,
+        log: &RunLog,
+        messages: Output,
+    ) -> Result<Results, String> {
+        let options = Options {
+            store: store.to_owned(),
+            log: log.clone(),
+            limits,
+            messages,
+            ..Options::default()
+        };
+        super::root::execute::execute(plan.clone(), &options)
+    }
+}
+
+pub mod coverage {
+    pub fn problems(findings: &crate::verdict::VerdictInputs<'_>) -> Vec<String> {
+        crate::verdict::coverage::part(findings).problems
+    }
+}
+
+pub mod markup {
+    /// Escapes text for HTML elements and quoted attributes.
+    pub fn escape(text: &str) -> String {
+        maud::html! { (text) }.0.replace('\'', "&#39;")
+    }
+
+    /// Replaces each `{{name}}` in the template.
+    pub fn fill(template: &str, part: impl Fn(&str) -> String) -> String {
+        let mut pieces = template.split("{{");
+        let first = pieces.next().unwrap_or_default().to_owned();
+        pieces.fold(first, |out, piece| match piece.split_once("}}") {
+            Some((name, rest)) => out + &part(name) + rest,
+            None => out + "{{" + piece,
+        })
+    }
+}
+
+#[cfg(can_run)]
+impl crate::plan::Setting {
+    /// Whether every run of a plan gives the same history.
+    pub fn is_deterministic(&self) -> bool {
+        crate::backend::of(self).repeats()
     }
 }

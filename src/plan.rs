@@ -6,6 +6,7 @@
 pub mod edit;
 pub mod file;
 mod generator;
+mod op;
 pub mod origin;
 pub mod schedule;
 pub mod script;
@@ -32,7 +33,8 @@ use crate::text::names;
 use crate::text::names::counted;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
-use origin::{AssignedClient, Origin};
+pub use op::PlannedOp;
+use origin::Origin;
 use schedule::{FaultTiming, PlannedFault};
 use script::Script;
 use virtual_time::VirtualTime;
@@ -183,7 +185,7 @@ impl Setting {
     }
 
     /// Runs the workload's generator program. Returns `None` if there is no such program.
-    fn generated(&self, count: u64) -> Result<Option<Vec<Call>>, PlanError> {
+    pub(crate) fn generated(&self, count: u64) -> Result<Option<Vec<Call>>, PlanError> {
         let program = self
             .custom_workload
             .as_ref()
@@ -199,17 +201,6 @@ impl Setting {
             .generated(GENERATED_CALLS)?
             .unwrap_or(self.workload()?.examples()))
     }
-}
-
-/// A scheduled call. Its time is in microseconds from the start of the load phase.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PlannedOp {
-    pub at_us: u64,
-    /// The client that makes the call; `None` means any free client.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<AssignedClient>,
-    #[serde(flatten)]
-    pub call: Call,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

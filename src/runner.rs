@@ -1,14 +1,18 @@
 //! The runner: drives clients and faults through the phases of a run, and records what happens.
 //!
-//! The phases are setup, load with faults, heal, recover and final reads. The runner writes the
-//! history and returns [`RunFacts`]. It does not check the history.
+//! The phases are setup, load with faults, heal, recover, final reads and final updates. The runner
+//! writes the history and returns [`RunFacts`]. It does not check the history.
 
 mod answers;
 pub mod checks;
 pub mod client;
 pub mod faults;
+mod final_reads;
+mod final_updates;
+pub mod overload;
 mod queue;
 pub mod recorder;
+mod recovery;
 mod start;
 pub mod stop;
 mod trouble;
@@ -23,6 +27,7 @@ use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Process, Value};
 use faultbench_workloads::Workload;
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -34,8 +39,11 @@ use crate::plan::{Plan, PlanError};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use answers::Answers;
+pub use answers::{Malformed, Unsupported};
 use client::System;
 use faults::FaultRecord;
+pub use final_updates::RefusedUpdate;
+use overload::CpuMeter;
 use queue::OpQueue;
 use recorder::Recorder;
 use start::StartAllowance;
@@ -57,6 +65,7 @@ pub struct RunContext {
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
     trouble: ClientTrouble,
+    ends_failed: Mutex<Vec<String>>,
     start_allowance: StartAllowance,
     next_process: AtomicI64,
 }
@@ -79,6 +88,7 @@ impl RunContext {
             recorder,
             stop,
             trouble: ClientTrouble::default(),
+            ends_failed: Mutex::default(),
             start_allowance: StartAllowance::default(),
             next_process: AtomicI64::new(0),
         })
@@ -117,6 +127,8 @@ pub trait Progress: Send + Sync {
     fn load(&self, load: LoadSoFar);
     /// A fault started, ended, or was skipped.
     fn fault(&self, text: &str);
+    /// Start-up is waiting for a node.
+    fn waiting(&self, _text: &str) {}
 }
 
 /// Shows no progress.
@@ -160,6 +172,8 @@ pub struct RunFacts {
     /// The load was stopped early.
     pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
+    /// The hooks that failed at the end of a fault.
+    pub ends_failed: Vec<String>,
     /// The error from healing the faults, if any.
     pub heal_failure: Option<String>,
     /// Each node's recovery time after healing, or the reason it failed to recover.
@@ -168,6 +182,26 @@ pub struct RunFacts {
     pub unsettled: Option<String>,
     /// Each final read that never succeeded (such as `read through n3`), and why it failed.
     pub final_reads_missing: Vec<(String, Unserved)>,
+    /// The final updates that never succeeded.
+    pub updates_refused: Vec<RefusedUpdate>,
+    /// The nodes that did not serve at the end, although they may refuse as followers.
+    pub followers_refusing: Vec<(NodeId, Unserved)>,
+    /// The store's answers that did not fit their calls.
+    pub malformed: Option<Malformed>,
+    /// The functions that the client does not have.
+    pub unsupported: Vec<Unsupported>,
+    /// Evidence that the machine was too busy for the store to meet a deadline.
+    pub overload: Option<String>,
+}
+
+impl RunFacts {
+    /// Whether the store passed every test of its recovery so far.
+    pub fn has_recovered(&self) -> bool {
+        self.unsettled.is_none()
+            && self.recovery.iter().all(|(_, served)| served.is_ok())
+            && self.final_reads_missing.is_empty()
+            && self.updates_refused.is_empty()
+    }
 }
 
 /// How long each setup call and each final read may take, retries included.
@@ -194,6 +228,8 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     facts.client_broken = broken;
     facts.clients_ended = context.trouble.all_ended(&*context.system);
     facts.clients_stuck = context.trouble.all_stuck();
+    facts.malformed = context.answers.malformed();
+    facts.unsupported = context.answers.unsupported();
     facts
 }
 
@@ -218,7 +254,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let _watches = watch::begin(context);
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
-    load(context, facts).await;
+    let calls = load(context, facts).await;
     while let Some(ended) = periodic.try_join_next() {
         facts.checks_broken.extend(ended.ok().flatten());
     }
@@ -229,25 +265,38 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     if let Some(testbed) = &context.testbed {
         facts.unsettled = membership::join(&**testbed, &spares).await.err();
     }
-    let deadline = context.plan.setting.recovery_deadline();
-    let (recovery, settled) = tokio::join!(recover(context), context.system.settle(deadline));
-    facts.recovery = recovery;
-    facts.unsettled = facts.unsettled.take().or(settled.err());
-    enter(context, Phase::FinalReads);
+    recovery::wait(context, facts).await;
     let origin = context.plan.setting.origin.as_ref();
-    let calls = origin.map_or(facts.issued as u64, |origin| origin.calls);
-    facts.final_reads_missing = final_reads(context, calls).await;
+    finish(context, facts, origin.map_or(calls, |origin| origin.calls)).await;
+}
+
+/// Reads the final state, runs the checks, and then changes the state once more. `calls` is how far
+/// the load got in the workload's sequence of calls.
+async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, calls: u64) {
+    let had_recovered = facts.has_recovered();
+    let meter = CpuMeter::start(&*context.system, &context.topology);
+    enter(context, Phase::FinalReads);
+    facts.final_reads_missing = final_reads::make(context, calls, facts).await;
     // Skip the checks if the store is down, because their errors would look like violations.
-    if facts.unsettled.is_none() && facts.recovery.iter().all(|(_, served)| served.is_ok()) {
-        facts
-            .checks_broken
-            .extend(checks::after_load(context).await);
+    if had_recovered {
+        let broken = checks::after_load(context).await;
+        facts.checks_broken.extend(broken);
+    }
+    if facts.has_recovered() && !facts.interrupted {
+        enter(context, Phase::FinalUpdates);
+        let planned = calls.max(context.plan.ops.len() as u64);
+        facts.updates_refused = final_updates::make(context, planned).await;
+    }
+    if had_recovered && !facts.has_recovered() {
+        facts.overload = facts.overload.take().or(meter.overload(&*context.system));
     }
 }
 
 fn enter(context: &RunContext, phase: Phase) {
     tracing::info!(phase = phase.name(), "phase begins");
     context.progress.phase(phase);
+    let is_final = phase == Phase::FinalReads && context.workload.converges();
+    context.recorder.mark_calls_final(is_final);
     let value = Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))]);
     context.record_event("phase", value);
 }
@@ -287,7 +336,8 @@ async fn warm_up_clients(context: &Arc<RunContext>) {
     clients.join_all().await;
 }
 
-async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
+/// Returns how far the load got in the plan, counting the calls that were left out.
+async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) -> u64 {
     let start = Instant::now();
     let limit = context.plan.setting.time_limit();
     let queue = Arc::new(OpQueue::new(&context.plan.ops, start, start + limit));
@@ -331,51 +381,10 @@ async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) {
     }
     // Faults keep their planned duration, even if the workload finishes first.
     facts.faults = faults.join_all().await.concat();
+    facts.ends_failed = context.ends_failed.lock().clone();
     facts.interrupted = context.stop.is_requested();
     facts.load = start.elapsed();
     facts.planned = context.plan.ops.len() - queue.left_out();
     facts.issued = queue.issued();
-}
-
-/// Probes each node until the node serves requests again.
-async fn recover(context: &Arc<RunContext>) -> Vec<(NodeId, Result<Duration, Unserved>)> {
-    let start = Instant::now();
-    let deadline = start + context.plan.setting.recovery_deadline();
-    let mut probes = JoinSet::new();
-    for node in context.topology.servers() {
-        let context = Arc::clone(context);
-        probes.spawn(async move {
-            let mut prober = Worker::new(node, &context);
-            // A declined call still shows that the node is serving.
-            let declined = |unserved: &Unserved| matches!(unserved, Unserved::Declined(_));
-            let probe = context.workload.probe();
-            let served = prober.call_until(&probe, deadline, declined).await;
-            (node, served.map(|()| start.elapsed()))
-        });
-    }
-    let mut recovery = probes.join_all().await;
-    recovery.sort_by_key(|(node, _)| *node);
-    recovery
-}
-
-async fn final_reads(context: &Arc<RunContext>, issued: u64) -> Vec<(String, Unserved)> {
-    let mut readers = JoinSet::new();
-    for node in context.topology.servers() {
-        let context = Arc::clone(context);
-        readers.spawn(async move {
-            let mut reader = Worker::new(node, &context);
-            let mut missing = Vec::new();
-            for call in context.workload.final_reads(issued) {
-                let deadline = Instant::now() + MUST_SUCCEED_WITHIN;
-                if let Err(unserved) = reader.call_until_ok(&call, deadline).await {
-                    missing.push((format!("{} through {node}", call.f()), unserved));
-                    break;
-                }
-            }
-            missing
-        });
-    }
-    let mut missing = readers.join_all().await.concat();
-    missing.sort_by(|(one, _), (other, _)| one.cmp(other));
-    missing
+    (queue.issued() + queue.left_out()) as u64
 }

@@ -55,11 +55,15 @@ use crate::topology::node::NodeId;
 use description::{ClientKind, ClientPlacement, Description};
 use location::ClientLocation;
 use place::Place;
+pub use programs::assume_found;
 use sql::client::SqlClient;
 use sql::error::SqlError;
 pub use status::{NodeStatus, newest_leader, one_leads};
 pub use table::{TARGETS, TargetKind};
 use template::Template;
+
+/// The size limit for a client program's answer, and for the body of an HTTP response.
+pub const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// The client side of a built-in target.
 pub trait Driver: Send + Sync {
@@ -455,13 +459,10 @@ impl Target {
     /// Checks that the target's programs are installed and that this build includes its client.
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
-        let nowhere = [Ipv4Addr::LOCALHOST];
-        self.access(&nowhere)?;
-        let place = self.place(NodeId(0), &nowhere, Path::new("/"));
-        for (program, package) in self.description.programs() {
-            self.program(&self.render(program, &place), package)?;
-        }
-        Ok(())
+        self.access(&[Ipv4Addr::LOCALHOST])?;
+        self.programs()
+            .into_iter()
+            .try_for_each(|(_, path)| path.map(drop))
     }
 }
 

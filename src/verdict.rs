@@ -3,13 +3,15 @@
 //! - Safety: did the store keep its guarantees?
 //! - Liveness: did the store serve requests at the start, and again after the faults?
 //! - Harness: did faultbench itself work?
-//! - Coverage: did enough of the plan happen? Each requested kind of fault must be observed.
+//! - Coverage: did enough of the plan happen? Everything that was asked must be shown.
 
 pub mod analysis;
+pub mod asked;
 pub mod clients;
 pub mod coverage;
 pub mod explanation;
 pub mod glossary;
+mod liveness;
 mod part;
 pub mod results;
 pub mod run_dir;
@@ -24,7 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::compat::verdict::*;
 use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
-use crate::runner::{RunFacts, Unserved};
+use crate::runner::RunFacts;
 use crate::text::names::counted;
 pub use part::{Cause, Part};
 
@@ -126,6 +128,9 @@ pub struct Verdict {
     pub liveness: Part,
     pub harness: Part,
     pub coverage: Part,
+    /// Why the run is undecided, if the machine was too busy to hold the store to its deadlines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overload: Option<String>,
     pub exit_code: u8,
 }
 
@@ -144,11 +149,17 @@ pub struct VerdictInputs<'a> {
 }
 
 pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
-    let safety = findings
+    let mut safety = findings
         .report
         .map_or(Validity::Unknown, |report| safety(report, findings.setting));
-    let (liveness, harness) = (liveness(findings), harness(findings));
-    let coverage = coverage::part(findings);
+    let (mut liveness, harness) = (liveness::failures(findings), harness(findings));
+    let mut coverage = coverage::part(findings);
+    let overload = overload(findings, safety).filter(|_| liveness.ok());
+    if overload.is_some() {
+        (safety, coverage) = (Validity::Unknown, Part::default());
+    } else {
+        liveness::add_missed_deadlines(&mut liveness, findings);
+    }
     let parts = [
         match safety {
             Validity::Valid => Exit::Valid,
@@ -165,8 +176,30 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
         liveness,
         harness,
         coverage,
+        overload,
         exit_code: exit.code(),
     }
+}
+
+/// The anomalies of nodes that have not converged yet.
+const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
+
+/// If a busy machine can explain everything that went wrong, returns what did and the evidence.
+fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
+    let evidence = findings.facts?.overload.as_ref()?;
+    let mut missed = Part::default();
+    liveness::add_missed_deadlines(&mut missed, findings);
+    let what = if safety == Validity::Invalid {
+        let converges = findings.setting?.workload().ok()?.converges();
+        let mut anomalies = findings.report?.findings.iter();
+        let is_lag = converges && anomalies.all(|finding| LAGGING.contains(&finding.anomaly));
+        is_lag.then_some("the nodes had not converged at the final reads")?
+    } else {
+        missed.problems.first()?.lines().next()?
+    };
+    Some(format!(
+        "the machine was overloaded ({evidence}), and {what}. Use fewer nodes or a less busy machine"
+    ))
 }
 
 impl Verdict {
@@ -200,7 +233,7 @@ fn part_exit(part: &Part, bad: Exit) -> Exit {
 
 fn harness(findings: &VerdictInputs<'_>) -> Part {
     let broken = findings.facts.and_then(|facts| facts.client_broken.clone());
-    let ended = unserved(findings).filter(|(by_client, _)| *by_client);
+    let ended = liveness::unserved(findings).filter(|(by_client, _)| *by_client);
     let clients = broken.into_iter().chain(ended.map(|(_, problem)| problem));
     let checks = findings
         .facts
@@ -222,37 +255,6 @@ fn harness(findings: &VerdictInputs<'_>) -> Part {
     part
 }
 
-fn liveness(findings: &VerdictInputs<'_>) -> Part {
-    let setup = findings.facts.and_then(|facts| facts.setup_failed.clone());
-    let by_store = unserved(findings).filter(|(by_client, _)| !by_client);
-    let unsettled = findings.facts.and_then(|facts| facts.unsettled.clone());
-    let mut part = Part::default();
-    part.add(Cause::Crashed, findings.crashes.iter().cloned());
-    part.add(Cause::SetupFailed, setup);
-    part.add(Cause::NotRecovered, by_store.map(|(_, problem)| problem));
-    part.add(Cause::Unsettled, unsettled);
-    part
-}
-
-/// Lists failed recovery probes and failed final reads. Each entry says whether the client is to
-/// blame. A client is blamed if it exited although the run had no faults and no crashes.
-fn unserved<'a>(findings: &VerdictInputs<'a>) -> impl Iterator<Item = (bool, String)> + use<'a> {
-    let facts = findings.facts.into_iter();
-    let silent = facts.clone().flat_map(|facts| &facts.recovery);
-    let silent = silent.filter_map(|(node, served)| {
-        let what =
-            format!("{node} did not serve again within --recovery-deadline after the load ended");
-        served.as_ref().err().map(|why| (what, why))
-    });
-    let missing = facts.clone().flat_map(|facts| &facts.final_reads_missing);
-    let missing = missing.map(|(read, why)| (format!("no answer to the final {read}"), why));
-    let untouched = findings.crashes.is_empty() && facts.clone().all(|f| f.faults.is_empty());
-    silent.chain(missing).map(move |(what, why)| {
-        let by_client = untouched && matches!(why, Unserved::ClientEnded(_));
-        (by_client, format!("{what}: {}", why.reason()))
-    })
-}
-
 /// The recovery time of the slowest node, or `None` if any node failed to recover.
 pub fn recovery_time(facts: &RunFacts) -> Option<Duration> {
     let times = facts.recovery.iter().map(|(_, took)| took.as_ref().ok());
@@ -268,6 +270,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::plan::tests::setting;
     use crate::runner::faults::FaultRecord;
+    use crate::runner::{RefusedUpdate, Unserved};
     use crate::topology::node::NodeId;
 
     fn report(validity: Validity) -> Report {
@@ -377,6 +380,21 @@ pub(crate) mod tests {
         assert_eq!(recovery_time(&facts), None);
     }
 
+    #[test]
+    fn a_refused_update_fails_liveness_unless_the_machine_was_overloaded() {
+        let mut facts = good_facts();
+        facts.updates_refused.push(RefusedUpdate {
+            node: NodeId(0),
+            f: "write",
+            why: Unserved::Unavailable("read-only".into()),
+            may_be_right: false,
+        });
+        assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Liveness);
+        facts.overload = Some("n1 waited".into());
+        assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Unknown);
+        assert_eq!(exit_of(Validity::Invalid, 1, &facts, &[]), Exit::Safety);
+    }
+
     fn silent() -> (NodeId, Result<Duration, Unserved>) {
         let why = "the client ended without an answer".to_owned();
         (NodeId(1), Err(Unserved::ClientEnded(why)))
@@ -422,6 +440,7 @@ pub(crate) mod tests {
                 facts: Some(&facts),
                 setting: Some(&Setting {
                     mixed: true,
+                    nemesis: Vec::new(),
                     ..setting()
                 }),
                 ..VerdictInputs::default()

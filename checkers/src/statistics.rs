@@ -22,7 +22,7 @@ use crate::history::sorting::sort_few;
 
 pub use crate::statistics::availability::Availability;
 use crate::statistics::availability::{ClientTime, is_served};
-use observations::Observer;
+use observations::{Observer, Variety};
 use outages::Outages;
 use staleness::Staleness;
 use tally::Tally;
@@ -60,6 +60,9 @@ pub struct Statistics {
     /// The number of values read after the first successful update.
     #[serde(default)]
     pub observations: u64,
+    /// The number of different values and elements that `read` calls returned, counted up to 2.
+    #[serde(default)]
+    pub distinct_reads: u8,
     /// One entry per injected fault.
     #[serde(default)]
     pub exposure: Vec<Exposure>,
@@ -106,6 +109,7 @@ pub struct Collector {
     observer: Observer,
     has_update: bool,
     observations: u64,
+    variety: Variety,
     exposure: Vec<Exposed>,
 }
 
@@ -227,6 +231,7 @@ impl Collector {
         let seen = self.observer.seen(op);
         self.observations += if self.has_update { seen.observations } else { 0 };
         self.has_update |= seen.is_update;
+        self.variety.note(op);
         self.each(&call, |tally| {
             tally.complete(call.f, op.kind, served, latency)
         });
@@ -296,6 +301,7 @@ impl Collector {
             nodes,
             leaders: self.timeline.leaders().to_vec(),
             observations: self.observations,
+            distinct_reads: self.variety.count(),
             exposure,
             faults_skipped: self.timeline.skipped(),
             unmatched: self.unmatched,

@@ -7,9 +7,10 @@ mod bring_up;
 mod clocks;
 mod command;
 mod disks;
+mod exits;
 mod first_start;
 pub mod hosts;
-mod log;
+pub(super) mod log;
 mod member;
 mod network;
 mod nodes;
@@ -22,16 +23,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_workloads::Call;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
 pub use super::drive::{Deployment, Ending};
 use crate::faults::Needs;
-use crate::faults::testbed::{Processes, StartMode};
+use crate::faults::testbed::StartMode;
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
+use crate::host::sandbox::shared_memory;
 use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, System};
+use crate::runner::client::{Client, CpuUse, System};
 use crate::targets::Target;
 use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement};
@@ -41,6 +45,7 @@ use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 
 use clocks::Clocks;
+use command::NodeTask;
 use disks::Disks;
 use member::Member;
 use network::Clients;
@@ -53,6 +58,8 @@ pub struct Cluster {
     disks: Disks,
     target: Target,
     members: Vec<Member>,
+    /// What start-up is waiting for.
+    awaited: Mutex<Option<String>>,
     membership: Arc<tokio::sync::Mutex<()>>,
     addresses: Arc<[Ipv4Addr]>,
     access: Arc<Access>,
@@ -93,6 +100,7 @@ impl Cluster {
             fabric,
             target,
             members,
+            awaited: Mutex::default(),
             membership: Arc::default(),
         })
     }
@@ -130,6 +138,7 @@ impl Cluster {
         let kind = &self.target.description.process[process];
         let command = self.target.start_command(kind, &place, state.mode)?;
         let [stdout, stderr] = self.logs(node, process);
+        let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
         let started = Spawn {
             program: command.program,
             args: command.args,
@@ -144,7 +153,7 @@ impl Cluster {
         }
         .start()
         .map_err(|error| format!("cannot start {}: {error}", self.name(node, process)))?;
-        state.started(process, started);
+        state.started(process, started, log_starts);
         Ok(())
     }
 
@@ -172,51 +181,14 @@ impl Cluster {
         }
     }
 
-    /// Records unexpected process exits as crashes. If the node has an active disk or memory fault,
-    /// or was removed from the cluster, the exit is logged but does not count as a crash.
-    pub fn watch(&self) {
-        for (node, crash) in self.ended() {
-            if self.disks.is_sick(node)
-                || !self.is_member(node)
-                || self.members[node.0].lock().starved
-            {
-                tracing::info!("{crash}");
-                continue;
-            }
-            tracing::warn!("{crash}");
-            self.members[node.0].lock().crashes.push(crash);
-        }
-    }
-
-    /// Describes each unexpected exit since the last call, with a log excerpt.
-    fn ended(&self) -> Vec<(NodeId, String)> {
-        let mut all = Vec::new();
-        for node in self.all() {
-            for (process, ended) in self.members[node.0].lock().ended() {
-                let logs = self.logs(node, process);
-                let name = self.name(node, process);
-                let (log, excerpt) = (log::written(&logs).display(), log::failure_excerpt(&logs));
-                let crash = format!("{name} exited unexpectedly: {ended}; see {log}{excerpt}");
-                all.push((node, crash));
-            }
-        }
-        all
-    }
-
-    pub fn crashes(&self) -> Vec<String> {
-        let members = self.members.iter();
-        members.flat_map(|m| m.lock().crashes.clone()).collect()
-    }
-
     pub fn stop(&self) {
-        // The cluster is shutting down, so ignore exits since the last poll.
-        self.ended();
         self.run_stop_commands();
         for node in self.all() {
-            if let Err(error) = self.kill(node) {
+            if let Err(error) = self.members[node.0].lock().kill(node) {
                 tracing::warn!("{error}");
             }
         }
+        shared_memory::clear();
     }
 }
 
@@ -229,6 +201,14 @@ impl System for Cluster {
         let log = self.members[node.0].dir().join(network::CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
+        Some(self.members[node.0].lock().cpu_use())
+    }
+
+    fn supports(&self, call: &Call) -> bool {
+        self.target.description.supports(call)
     }
 
     fn checks(&self) -> Vec<CheckRules> {
@@ -251,6 +231,16 @@ impl System for Cluster {
 impl Deployment for Cluster {
     fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>> {
         Box::pin(self.bring_up(within))
+    }
+
+    fn awaited(&self) -> Option<String> {
+        self.awaited.lock().clone()
+    }
+
+    fn end_commands(&self) {
+        for member in &self.members {
+            drop(member.commands.end_all());
+        }
     }
 
     fn poll_interval(&self) -> Option<Duration> {
@@ -294,9 +284,7 @@ impl Nodes for Cluster {
     ) -> Result<Output, String> {
         let mut task = self.task(node, argv)?;
         task.within = within;
-        tokio::task::spawn_blocking(|| task.output())
-            .await
-            .map_err(|error| error.to_string())?
+        task.in_background(NodeTask::output).await?
     }
 
     async fn run_command(

@@ -9,22 +9,33 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Runtime, RuntimeFlavor};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
-use super::Options;
+use super::log_limit::LogLimit;
 use super::outcome::FinishedRun;
+use super::{Options, ProgressOf};
 use crate::faults::testbed::Testbed;
 use crate::plan::Plan;
 use crate::runner::client::System;
+use crate::runner::overload::CpuMeter;
 use crate::runner::recorder::Recorder;
 use crate::runner::stop::Stop;
-use crate::runner::{self, Progress, RunContext, RunFacts, RunInputs};
+use crate::runner::{self, RunContext, RunFacts, RunInputs};
 use crate::verdict::results::Times;
-use crate::verdict::run_dir::cannot_write;
+use crate::verdict::run_dir::{RunDir, cannot_write};
 
 /// The nodes of one run.
 pub trait Deployment: System + Testbed {
     /// Waits until the nodes serve clients, starting them if necessary. Returns the time taken.
     fn until_ready(&self, within: Duration) -> BoxFuture<'_, Result<Duration, String>>;
+
+    /// What [`Self::until_ready`] is waiting for.
+    fn awaited(&self) -> Option<String> {
+        None
+    }
+
+    /// Kills the target's commands that are running, so that an interrupt need not wait for them.
+    fn end_commands(&self) {}
 
     /// Fails if clients see data from an earlier run.
     fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
@@ -74,7 +85,12 @@ pub fn drive(
         Recorder::create(path).map_err(|error| cannot_write(path, &error))
     };
     let recorder = file.map(create).transpose()?;
-    let progress = (options.progress)();
+    let logs = file
+        .and_then(Path::parent)
+        .map(|dir| RunDir::open(dir).nodes());
+    let limit = logs.map(LogLimit::start).transpose();
+    let _limit = limit.map_err(|error| format!("cannot watch the nodes' logs: {error}"))?;
+    let progress = options.progress;
     let run = supervised(Arc::clone(&nodes), plan, recorder, progress, stop.clone()).boxed();
     let (facts, reached) = match runtime.handle().runtime_flavor() {
         RuntimeFlavor::CurrentThread => runtime.block_on(run),
@@ -83,7 +99,18 @@ pub fn drive(
             .block_on(runtime.spawn(run))
             .map_err(|error| format!("the run ended abnormally: {error}"))?,
     }?;
-    let Ending { crashes, damage } = nodes.finish();
+    let Ending {
+        mut crashes,
+        damage,
+    } = nodes.finish();
+    // The first crash is already the reason why start-up failed, and the others repeat it.
+    if facts
+        .setup_failed
+        .as_ref()
+        .is_some_and(|why| crashes.contains(why))
+    {
+        crashes.clear();
+    }
     let mut harness = Vec::from_iter(facts.heal_failure.clone());
     harness.extend(damage);
     let recorder = reached.context.as_ref().map(|context| &context.recorder);
@@ -113,27 +140,19 @@ async fn supervised(
     nodes: Arc<dyn Deployment>,
     plan: Plan,
     recorder: Option<Recorder>,
-    progress: Box<dyn Progress>,
+    progress: ProgressOf,
     stop: Stop,
 ) -> Result<(RunFacts, Reached), String> {
     let mut reached = Reached::default();
     let phases = async {
-        let ready = tokio::select! {
-            biased;
-            ready = bring_up(&*nodes, plan) => Some(ready),
-            () = stop.requested() => None,
-        };
-        let Some(Ok((took, plan))) = ready else {
-            return Ok(RunFacts {
-                interrupted: ready.is_none(),
-                setup_failed: ready.and_then(Result::err),
-                ..RunFacts::default()
-            });
+        let (took, plan) = match start(&nodes, plan, progress, &stop).await {
+            Ok(ready) => ready,
+            Err(facts) => return Ok(*facts),
         };
         let inputs = RunInputs {
             system: Arc::clone(&nodes) as _,
             testbed: Some(Arc::clone(&nodes) as _),
-            progress,
+            progress: progress(),
         };
         let recorder = recorder.unwrap_or_else(Recorder::in_memory);
         let context = RunContext::new(plan, inputs, recorder, stop);
@@ -151,6 +170,53 @@ async fn supervised(
         facts = phases => facts?,
     };
     Ok((facts, reached))
+}
+
+/// Starts the nodes. If they do not become ready, returns all that there is to say about the run.
+async fn start(
+    nodes: &Arc<dyn Deployment>,
+    plan: Plan,
+    progress: ProgressOf,
+    stop: &Stop,
+) -> Result<(Duration, Plan), Box<RunFacts>> {
+    // Start-up blocks its own task while it runs commands, so watch it from another.
+    let mut beside = JoinSet::new();
+    beside.spawn(watch_start(Arc::clone(nodes), progress, stop.clone()));
+    let meter = CpuMeter::start(&**nodes, &plan.setting.topology());
+    let deadline = std::time::Instant::now() + plan.setting.recovery_deadline();
+    let ready = tokio::select! {
+        biased;
+        ready = bring_up(&**nodes, plan) => ready.map_err(Some),
+        () = stop.requested() => Err(None),
+    };
+    ready.map_err(|problem| {
+        let is_late = std::time::Instant::now() >= deadline;
+        Box::new(RunFacts {
+            interrupted: stop.is_requested(),
+            setup_failed: problem.filter(|_| !stop.is_requested()),
+            overload: is_late.then(|| meter.overload(&**nodes)).flatten(),
+            ..RunFacts::default()
+        })
+    })
+}
+
+/// Shows what a slow start-up is waiting for, and cuts it short after an interrupt.
+async fn watch_start(nodes: Arc<dyn Deployment>, progress: ProgressOf, stop: Stop) {
+    const LOOK_EVERY: Duration = Duration::from_secs(1);
+    const END_EVERY: Duration = Duration::from_millis(50);
+    let (progress, mut before, mut shown) = (progress(), None, None);
+    while stop.sleep_until(Instant::now() + LOOK_EVERY).await {
+        let awaited = nodes.awaited();
+        if awaited == before && awaited != shown {
+            progress.waiting(awaited.as_deref().unwrap_or_default());
+            shown.clone_from(&awaited);
+        }
+        before = awaited;
+    }
+    loop {
+        nodes.end_commands();
+        tokio::time::sleep(END_EVERY).await;
+    }
 }
 
 /// Waits until the nodes serve requests. A derived plan is then aimed at the actual leader.

@@ -3,6 +3,7 @@
 
 mod exchange;
 pub mod inside;
+mod search_path;
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -30,9 +31,11 @@ use exchange::{EVENTS, Event, JOB, Job, PLAN, STDERR, STOP};
 
 /// A guest is killed if its clock stands still for this much real time.
 pub const STALL_MAX: Duration = Duration::from_secs(300);
+/// The same limit after an interrupt, which a stalled guest cannot notice.
+const STALL_WHEN_STOPPING_MAX: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 /// The guest inherits only these environment variables, so that runs do not depend on the shell.
-const INHERITED: [&str; 5] = ["HOME", "JAVA_HOME", "LD_LIBRARY_PATH", "PATH", "PYTHONPATH"];
+const INHERITED: [&str; 4] = ["HOME", "JAVA_HOME", "LD_LIBRARY_PATH", "PYTHONPATH"];
 const KERNEL_LOG: &str = "kernel.log";
 /// The number of lines of the kernel's log to quote in an error.
 const LOG_LINES_SHOWN: usize = 12;
@@ -171,9 +174,12 @@ impl Kernel {
         let exchange = exchange::dir(run);
         fs::create_dir_all(&exchange)?;
         let inherited = |name: &&str| Some((name.to_string(), env::var(name).ok()?));
+        let path = search_path::normalized(&env::var_os("PATH").unwrap_or_default());
+        let env = INHERITED.iter().filter_map(inherited);
         let job = Job {
             program: env::current_exe()?,
-            env: INHERITED.iter().filter_map(inherited).collect(),
+            env: env.chain([("PATH".to_owned(), path)]).collect(),
+            found: crate::targets::build(&plan.setting)?.found_programs(),
             keep_data: options.keep_data,
             capture: options.capture,
         };
@@ -253,7 +259,7 @@ fn follow(
     let host_path = &quoted[1..quoted.len() - 1];
     let (mut line, mut finished) = (Vec::new(), None);
     let (mut stalled, mut is_stopping) = (Duration::ZERO, false);
-    while stalled < STALL_MAX {
+    while stalled < if is_stopping { STALL_WHEN_STOPPING_MAX } else { STALL_MAX } {
         let has_ended = guest.exit_status()?.is_some();
         while events.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             let event = String::from_utf8(mem::take(&mut line))?.replace(SHARED, host_path);
@@ -262,6 +268,7 @@ fn follow(
                 Event::Phase(name) => progress.phase(Phase::from_name(&name).ok_or(name)?),
                 Event::Load(load) => progress.load(load),
                 Event::Fault(text) => progress.fault(&text),
+                Event::Waiting(text) => progress.waiting(&text),
                 Event::Finished(ran) => finished = Some(*ran),
                 Event::Failed(problem) => return Err(problem.into()),
             }
@@ -279,7 +286,7 @@ fn follow(
         stalled += POLL_EVERY;
     }
     Err(format!(
-        "the guest's clock stood still for {STALL_MAX:?}, probably because a node is in an endless \
+        "the guest's clock stood still for {stalled:.0?}, probably because a node is in an endless \
          loop; try the run without --virtual"
     )
     .into())

@@ -7,7 +7,7 @@
 
 mod client;
 mod cluster;
-mod final_reads;
+mod exact;
 mod journal;
 mod measures;
 mod network;
@@ -29,6 +29,7 @@ use rand::Rng;
 
 use super::lifecycle::{Recorded, Running};
 use super::{Backend, RunError};
+pub use crate::compat::maelstrom::*;
 use crate::faults::request::Request;
 use crate::host::sandbox::ProcessTracking;
 use crate::plan::{Plan, PlannedOp, Setting, Timing};

@@ -19,7 +19,7 @@ use crate::verdict::explanation::Context;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
-use crate::verdict::{self, VerdictInputs, clients, coverage, judge};
+use crate::verdict::{self, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
 #[derive(Serialize, Deserialize)]
@@ -90,7 +90,10 @@ impl FinishedRun {
         };
         warnings.extend(clients::warnings(&setting, &self.facts));
         if verdict.exit() != verdict::Exit::Safety {
+            warnings.extend(asked::warnings(&setting, &self.facts));
             warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
+        } else {
+            warnings.extend(sentence::caveats(&setting, &self.facts));
         }
         let mut results = Results {
             version: RESULTS_VERSION,

@@ -17,6 +17,7 @@ use crate::series::gate::seeds::SeedList;
 use crate::series::journal::Records;
 use crate::series::{Ending, Series};
 use crate::targets::{self, description::ClientKind};
+use crate::text::names;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
@@ -108,7 +109,10 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         .map(|one| one.case.clone())
         .collect();
     if args.list {
-        matrix::list(&cases);
+        for case in &cases {
+            outln!("{}: seeds {}", case.name, case.seeds);
+        }
+        campaign.notes.iter().for_each(|note| outln!("{note}"));
         return Ok(Exit::Valid);
     }
     let job = matrix::jobs(&cases, &options)?;
@@ -140,6 +144,13 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         campaign.notes.insert(note.to_owned());
     } else if !args.no_shrink {
         args.shrink(&mut campaign, &series);
+    }
+    if ending == Ending::TimeIsUp
+        && let Some(untested) = names::joined(&campaign.untested())
+    {
+        let note =
+            format!("Not tested: {untested}. Raise --time-limit, or continue with --resume.");
+        campaign.notes.insert(note);
     }
     fs::write(&page, report::page(&campaign)).map_err(broken)?;
     super::print_either(&campaign, output.json, |campaign| {
@@ -204,6 +215,7 @@ impl CampaignArgs {
             combinations,
             notes,
             is_interrupted: false,
+            asked: [&self.workload[..], &self.nemesis].concat(),
         })
     }
 

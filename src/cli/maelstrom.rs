@@ -53,7 +53,7 @@ pub struct MaelstromArgs {
 #[derive(Args, Clone)]
 struct TestOptions {
     /// The exercise to run
-    #[arg(long, short, value_name = "NAME", value_parser = workloads())]
+    #[arg(long, short, default_value = "lin-kv", value_name = "NAME", value_parser = workloads())]
     workload: String,
 
     /// Number of nodes, which are named n0, n1, …
@@ -123,7 +123,12 @@ pub fn main(args: &MaelstromArgs) -> CommandResult {
         messages: args.messages,
         ..args.output.options(false, progress::bar_on_terminal)
     };
-    let test = args.test.clone();
+    let mut test = args.test.clone();
+    let mut own = std::env::args_os().take_while(|word| word != "--");
+    let node_args = &mut test.options.args;
+    if node_args.first().is_some_and(|word| word == "test") && own.any(|word| word == "test") {
+        node_args.remove(0);
+    }
     let draw = Arc::new(move |seed| test.plan(seed).map_err(RunError::Refused));
     args.seeds
         .run(&*draw.clone(), draw, options, &args.output, Shown::All)

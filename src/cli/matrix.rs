@@ -22,6 +22,7 @@ use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::shard::Shard;
 use crate::series::gate::summary::{GateEvent, Summary};
 use crate::series::gate::{junit, markdown};
+use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
 /// Options for running and reporting a matrix.
@@ -116,10 +117,10 @@ pub fn jobs(
     })
 }
 
-pub fn list(cases: &[Case]) {
+fn list(cases: &[Case]) {
     for case in cases {
         let expected = case.expectation.text();
-        outln!("{}: {expected}, seeds {}", case.name, case.seeds);
+        outln!("{}: {expected}, seeds {}", escaped(&case.name), case.seeds);
     }
 }
 

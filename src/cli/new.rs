@@ -1,4 +1,4 @@
-//! `faultbench new`: writes starter files.
+//! `faultbench new`: writes the skeleton of a client program.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use super::{CommandResult, Failure};
 use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
 use crate::verdict::Exit;
 
-/// Write starter files
+/// Write the skeleton of a client program
 #[derive(Args)]
 pub struct NewArgs {
     #[command(subcommand)]

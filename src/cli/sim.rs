@@ -69,6 +69,20 @@ mod tests {
     /// Every bug must be caught within this many seeds.
     const SEEDS_MAX: u64 = 20;
 
+    /// The usual causes that are true of a planted bug. Its findings must have no other.
+    const CAUSES: [(&str, &str); 4] = [
+        ("split-transfer", "not one atomic transaction"),
+        ("stale-reads", "answers from its own copy"),
+        (
+            "ack-before-commit",
+            "acknowledges writes without a majority",
+        ),
+        (
+            "ack-before-replicated",
+            "acknowledges writes without a majority",
+        ),
+    ];
+
     fn run(plan: Plan, twice: Twice) -> Judged {
         let options = Options {
             twice,
@@ -94,7 +108,16 @@ mod tests {
     fn every_bug_shows_in_a_simulation() {
         let shows = |case: &Case| {
             (1..=SEEDS_MAX).any(|seed| {
-                let report = simulated(case, seed).results.report;
+                let mut judged = simulated(case, seed);
+                // Findings are explained when a run is saved.
+                judged.save(tempfile::tempdir().unwrap().path()).unwrap();
+                let results = judged.results;
+                for cause in results.explanations.iter().flat_map(|it| &it.cause) {
+                    let bug = case.option("bug").unwrap();
+                    let is_right = |(of, words): &(&str, &str)| *of == bug && cause.contains(words);
+                    assert!(CAUSES.iter().any(is_right), "{}: {cause}", case.name);
+                }
+                let report = results.report;
                 let found: BTreeSet<_> = report
                     .iter()
                     .flat_map(|report| &report.findings)

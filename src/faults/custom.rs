@@ -1,5 +1,5 @@
 //! Faults that a target file defines with commands. A fault counts as observed only if the output
-//! of its `evidence` command changes.
+//! of its `evidence` command changes, and as healed only if that output changes again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,14 +95,9 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
             after = step(FaultStep::Evidence).await;
         }
     }
-    let deadline = Instant::now() + testbed.recovery_deadline();
-    while let Err(why) = step(FaultStep::End).await {
-        if Instant::now() >= deadline {
-            return Evidence::Unhealed {
-                reason: format!("`end` {why}"),
-            };
-        }
-        sleep(RETRY_PAUSE).await;
+    let faulty = after.as_ref().ok().filter(|after| **after != before);
+    if let Err(reason) = undo(&*testbed, fault, node, faulty.map(String::as_str)).await {
+        return Evidence::Unhealed { reason };
     }
     let from = excerpt(&before);
     match after {
@@ -113,5 +108,44 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
             "`evidence` printed {from} on {node} both before and after `begin`"
         )),
         Err(why) => Evidence::indeterminate(format!("`evidence` {why}")),
+    }
+}
+
+/// Runs `end` until it succeeds, then waits until `evidence` no longer prints `faulty`.
+async fn undo(
+    testbed: &dyn Testbed,
+    fault: Name,
+    node: NodeId,
+    faulty: Option<&str>,
+) -> Result<(), String> {
+    let faults = testbed.custom_faults()?;
+    let deadline = Instant::now() + testbed.recovery_deadline();
+    let retry = async |problem: String| {
+        if Instant::now() >= deadline {
+            return Err(problem);
+        }
+        sleep(RETRY_PAUSE).await;
+        Ok(())
+    };
+    while let Err(why) = faults.run_fault_step(fault, FaultStep::End, node).await {
+        retry(format!("`end` {why}")).await?;
+    }
+    let Some(faulty) = faulty.filter(|_| faults.shows_its_end(fault)) else {
+        return Ok(());
+    };
+    loop {
+        let problem = match faults
+            .run_fault_step(fault, FaultStep::Evidence, node)
+            .await
+        {
+            Ok(now) if now != faulty => return Ok(()),
+            Ok(now) => format!(
+                "`evidence` still printed {} on {node} after `end`; correct `end`, or set \
+                 `evidence-stays = true` if this output never changes back",
+                excerpt(&now)
+            ),
+            Err(why) => format!("after `end`, `evidence` {why}"),
+        };
+        retry(problem).await?;
     }
 }

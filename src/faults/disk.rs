@@ -1,7 +1,7 @@
 //! Disk faults: a disk is full, read-only or slow, returns errors, or ignores syncs.
 //!
-//! Many servers exit on the first disk error. An exit during the fault does not count as a crash,
-//! and healing restarts the node.
+//! Many servers exit on the first disk error. Such an exit does not count as a crash unless it is a
+//! panic, and healing restarts the node.
 
 use std::fmt;
 use std::sync::Arc;

@@ -56,7 +56,7 @@ pub enum Evidence {
     Skipped { reason: String },
     /// Injection appeared to succeed, but no effect was observed.
     Indeterminate { reason: String },
-    /// The command that ends a custom fault kept failing.
+    /// The command that ends a custom fault kept failing, or had no effect.
     Unhealed { reason: String },
 }
 

@@ -46,6 +46,11 @@ pub trait Testbed: Processes + Links + Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// Why the fault that has just ended may not have lasted as recorded, if there is a reason.
+    fn take_doubt(&self) -> Option<String> {
+        None
+    }
+
     fn leaders(&self) -> Option<&dyn Leaders> {
         None
     }
@@ -224,6 +229,9 @@ pub trait CustomFaults: Sync {
         step: FaultStep,
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>>;
+
+    /// Whether the fault's evidence must change again when the fault ends.
+    fn shows_its_end(&self, fault: &str) -> bool;
 }
 
 /// How a node is started.

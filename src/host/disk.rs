@@ -37,6 +37,7 @@ pub struct Disk {
     backing: PathBuf,
     unsynced: Arc<Mutex<Unsynced>>,
     health: Arc<Health>,
+    strict_names: bool,
     session: Mutex<Option<BackgroundSession>>,
 }
 
@@ -67,6 +68,7 @@ impl Disk {
             backing: kept,
             unsynced: Arc::new(Mutex::new(Unsynced::new(aside, strict_names))),
             health: Arc::default(),
+            strict_names,
             session: Mutex::default(),
         };
         disk.attach().map_err(|error| Refused {
@@ -96,6 +98,10 @@ impl Disk {
 
     pub fn health(&self) -> &Health {
         &self.health
+    }
+
+    pub fn has_strict_names(&self) -> bool {
+        self.strict_names
     }
 
     fn session(&self) -> MutexGuard<'_, Option<BackgroundSession>> {

@@ -290,7 +290,7 @@ impl Process {
     pub fn kill(&mut self) -> Result<Killed, ProcessError> {
         let start = Instant::now();
         let mut killed = BTreeSet::new();
-        let ended_before = self.status.is_some() || self.has_ended()?;
+        let ended_before = self.has_ended()?;
         if !ended_before {
             // The root is our child, so we can kill it without relying on /proc.
             self.child.kill().map_err(|error| self.system(error))?;
@@ -367,6 +367,9 @@ impl Process {
     /// Whether the process has exited. Leaves the process unreaped, so its pid stays reserved.
     /// Calls libc directly, because nix cannot represent an exit caused by a real-time signal.
     pub fn has_ended(&self) -> Result<bool, ProcessError> {
+        if self.status.is_some() {
+            return Ok(true);
+        }
         let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
         // SAFETY: a siginfo_t holds only integers and pointers, so zero is valid. waitid(2) fills
         // in the structure, or leaves it zeroed if the child is still running.

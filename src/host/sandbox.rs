@@ -17,10 +17,13 @@
 mod init;
 mod outer;
 mod report;
+pub mod shared_memory;
 mod signals;
 pub(crate) mod user;
 
+use std::fs;
 use std::io::Write;
+use std::path::Path;
 
 use nix::fcntl::OFlag;
 use nix::sched::{CloneFlags, unshare};
@@ -84,6 +87,19 @@ pub enum SandboxError {
 /// Errors are returned in the original process, which should print the error and exit. That process
 /// may have changed namespaces, and may therefore be unable to start children.
 pub fn enter(options: Options) -> Result<Entered, SandboxError> {
+    enter_to_write(options, Path::new("."))
+}
+
+/// Like [`enter`], for a controller whose files below `output` must reach the host.
+pub fn enter_to_write(options: Options, output: &Path) -> Result<Entered, SandboxError> {
+    let shared = fs::canonicalize(shared_memory::DIR).ok();
+    let output = std::path::absolute(output).unwrap_or_default();
+    let existing = output
+        .ancestors()
+        .find_map(|dir| fs::canonicalize(dir).ok());
+    let writes_to_shared = existing
+        .zip(shared)
+        .is_some_and(|(dir, it)| dir.starts_with(it));
     require_single_thread()?;
     let mark = match options.kept_by {
         ProcessTracking::Namespaces => None,
@@ -111,13 +127,12 @@ pub fn enter(options: Options) -> Result<Entered, SandboxError> {
         Ok(ForkResult::Child) => {
             drop((report_reader, alive_writer));
             let entered = Entered { rootless };
-            Ok(init::run(
-                entered,
-                mark,
-                &alive_reader,
-                report_writer,
-                &signals,
-            ))
+            let has_namespaces = mark.is_none();
+            let entered = init::run(entered, mark, &alive_reader, report_writer, &signals);
+            if has_namespaces {
+                shared_memory::separate(writes_to_shared);
+            }
+            Ok(entered)
         }
         Ok(ForkResult::Parent { child }) => {
             drop((report_writer, alive_reader));
@@ -152,7 +167,7 @@ fn adopt_orphans() -> Result<(), Refused> {
 /// Fails if the process has several threads. A forked child could inherit locks held by the other
 /// threads. Also, only a single-threaded process may enter a new user namespace.
 pub(crate) fn require_single_thread() -> Result<(), SandboxError> {
-    let tasks = std::fs::read_dir("/proc/self/task")
+    let tasks = fs::read_dir("/proc/self/task")
         .map_err(|error| Refused::io("opendir(/proc/self/task)", &error, "/proc is not mounted"))?;
     match tasks.count() {
         1 => Ok(()),

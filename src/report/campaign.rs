@@ -65,6 +65,8 @@ pub fn page(campaign: &Campaign) -> String {
         "Runs",
         "Findings",
         "Failovers",
+        "Least served",
+        "Longest outage",
         "Worst result",
     ];
     let body = html! {
@@ -83,6 +85,9 @@ fn row((combination, worst): (&Combination, &Record)) -> Markup {
         .filter_map(|run| run.service.as_ref())
         .map(|service| service.failovers)
         .sum();
+    let services = || runs().filter_map(|run| run.service.as_ref());
+    let served = services().map(|it| it.served_percent).reduce(f64::min);
+    let outage = services().map(|it| it.longest_outage_ms).reduce(f64::max);
     html! {
         tr {
             td { (combination.setting.as_deref().unwrap_or("defaults")) }
@@ -91,6 +96,8 @@ fn row((combination, worst): (&Combination, &Record)) -> Markup {
             td { (runs().len()) }
             td { (runs().filter(|run| run.is_finding()).count()) }
             td { (failovers) }
+            td { @if let Some(percent) = served { (format!("{percent:.1} %")) } }
+            td { @if let Some(ms) = outage { (format!("{ms:.0} ms")) } }
             td {
                 b.(class(worst.exit())) { (worst.exit().word()) } ": " (result(worst))
                 @for warning in &worst.warnings { br; "Warning: " (warning) }

@@ -35,7 +35,10 @@ pub fn table(rows: &[Row]) -> String {
             counted(row.nodes, "node")
         );
         if !row.undecided.is_empty() {
-            let advice = format!("{}; increase --budget", row.undecided.join(", "));
+            let advice = format!(
+                "{}; `check RUN --consistency MODEL` says why",
+                row.undecided.join(", ")
+            );
             field(&mut out, "undecided", &advice);
         }
         if let Some(stale) = &row.stale {

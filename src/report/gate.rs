@@ -9,6 +9,7 @@ use crate::series::gate::class::classes;
 use crate::series::gate::summary::GateEvent;
 use crate::series::gate::summary::{CaseOutcome, Summary};
 use crate::series::service::Service;
+use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
 pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
@@ -23,13 +24,13 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
     let from = if *again { " (reused result)" } else { "" };
     let mut shown = format!(
         "{style}{judged}{style:#} {}, seed {}{from}: {}: {}",
-        record.case,
+        escaped(&record.case),
         record.seed,
         word(record.exit()),
-        match &run.surprise {
+        escaped_lines(match &run.surprise {
             None => &record.sentence,
             Some(surprise) => &surprise.problem,
-        }
+        })
     );
     let service = record.service.iter().map(Service::text);
     let warnings = record
@@ -51,7 +52,7 @@ pub fn summary(summary: &Summary) -> String {
         let _ = writeln!(
             out,
             "  {style}{}{style:#}  {DIM}expected {}{DIM:#}  {}",
-            case.name,
+            escaped(&case.name),
             case.expected,
             Exit::tally(&case.exits())
         );
@@ -65,8 +66,8 @@ pub(super) fn surprises(out: &mut String, case: &CaseOutcome) {
     for class in classes(&case.runs) {
         let record = &class.first.record;
         let seed = format!("seed {}", record.seed);
-        field(out, &seed, &record.problem());
-        field(out, "again", &record.command());
+        field(out, &seed, &escaped_lines(&record.problem()));
+        field(out, "again", &escaped(&record.command()));
         let more = [
             ("run", record.dir.clone()),
             ("smallest", class.first.replay()),
@@ -74,11 +75,27 @@ pub(super) fn surprises(out: &mut String, case: &CaseOutcome) {
         ];
         for (name, text) in more {
             if let Some(text) = text {
-                field(out, name, &text);
+                field(out, name, &escaped(&text));
             }
         }
     }
     if let Some(missing) = &case.missing {
         field(out, "missing", &missing.problem);
+    }
+}
+
+fn escaped_lines(text: &str) -> String {
+    Vec::from_iter(text.lines().map(escaped)).join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::series::gate::summary::tests::summary;
+
+    #[test]
+    fn a_name_cannot_control_the_terminal() {
+        let mut gate = summary();
+        gate.cases[0].name = "\u{1b}[2Jx".to_owned();
+        assert!(super::summary(&gate).contains("\\u{1b}[2Jx"));
     }
 }

@@ -1,5 +1,6 @@
 //! The parts that all HTML pages share. `maud` escapes every value that is not `PreEscaped`.
 
+pub use crate::compat::markup::*;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 

@@ -26,7 +26,7 @@ fn bar_or(without_terminal: Box<dyn Progress>) -> Box<dyn Progress> {
     if !std::io::stderr().is_terminal() {
         return without_terminal;
     }
-    Box::new(Bar(bar(None, "{prefix:>11} [{bar:30}] {msg}")))
+    Box::new(Bar(bar(None, "{prefix:>13} [{bar:30}] {msg}")))
 }
 
 /// A progress bar that counts up to a number of seeds, if one is given. Only for a terminal.
@@ -59,7 +59,12 @@ impl Progress for Bar {
     }
 
     fn fault(&self, text: &str) {
-        self.0.println(format!("{:>11} {text}", "fault"));
+        self.0.println(format!("{:>13} {text}", "fault"));
+    }
+
+    fn waiting(&self, text: &str) {
+        self.0.set_prefix("start");
+        self.0.set_message(format!("waiting for {text}"));
     }
 }
 
@@ -89,6 +94,10 @@ impl Progress for Plain {
 
     fn fault(&self, text: &str) {
         errln!("  fault {text}");
+    }
+
+    fn waiting(&self, text: &str) {
+        errln!("waiting for {text}");
     }
 }
 

@@ -56,6 +56,13 @@ pub enum Silence {
     Lasting,
 }
 
+/// How long a node's threads have run, and how long they were ready to run but had no CPU.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct CpuUse {
+    pub ran: Duration,
+    pub waited: Duration,
+}
+
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
@@ -65,6 +72,21 @@ pub trait System: Send + Sync {
     /// The latest error output of a node's client programs, with a leading newline. Returns `None`
     /// for built-in clients.
     fn complaints(&self, _node: NodeId) -> Option<String> {
+        None
+    }
+
+    /// False if the target is known not to have this call's function.
+    fn supports(&self, _call: &Call) -> bool {
+        true
+    }
+
+    /// Whether a healthy cluster may have nodes that refuse all calls, even reads.
+    fn followers_may_refuse(&self) -> bool {
+        false
+    }
+
+    /// `None` unless the node runs in real time on this machine.
+    fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
         None
     }
 

@@ -95,6 +95,7 @@ async fn run_fault(
             reason: String::new(),
         },
     };
+    context.answers.note_fault();
     match inject_by(context, testbed, planned, end).await {
         Ok((selected, injected)) => {
             record.what = injected.what();
@@ -115,8 +116,14 @@ async fn run_fault(
             if !silenced.is_empty() {
                 record.evidence = contradicted(&silenced, &record.evidence);
             }
-            if let Err(problem) = began.and(hooks(Moment::End).await) {
-                record.evidence = Evidence::Indeterminate { reason: problem };
+            let (doubt, ended) = (testbed.take_doubt(), hooks(Moment::End).await);
+            if let Err(problem) = &ended {
+                let problem = format!("the end of fault {} was not shown: {problem}", record.id);
+                context.ends_failed.lock().push(problem);
+            }
+            let is_healed = !matches!(record.evidence, Evidence::Unhealed { .. });
+            if let Some(reason) = began.and(ended).err().or(doubt).filter(|_| is_healed) {
+                record.evidence = Evidence::Indeterminate { reason };
             }
             record.end_ns = Some(note(context, &record, "end"));
         }
@@ -159,7 +166,9 @@ async fn inject_by(
 
 /// Reports a fault event in the history, log and progress output. Returns the event's time.
 fn note(context: &RunContext, record: &FaultRecord, event: &'static str) -> i64 {
-    let evidence = serde_json::to_string(&record.evidence).unwrap_or_default();
+    // A fault has no evidence until it ends.
+    let evidence = serde_json::to_string(&record.evidence).ok();
+    let evidence = evidence.filter(|_| event != "begin");
     tracing::info!(fault = record.id, event, what = record.what, evidence);
     context.progress.fault(&format!("{event}: {}", record.what));
     let value = Value::Map(vec![

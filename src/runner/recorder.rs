@@ -39,6 +39,7 @@ struct Shared {
 struct PendingLines {
     bytes: Vec<u8>,
     next_index: u64,
+    are_calls_final: bool,
     closing: bool,
     failure: Option<io::Error>,
 }
@@ -98,6 +99,7 @@ impl Recorder {
             Outcome::Ok(returned) => (OpType::Ok, call.ok_value(returned), None),
             Outcome::Fail(failure) => (OpType::Fail, call.value(), Some(failed(failure))),
             Outcome::Info(reason)
+            | Outcome::Malformed(reason)
             | Outcome::ClientEnded(reason)
             | Outcome::ClientBroken(reason) => (
                 OpType::Info,
@@ -125,11 +127,17 @@ impl Recorder {
         })
     }
 
+    /// Sets whether the following calls are marked as final reads.
+    pub fn mark_calls_final(&self, are_final: bool) {
+        self.shared.lock().are_calls_final = are_final;
+    }
+
     fn append(&self, mut op: Op) -> i64 {
         let mut lines = self.shared.lock();
         let time = self.start.elapsed().as_nanos() as i64;
         op.index = lines.next_index;
         op.time = Some(time);
+        op.is_final = lines.are_calls_final && op.process.client().is_some();
         lines.next_index += 1;
         json_lines::write(&op, &mut lines.bytes);
         time
@@ -213,6 +221,7 @@ fn failed(failure: Failure) -> Value {
     let kind = match failure {
         Failure::Declined(_) => "declined",
         Failure::Unavailable(_) => "unavailable",
+        Failure::Unsupported(_) => "unsupported",
     };
     error_value(kind, failure.reason())
 }

@@ -8,6 +8,7 @@ mod stuck_client;
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -33,6 +34,8 @@ pub struct Worker {
     failing: Option<Failing>,
     /// The lock that the client holds. A client never holds more than one lock.
     holds: Option<i64>,
+    /// While a caller asks for them, the elements in the last result.
+    shown: Option<Vec<Element>>,
 }
 
 /// Why a call did not succeed, as far as is known.
@@ -46,6 +49,8 @@ pub enum Unserved {
     Late(String),
     /// The client exited without responding. Either its node was down or the client has a bug.
     ClientEnded(String),
+    /// The client does not have the function.
+    Unsupported(String),
 }
 
 impl Unserved {
@@ -54,6 +59,7 @@ impl Unserved {
             Unserved::Declined(why)
             | Unserved::Unavailable(why)
             | Unserved::Late(why)
+            | Unserved::Unsupported(why)
             | Unserved::ClientEnded(why) => why,
         }
     }
@@ -72,6 +78,7 @@ impl Worker {
             grace: Duration::ZERO,
             failing: None,
             holds: None,
+            shown: None,
         }
     }
 
@@ -85,6 +92,10 @@ impl Worker {
 
     /// Makes one call and records its invocation and completion.
     pub async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
+        if self.lacks(call) {
+            let why = format!("the client does not support `{}`", call.f());
+            return Err(Unserved::Unsupported(why));
+        }
         let made = self.context.recorder.invoke(self.caller, call);
         let answer = self.answer(call).await;
         let late = answer.is_err();
@@ -94,8 +105,10 @@ impl Worker {
             Err(Unserved::Unavailable(why)) if late => Err(Unserved::Late(why)),
             served => served,
         };
-        if served.is_ok() {
-            self.context.answers.note(self.caller.node, made);
+        let answers = &self.context.answers;
+        answers.note(self.caller.node, made, call, &outcome);
+        if let (Some(shown), Outcome::Ok(Some(result))) = (&mut self.shown, &outcome) {
+            *shown = call.shown(result);
         }
         let retire = !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_));
         self.holds = self.holds_after(call, &served);
@@ -116,6 +129,36 @@ impl Worker {
             tokio::time::sleep(REFUSED_PAUSE).await;
         }
         served
+    }
+
+    /// Whether the client does not have the call's function. Such a call is not made.
+    fn lacks(&self, call: &Call) -> bool {
+        if !self.context.system.supports(call) {
+            self.context.answers.note_unsupported(call);
+        }
+        self.context.answers.is_unsupported(call)
+    }
+
+    /// Like [`Worker::call`], but returns the elements in the result.
+    pub async fn read(&mut self, call: &Call) -> Result<Vec<Element>, Unserved> {
+        self.shown = Some(Vec::new());
+        let served = self.call(call).await;
+        served.and(Ok(self.shown.take().unwrap_or_default()))
+    }
+
+    /// Like [`Worker::call_until_ok`], but returns the elements in the result.
+    pub async fn read_until_ok(
+        &mut self,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Vec<Element>, Unserved> {
+        self.shown = Some(Vec::new());
+        let served = self.call_until_ok(call, deadline).await;
+        served.and(Ok(self.shown.take().unwrap_or_default()))
+    }
+
+    pub fn holds_a_lock(&self) -> bool {
+        self.holds.is_some()
     }
 
     /// The lock that the client holds after a call with this result.
@@ -198,9 +241,10 @@ impl Worker {
         Err(match outcome {
             Outcome::Ok(_) => return Ok(()),
             Outcome::Fail(Failure::Declined(why)) => Unserved::Declined(why.clone()),
-            Outcome::Fail(Failure::Unavailable(why)) | Outcome::Info(why) => {
-                Unserved::Unavailable(why.clone())
-            }
+            Outcome::Fail(Failure::Unsupported(why)) => Unserved::Unsupported(why.clone()),
+            Outcome::Fail(Failure::Unavailable(why))
+            | Outcome::Info(why)
+            | Outcome::Malformed(why) => Unserved::Unavailable(why.clone()),
             Outcome::ClientEnded(why) => {
                 self.context.trouble.ended(call, self.caller.node);
                 Unserved::ClientEnded(why.clone())
@@ -218,6 +262,14 @@ impl Worker {
         self.context
             .trouble
             .broken(format!("at {node} {how}{errors}"));
+    }
+
+    /// Appends the client's error output if the client has exited.
+    pub fn with_client_errors(&self, unserved: Unserved) -> Unserved {
+        match unserved {
+            Unserved::ClientEnded(how) => Unserved::ClientEnded(how + &self.client_errors()),
+            other => other,
+        }
     }
 
     fn client_errors(&self) -> String {
@@ -252,14 +304,13 @@ impl Worker {
                 }
                 Unserved::Declined(_) | Unserved::Unavailable(_) => silent_since = None,
                 Unserved::Late(_) | Unserved::ClientEnded(_) => {}
+                Unserved::Unsupported(why) => {
+                    self.blame_client(&format!("the workload cannot run: {why}"));
+                    return Err(unserved);
+                }
             }
             if Instant::now() + RETRY_PAUSE >= deadline || self.context.recorder.has_failed() {
-                return Err(match unserved {
-                    Unserved::ClientEnded(how) => {
-                        Unserved::ClientEnded(how + &self.client_errors())
-                    }
-                    other => other,
-                });
+                return Err(self.with_client_errors(unserved));
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
@@ -283,7 +334,8 @@ impl Worker {
             if (waits && !self.until(due).await) || (is_late && self.is_over(queue)) {
                 return;
             }
-            if self.holds.is_some() && matches!(planned.call, Call::Acquire { .. }) {
+            let holds_one = self.holds.is_some() && matches!(planned.call, Call::Acquire { .. });
+            if holds_one || self.lacks(&planned.call) {
                 queue.note_left_out();
                 continue;
             }

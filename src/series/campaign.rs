@@ -27,6 +27,9 @@ const RATE_PER_S: u32 = 40;
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.35;
 
+/// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
+const FAILED_STARTS_MAX: usize = 3;
+
 /// The combinations to test. Each list starts with its most promising entry.
 pub struct Matrix {
     /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
@@ -56,6 +59,9 @@ pub struct Campaign {
     pub notes: BTreeSet<String>,
     #[serde(rename = "interrupted")]
     pub is_interrupted: bool,
+    /// The workloads and faults that the user named. Each must be run at least once.
+    #[serde(skip)]
+    pub asked: Vec<String>,
 }
 
 impl Matrix {
@@ -83,8 +89,7 @@ impl Matrix {
             .map(|family| format!("{family}:{victim}"))
             .to_vec();
         faults.push("kill:all".to_owned());
-        let custom = target.fault.iter().filter(|(_, fault)| fault.in_all);
-        faults.extend(custom.map(|(name, _)| name.clone()));
+        faults.extend(target.fault.keys().cloned());
         Matrix {
             settings,
             workloads,
@@ -189,11 +194,25 @@ impl Campaign {
             .collect()
     }
 
-    /// The worst verdict. A campaign that was interrupted or has no runs never passes.
+    /// The workloads and faults that the user named, but that no run has tested.
+    pub fn untested(&self) -> Vec<&str> {
+        let tested = self.combinations.iter().filter(|it| !it.runs.is_empty());
+        let is_tested = |name| {
+            tested
+                .clone()
+                .any(|it| it.workload == name || it.fault == name)
+        };
+        let asked = self.asked.iter().map(String::as_str);
+        asked.filter(|name| !is_tested(*name)).collect()
+    }
+
+    /// The worst verdict. A campaign never passes if it was interrupted, has no runs, or has left
+    /// out something that the user named.
     pub fn exit(&self) -> Exit {
+        let is_cut_short = self.is_interrupted || !self.untested().is_empty();
         self.runs()
             .map(Record::exit)
-            .chain(self.is_interrupted.then_some(Exit::Coverage))
+            .chain(is_cut_short.then_some(Exit::Coverage))
             .reduce(Exit::worse)
             .unwrap_or(Exit::Coverage)
     }
@@ -264,8 +283,10 @@ impl Source for Exploring<'_> {
         let campaign = &mut *self.of.campaign;
         campaign.combinations[at].runs.push(ran.record.clone());
         (self.of.watch)(campaign, &ran.record)?;
-        // The first run doubles as a smoke test, so no separate probe is needed.
-        if campaign.runs().any(|run| run.ok_ops > 0) {
+        // The first runs double as a smoke test, so no separate probe is needed.
+        let is_broken =
+            !ran.record.harness.is_empty() || campaign.runs().count() >= FAILED_STARTS_MAX;
+        if !is_broken || campaign.runs().any(|run| run.ok_ops > 0) {
             return Ok(ControlFlow::Continue(()));
         }
         let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
@@ -294,6 +315,29 @@ mod tests {
     use crate::series::record::tests::record;
 
     #[test]
+    fn a_fault_that_was_named_must_be_run() {
+        let target = crate::targets::describe("raft").unwrap();
+        let mut campaign = Campaign {
+            target: target.name.clone(),
+            combinations: Matrix::of(&target, &[]).combinations(&[], &[1]),
+            notes: BTreeSet::new(),
+            is_interrupted: false,
+            asked: vec!["partition:leader".to_owned()],
+        };
+        campaign.combinations[0].runs.push(record(Exit::Valid, &[]));
+        assert_eq!(campaign.exit(), Exit::Valid);
+        campaign.asked.push("kill:all".to_owned());
+        assert_eq!(campaign.exit(), Exit::Coverage);
+    }
+
+    #[test]
+    fn all_custom_faults_are_included() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
+        let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &[]).faults;
+        assert!(faults.contains(&"stray-write".to_owned()), "{faults:?}");
+    }
+
+    #[test]
     fn an_interrupt_spoils_a_pass_but_not_a_violation() {
         let target = crate::targets::describe("raft").unwrap();
         let exit = |first: Exit, is_interrupted| {
@@ -304,6 +348,7 @@ mod tests {
                 combinations,
                 notes: BTreeSet::new(),
                 is_interrupted,
+                asked: Vec::new(),
             };
             campaign.exit()
         };

@@ -31,7 +31,7 @@ pub struct Row {
     pub is_covered: bool,
     /// The strongest consistency models known to hold in this run.
     pub kept: Vec<&'static str>,
-    /// Models that could not be decided within the budget.
+    /// Models that the history or the budget did not suffice to decide.
     pub undecided: Vec<&'static str>,
     /// Statistics on stale reads: register reads that missed an already acknowledged write.
     pub stale: Option<Stale>,

@@ -102,6 +102,7 @@ fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
     // If the parent is already dead, standard input is closed, which ends the run too.
     prctl::set_pdeathsig(Signal::SIGKILL).map_err(|error| error.to_string())?;
     let plan = Plan::load(&dir.plan()).map_err(RunError::Refused)?;
+    options.store = dir.path().to_owned();
     backend::enter(backend::of(&plan.setting), &mut options)?;
     options.log = log::init(options.verbose);
     let (stopper, stop) = stop_pair();

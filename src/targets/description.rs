@@ -2,6 +2,7 @@
 //!
 //! `docs/reference/target-files.md` documents every field for users.
 
+mod caveat;
 mod client;
 mod custom;
 mod hosts;
@@ -30,6 +31,7 @@ pub use crate::compat::description::*;
 use crate::faults::testbed::Moment;
 use crate::text::names;
 use crate::text::typed;
+pub use caveat::Caveat;
 pub use client::{ClientKind, ClientPlacement, Database};
 pub use custom::{CustomCheck, CustomFault};
 pub use hosts::check_supported_on_hosts;
@@ -77,7 +79,14 @@ pub struct Description {
     /// list is empty, the user must choose the models with `--consistency`.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
+    /// What the makers do not promise under certain faults.
+    #[serde(default)]
+    pub caveat: Vec<Caveat>,
     pub client: ClientKind,
+    /// The functions that the store or its client does not have. They are never called.
+    #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub unsupported: Vec<String>,
     pub tls: Option<TlsSettings>,
     pub login: Option<LoginSettings>,
     /// True if the `built-in` client connects to the primary instead of its own node.
@@ -273,6 +282,8 @@ impl Description {
         self.check_clients()?;
         self.check_security()?;
         self.check_promises()?;
+        self.check_caveats()?;
+        self.check_unsupported()?;
         self.check_options()?;
         let mut known: Vec<&str> = self.options.keys().map(String::as_str).collect();
         self.check_lists(&known)?;

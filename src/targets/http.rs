@@ -7,13 +7,14 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::FutureExt;
-use http_body_util::{BodyExt, Full};
+use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use hyper::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 
+use super::ANSWER_BYTES_MAX;
 use super::access::Login;
 use super::location::{ClientLocation, connected};
 
@@ -35,6 +36,8 @@ pub struct Http {
 pub struct Answer {
     pub status: StatusCode,
     pub body: Bytes,
+    /// False if the body ended with the connection, which a killed server may have closed early.
+    pub is_whole: bool,
 }
 
 /// Why a request got no response.
@@ -73,12 +76,16 @@ impl Http {
         // Reuse the connection only after a complete response.
         let sender = self.open.take();
         let status = response.status();
-        let body = response.into_body().collect().await;
+        let has = |header| response.headers().contains_key(header);
+        let is_whole = has(CONTENT_LENGTH) || has(TRANSFER_ENCODING);
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX);
+        let body = body.collect().await;
         let body = body.map_err(|error| HttpError::InDoubt(error.to_string()))?;
         self.open = sender;
         Ok(Answer {
             status,
             body: body.to_bytes(),
+            is_whole,
         })
     }
 

@@ -178,6 +178,10 @@ fn in_url(value: &Json) -> String {
     text.bytes().map(encoded).collect()
 }
 
+/// The 4xx codes that servers and proxies also send after applying a write: a timeout, a conflict
+/// between replicas, a full quota, and nginx's code for a closed connection.
+const IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
+
 fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
     let (status, code) = (answer.status, answer.status.as_u16());
     let is_in = |codes: &Option<Vec<u16>>, default| {
@@ -188,9 +192,10 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
     if rules.declined.contains(&code) {
         return declined(status);
     }
+    let had_no_effect = status.is_client_error() && !IN_DOUBT.contains(&code);
     let result = if is_in(&rules.missing, call.is_read() && code == 404) {
         Some(Json::Null)
-    } else if is_in(&rules.unavailable, status.is_client_error()) {
+    } else if is_in(&rules.unavailable, had_no_effect) {
         return unavailable(status);
     } else if !status.is_success() {
         return in_doubt(call, status);
@@ -209,10 +214,12 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         None => "JSON",
     };
     let body = excerpt(&String::from_utf8_lossy(&answer.body));
-    in_doubt(
-        call,
-        format!("the response was {body}; expected `pointer` to lead to {expected}"),
-    )
+    let problem = format!("the response was {body}; expected `pointer` to lead to {expected}");
+    let is_cut_off = |error: serde_json::Error| error.is_eof() && !answer.is_whole;
+    match serde_json::from_slice::<Json>(&answer.body).is_err_and(is_cut_off) {
+        true => in_doubt(call, problem),
+        false => Outcome::Malformed(problem),
+    }
 }
 
 /// Extracts the result. Many stores hold only strings, so "7" counts as a number.
@@ -239,6 +246,7 @@ mod tests {
         let answer = Answer {
             status: StatusCode::from_u16(status).unwrap(),
             body: body.into(),
+            is_whole: false,
         };
         outcome_of(call, &toml::from_str(rules).unwrap(), &answer)
     }
@@ -251,7 +259,16 @@ mod tests {
         );
         assert_eq!(answered("", &READ, 404, ""), Outcome::Ok(Some(Value::Nil)));
         assert_eq!(answered("", &WRITE, 204, ""), Outcome::Ok(None));
-        assert!(matches!(answered("", &WRITE, 429, ""), Outcome::Fail(_)));
+        assert!(matches!(answered("", &WRITE, 403, ""), Outcome::Fail(_)));
+        for code in [408, 409, 429, 499] {
+            assert!(matches!(answered("", &WRITE, code, ""), Outcome::Info(_)));
+        }
+        // The server may have been killed after it sent the headers.
+        assert!(matches!(answered("", &READ, 200, ""), Outcome::Fail(_)));
+        assert!(matches!(
+            answered("", &READ, 200, "x"),
+            Outcome::Malformed(_)
+        ));
         assert!(matches!(answered("", &WRITE, 503, ""), Outcome::Info(_)));
         assert!(matches!(answered("", &READ, 503, ""), Outcome::Fail(_)));
         assert!(matches!(
@@ -268,7 +285,7 @@ mod tests {
     fn a_pointer_finds_the_result_and_a_wrong_pointer_is_not_an_empty_read() {
         let read = |rules| answered(rules, &READ, 200, r#"[{"v": "7"}]"#);
         assert_eq!(read("pointer = '/0/v'"), Outcome::Ok(Some(Value::Int(7))));
-        assert!(matches!(read("pointer = '/0/w'"), Outcome::Fail(_)));
+        assert!(matches!(read("pointer = '/0/w'"), Outcome::Malformed(_)));
         assert_eq!(
             answered("pointer = ''", &WRITE, 200, "false"),
             declined("the store answered false")

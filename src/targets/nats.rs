@@ -7,13 +7,13 @@ mod wire;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
-use faultbench_workloads::{Call, Outcome, ints};
+use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 use serde_json::{Value as Json, json};
 
 use super::drained::{Drained, in_time};
 use super::location::ClientLocation;
-use super::outcomes::{in_doubt, unavailable, unsupported};
+use super::outcomes::{in_doubt, stored, unavailable, unsupported};
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
@@ -220,7 +220,7 @@ async fn make(wire: &mut Wire, call: &Call, drained: &Drained) -> Result<Outcome
                 None => Err(format!("the publish request returned {stored}")),
             }
         }
-        Call::ReadSet => Ok(Outcome::Ok(Some(ints(&read_all(wire).await?)))),
+        Call::ReadSet => Ok(Outcome::Ok(Some(Value::List(read_all(wire).await?)))),
         Call::Dequeue => {
             // An error here is a definite failure, because unacknowledged messages are redelivered.
             let taken = match in_time(take(wire, 1)).await {
@@ -250,7 +250,7 @@ fn number(message: &Message) -> Result<i64, String> {
 }
 
 /// Every message of the stream, in order.
-async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
+async fn read_all(wire: &mut Wire) -> Result<Vec<Value>, String> {
     let consumer = json!({
         "stream_name": wire.subject,
         "config": {
@@ -272,7 +272,7 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<i64>, String> {
             expected = consumer["num_pending"].as_u64();
         } else {
             received += 1;
-            all.push(number(&message)?);
+            all.push(stored(&String::from_utf8_lossy(&message.body)));
         }
         if expected.is_some_and(|expected| received >= expected) {
             return Ok(all);

@@ -1,5 +1,6 @@
 //! Outcome constructors shared by all drivers.
 
+use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Failure, Outcome};
 
 /// The store was unreachable or unavailable. The operation definitely had no effect.
@@ -23,8 +24,11 @@ pub fn in_doubt(call: &Call, reason: impl ToString) -> Outcome {
 }
 
 pub fn unsupported(call: &Call) -> Outcome {
-    declined(format!(
-        "this target does not support the operation `{}`",
-        call.f()
-    ))
+    let reason = format!("this target does not support the operation `{}`", call.f());
+    Outcome::Fail(Failure::Unsupported(reason))
+}
+
+/// A stored number. Any other text is kept, so that the checker reports a value that nobody wrote.
+pub fn stored(text: &str) -> Value {
+    text.parse().map_or_else(|_| Value::str(text), Value::Int)
 }

@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use std::env;
 use std::ffi::OsString;
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
+use super::Target;
 use super::description::Description;
+use crate::topology::node::NodeId;
 
 /// Directories that contain server programs but are often missing from PATH, even for root.
 const SERVERS: &[&str] = &[
@@ -22,6 +26,13 @@ const VERSIONS: &[(&str, &str)] = &[("/usr/lib/postgresql", "bin")];
 
 /// The paths given with `--binary`, by program name.
 type Given = BTreeMap<String, PathBuf>;
+
+/// Programs that need no search. Set only in a guest, where a search would change the history.
+static FOUND: OnceLock<Given> = OnceLock::new();
+
+pub fn assume_found(programs: Given) {
+    FOUND.get_or_init(|| programs);
+}
 
 /// The directories to search, in order. Directories of `--binary` programs come first, because a
 /// database's tools must have the same version as its server.
@@ -71,6 +82,9 @@ pub fn find(
         let named = format!("--binary {name}={}: there is no such file", path.display());
         return Some(path.clone()).filter(is_file).ok_or(named);
     }
+    if let Some(path) = FOUND.get().and_then(|found| found.get(program)) {
+        return Ok(path.clone());
+    }
     if program.contains('/') {
         let path = dir.join(program);
         let path_shown = path.display();
@@ -90,6 +104,26 @@ pub fn find(
             };
             format!("cannot find {program}: {install}, or pass --binary {program}=PATH")
         })
+}
+
+impl Target {
+    /// Each program that the target file names, and where it is or how to install it.
+    pub(super) fn programs(&self) -> Vec<(String, Result<PathBuf, String>)> {
+        let nowhere = [Ipv4Addr::LOCALHOST];
+        let place = self.place(NodeId(0), &nowhere, Path::new("/"));
+        let find = |(program, package)| {
+            let name = self.render(program, &place);
+            let path = self.program(&name, package);
+            (name, path)
+        };
+        self.description.programs().map(find).collect()
+    }
+
+    /// The argument for [`assume_found`].
+    pub fn found_programs(&self) -> Given {
+        let found = |(name, path): (_, Result<_, _>)| Some((name, path.ok()?));
+        self.programs().into_iter().filter_map(found).collect()
+    }
 }
 
 impl Description {

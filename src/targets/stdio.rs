@@ -9,14 +9,14 @@ use std::io;
 use std::sync::Once;
 use std::time::Duration;
 
-use faultbench_workloads::{Call, Outcome};
+use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use super::location::{ClientLocation, Pipes};
 use super::outcomes::{declined, unavailable};
-use super::{NodeCommand, json};
+use super::{ANSWER_BYTES_MAX, NodeCommand, json};
 use crate::runner::client::{Client, Silence};
 use crate::topology::node::NodeId;
 
@@ -68,6 +68,9 @@ fn given<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Json>, D::Error> {
 
 /// How long a program may take to flush its output after stdin is closed.
 const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
+
+/// How the error for an unknown function starts. The second form is that of earlier skeletons.
+const UNSUPPORTED: [&str; 2] = ["unsupported", "the client has no operation"];
 
 /// The maximum length of program output quoted in an error.
 const QUOTED_CHARS_MAX: usize = 200;
@@ -200,11 +203,18 @@ impl Running {
             return (Outcome::ClientEnded(how), Json::Null);
         }
         let mut line = Vec::new();
-        let mut read = self.output.read_until(b'\n', &mut line).await;
+        let mut read = self.read_line(&mut line).await;
         while says_lost(&line) {
             self.has_lost_lock = true;
             line.clear();
-            read = self.output.read_until(b'\n', &mut line).await;
+            read = self.read_line(&mut line).await;
+        }
+        if line.len() > ANSWER_BYTES_MAX {
+            let how = format!(
+                "the client answered {request} with more than {ANSWER_BYTES_MAX} bytes; end each \
+                 answer with a newline"
+            );
+            return (Outcome::ClientBroken(how), Json::Null);
         }
         // The program may exit in the middle of a line.
         if read.is_err() || !line.ends_with(b"\n") {
@@ -217,6 +227,12 @@ impl Running {
             let how = format!("the client answered {request} with {line}: {problem}");
             (Outcome::ClientBroken(how), Json::Null)
         })
+    }
+
+    /// Reads at most one byte more than an answer may have.
+    async fn read_line(&mut self, line: &mut Vec<u8>) -> io::Result<usize> {
+        let mut limited = (&mut self.output).take(ANSWER_BYTES_MAX as u64 + 1);
+        limited.read_until(b'\n', line).await
     }
 
     /// Waits until the program reports that it has lost its lock.
@@ -266,6 +282,9 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), Str
         // As in histories, an error that starts with `unavailable` means that the store was
         // unavailable. Any other error means that the store declined the operation.
         Kind::Fail if answer.error.starts_with("unavailable") => unavailable(answer.error),
+        Kind::Fail if UNSUPPORTED.iter().any(|it| answer.error.starts_with(it)) => {
+            Outcome::Fail(Failure::Unsupported(answer.error))
+        }
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),
     };
@@ -298,6 +317,25 @@ mod tests {
         assert_eq!(refused, unavailable("unavailable: x"));
         let unknown = outcome(&write, r#"{"id":1,"type":"info","error":"timeout"}"#);
         assert_eq!(unknown, Outcome::Info("timeout".into()));
+    }
+
+    #[test]
+    fn an_unknown_function_is_not_declined() {
+        let line = r#"{"id":1,"type":"fail","error":"unsupported: cas"}"#;
+        let outcome = outcome(&Call::ReadSet, line);
+        assert!(matches!(outcome, Outcome::Fail(Failure::Unsupported(_))));
+    }
+
+    #[tokio::test]
+    async fn an_endless_answer_is_cut_off() {
+        let mut program = Running {
+            input: Box::new(tokio::io::sink()),
+            output: BufReader::new(Box::new(tokio::io::repeat(b'x'))),
+            has_lost_lock: false,
+            _life: Box::new(()),
+        };
+        let (answer, _) = program.ask(1, &Call::ReadSet).await;
+        assert!(matches!(answer, Outcome::ClientBroken(how) if how.contains("more than")));
     }
 
     #[tokio::test]

@@ -153,11 +153,9 @@ fn expression(call: &Call) -> Option<String> {
 }
 
 fn parse_outcome(call: &Call, answer: &str) -> Outcome {
-    let Ok(answer) = serde_json::from_str::<Json>(answer) else {
-        return in_doubt(
-            call,
-            format!("the server answered {answer:?}, which is not JSON"),
-        );
+    let answer = match serde_json::from_str::<Json>(answer) {
+        Ok(json) if holds_only_numbers(&json) || !call.is_read() => json,
+        _ => return Outcome::Malformed(format!("the server answered {answer:?}")),
     };
     let number = || answer.as_i64();
     let value = match call {
@@ -176,6 +174,16 @@ fn parse_outcome(call: &Call, answer: &str) -> Outcome {
         _ => None,
     };
     Outcome::Ok(value)
+}
+
+fn holds_only_numbers(answer: &Json) -> bool {
+    match answer {
+        Json::Array(all) => all.iter().all(holds_only_numbers),
+        Json::Number(number) => number.is_i64(),
+        Json::Null | Json::Bool(_) => true,
+        Json::Object(table) => table.is_empty(),
+        Json::String(_) => false,
+    }
 }
 
 /// Converts a JSON array or a single number to a list.

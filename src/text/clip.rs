@@ -15,6 +15,11 @@ pub fn clipped(shown: &dyn Display, chars: usize) -> String {
     clip.out
 }
 
+/// Escapes control and bidirectional characters, without shortening the text.
+pub fn escaped(text: &str) -> String {
+    clipped(&text, usize::MAX)
+}
+
 /// A writer that accepts a limited number of characters and then returns an error.
 struct Clip {
     out: String,

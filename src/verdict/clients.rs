@@ -58,7 +58,8 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
             facts.standstill
         )
     });
-    let slow = missed_pace(setting, facts).filter(|_| stood.is_none());
+    // More clients are no cure for a store that has stopped serving.
+    let slow = missed_pace(setting, facts).filter(|_| stood.is_none() && facts.has_recovered());
     let stuck = never_reconnected(facts);
     odd.into_iter()
         .chain(stuck)

@@ -1,16 +1,15 @@
 //! Checks that a run could have exposed a violation. Otherwise "valid" would be meaningless.
 //!
+//! - Everything that was [asked](super::asked) must have been shown.
 //! - Clients must have read enough values after an update, and after each kind of fault.
 //! - Clients must have called nodes on both sides of a partition.
 //! - The store must have served requests during at least one fault that left a majority of nodes
 //!   connected, if there were such faults.
 
-use std::collections::HashSet;
-
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
-use super::{Cause, Part, VerdictInputs};
-use crate::plan::Setting;
+use super::{Cause, Part, VerdictInputs, asked};
+pub use crate::compat::coverage::*;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::topology::Topology;
@@ -37,83 +36,48 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         return part;
     }
     part.add(Cause::NothingTested, nothing(findings));
-    let cut_short = findings.facts.and_then(interrupted).filter(|_| part.ok());
-    part.add(Cause::Interrupted, cut_short);
-    let statistics = findings.statistics.filter(|_| part.ok());
-    let is_drawn = findings.setting.is_some_and(|setting| setting.is_drawn());
-    let statistics = statistics.filter(|_| is_drawn);
-    if let Some(statistics) = statistics {
-        let read = (statistics.observations, OBSERVATIONS_MIN);
-        part.add(
-            Cause::TooFewReads,
-            too_few(read, "after an update", statistics),
-        );
-        if findings
-            .setting
-            .is_some_and(|setting| setting.custom_workload.is_some())
-        {
-            part.add(Cause::FunctionNeverSucceeded, never_succeeded(statistics));
-        }
-    }
-    let faults = findings.facts.map_or(&[][..], |facts| &facts.faults);
-    // A single fault may have no effect, so require only one observed fault of each requested kind.
-    // A random mix requests no particular kind, so any observed fault is enough.
-    let observed = faults.iter().filter(|fault| fault.observed());
-    let kinds: HashSet<&str> = observed.clone().map(|fault| fault.kind.as_str()).collect();
-    if findings.setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
+    let Some(facts) = findings.facts else {
         return part;
+    };
+    if part.ok() {
+        asked::length(&mut part, facts);
     }
-    let unseen = faults.iter().filter(|f| !kinds.contains(f.kind.as_str()));
-    part.add(
-        Cause::FaultNotObserved,
-        unseen.map(|fault| {
-            format!(
-                "fault {} ({}) was not observed: {}",
-                fault.id,
-                fault.plan,
-                fault.evidence.reason()
-            )
-        }),
-    );
-    if let Some(statistics) = statistics.filter(|_| part.ok()) {
-        let nodes = &findings.setting.map_or(Topology::of(0), Setting::topology);
-        let kinds = kinds.into_iter().map(|kind| {
-            let of_kind = observed.clone().filter(|fault| fault.kind == kind);
-            Kind::of(kind, of_kind, nodes, statistics)
-        });
-        let kinds: Vec<Kind<'_>> = kinds.collect();
-        for (cause, problem) in kinds.iter().filter_map(Kind::problem) {
-            part.add(cause, [problem]);
+    let shown = findings.setting.zip(findings.statistics);
+    let drawn = shown.filter(|(setting, _)| setting.is_drawn());
+    if let Some((setting, statistics)) = shown.filter(|_| part.ok()) {
+        asked::functions(&mut part, setting, facts, statistics);
+    }
+    if let Some((setting, statistics)) = drawn.filter(|_| part.ok()) {
+        let read = (statistics.observations, OBSERVATIONS_MIN);
+        match too_few(read, "after an update", statistics) {
+            Some(problem) => part.add(Cause::TooFewReads, [problem]),
+            None => asked::stored_data(&mut part, setting, statistics),
         }
-        part.add(Cause::NoFailover, unserved(&kinds).filter(|_| part.ok()));
+    }
+    asked::faults(&mut part, findings.setting, facts);
+    if part.ok() {
+        asked::ends(&mut part, facts);
+    }
+    if let Some((setting, statistics)) = drawn.filter(|(setting, _)| part.ok() && !setting.mixed) {
+        exposure(&mut part, &setting.topology(), facts, statistics);
     }
     part
 }
 
-fn interrupted(facts: &RunFacts) -> Option<String> {
-    let (seconds, issued) = (facts.load.as_secs_f64(), facts.issued);
-    facts.interrupted.then(|| {
-        format!(
-            "the run was interrupted after {seconds:.1} s and {issued} calls, before the end of \
-             its plan; no violation had shown by then"
-        )
-    })
-}
-
-/// A custom workload's function must succeed at least once if it is called this many times.
-const ATTEMPTS_MIN: u64 = 10;
-
-/// Reports functions that never succeeded. A client declines any function that it does not know, so
-/// a misspelled name would otherwise go unnoticed.
-fn never_succeeded(statistics: &Statistics) -> impl Iterator<Item = String> {
-    let functions = statistics.overall.functions.iter();
-    let failed = functions.filter(|function| function.ok == 0 && function.invoked >= ATTEMPTS_MIN);
-    failed.map(|function| {
-        format!(
-            "none of the {} calls to `{}` succeeded; check that the client supports this function",
-            function.invoked, function.f
-        )
-    })
+/// Checks that clients were active where and when each kind of fault could do harm.
+fn exposure(part: &mut Part, nodes: &Topology, facts: &RunFacts, statistics: &Statistics) {
+    let observed = facts.faults.iter().filter(|fault| fault.observed());
+    let kinds = asked::observed_kinds(&facts.faults)
+        .into_iter()
+        .map(|kind| {
+            let of_kind = observed.clone().filter(|fault| fault.kind == kind);
+            Kind::of(kind, of_kind, nodes, statistics)
+        });
+    let kinds: Vec<Kind<'_>> = kinds.collect();
+    for (cause, problem) in kinds.iter().filter_map(Kind::problem) {
+        part.add(cause, [problem]);
+    }
+    part.add(Cause::NoFailover, unserved(&kinds).filter(|_| part.ok()));
 }
 
 /// The shortest outage that counts as an effect of a fault.
@@ -151,10 +115,14 @@ fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
 
 fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> Option<String> {
     let calls = &statistics.overall.availability;
+    let advice = match calls.share() {
+        0.5.. => "Raise --rate or --time-limit",
+        _ => "Calls failed or timed out for most of the time; their errors are in the history",
+    };
     (read < least).then(|| {
         format!(
             "only {read} values were read {since}, but a verdict needs {least} ({} of {} calls \
-             were served). Raise --rate or --time-limit",
+             were served). {advice}",
             calls.served, calls.invoked
         )
     })

@@ -28,7 +28,7 @@ pub struct Explanation {
     /// The finding's summary, followed by a sentence about the faults at that time.
     pub text: String,
     pub operations: Vec<Operation>,
-    /// The usual cause of such a finding and its remedy, if the glossary has them.
+    /// The usual cause of such a finding and its remedy, if the evidence picks one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }
@@ -82,9 +82,9 @@ impl Context<'_> {
         }
         let subjects = subjects(&explanation.operations, finding);
         let title = &explanation.title;
-        let mut circumstances = self.circumstances(&subjects).into_iter();
+        let mut circumstances = self.circumstances(finding, &subjects).into_iter();
         let cause = circumstances.find_map(|it| glossary::usual_cause(&format!("{title} {it}")));
-        explanation.cause = cause.map(str::to_owned).or(explanation.cause);
+        explanation.cause = cause.map(str::to_owned);
         let wrong = || subjects.iter().filter(|op| op.wrong);
         let last = wrong().next_back();
         if let Some(leader) = last.and_then(|op| self.forwarded_to(op)) {
@@ -108,7 +108,7 @@ impl Explanation {
         Explanation {
             anomaly: finding.anomaly.to_owned(),
             title: title.to_owned(),
-            cause: glossary::usual_cause(title).map(str::to_owned),
+            cause: None,
             text: format!("{}.", finding.summary),
             operations: Vec::new(),
         }

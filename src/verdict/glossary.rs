@@ -53,7 +53,7 @@ pub fn anomaly_name(typed: &str) -> Result<String, String> {
     found.ok_or_else(|| names::missing("anomaly", typed, known()))
 }
 
-/// The usual cause of the finding with this title. Only the most common findings have an entry.
+/// The usual cause of a finding, given its title and its circumstance. Few findings have one.
 pub fn usual_cause(title: &str) -> Option<&'static str> {
     let matches = |titles: &str| titles.split("`, `").any(|it| it == title);
     rows("finding").find_map(|[titles, cause]| matches(titles).then_some(cause))

@@ -19,6 +19,8 @@ pub struct Part {
 #[non_exhaustive]
 pub enum Cause {
     Crashed,
+    /// The store sent a reply that does not fit its request.
+    Malformed,
     SetupFailed,
     NotRecovered,
     Unsettled,

@@ -9,7 +9,7 @@ use crate::targets;
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
-use crate::verdict::{Exit, Part, Verdict};
+use crate::verdict::{Cause, Exit, Part, Verdict};
 
 /// Describes the verdict of a run. For a violation, the caller appends [`evidence`].
 pub fn of_run(
@@ -48,10 +48,11 @@ pub fn of_run(
         Exit::Safety => format!(
             "{target}{} {} {faults}",
             options(setting),
-            violation(setting, with(Validity::Invalid), promise)
+            violation(setting, facts, with(Validity::Invalid), promise)
         ),
         Exit::Unknown => {
             let why = report.and_then(|report| report.unknown.as_deref());
+            let why = verdict.overload.as_deref().or(why);
             let why = why.unwrap_or("there is no history to check");
             format!("cannot decide whether {target} kept its promise of {promise}: {why}")
         }
@@ -60,6 +61,9 @@ pub fn of_run(
                 "{target} did not start: {}",
                 first_problem(&verdict.liveness)
             )
+        }
+        Exit::Liveness if matches!(verdict.cause(), Some(Cause::Crashed | Cause::Malformed)) => {
+            format!("{target} failed: {}", first_problem(&verdict.liveness))
         }
         Exit::Liveness => format!(
             "{target} did not serve when it had to: {}",
@@ -90,14 +94,21 @@ fn options(setting: &Setting) -> String {
     }
 }
 
+/// What the target's makers do not promise under the faults of this run.
+pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
+    let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
+    let families: Vec<&str> = begun.map(|fault| fault.family).collect();
+    targets::describe(&setting.target).map_or(Vec::new(), |target| target.caveats(&families))
+}
+
 /// Names the violated models. Says "broke its promise" only for models that the target promises.
-fn violation(setting: &Setting, mut broken: ModelSet, promise: &str) -> String {
+fn violation(setting: &Setting, facts: &RunFacts, mut broken: ModelSet, promise: &str) -> String {
     if broken.is_empty() {
         broken = models(&setting.consistency);
     }
     let promised = broken.without(unpromised(setting));
     // With an option such as `isolation=read-committed`, the usual promise may not apply.
-    let broke = if options(setting).is_empty() {
+    let broke = if options(setting).is_empty() && caveats(setting, facts).is_empty() {
         "broke its promise of"
     } else {
         "did not provide"

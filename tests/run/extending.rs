@@ -109,7 +109,7 @@ fn mistakes_in_faults_and_checks_do_not_blame_the_store() -> Outcome {
     let lab = lab(&["redis-server"])?;
     let file = "nodes = 1\nport = 6379\nworkloads = ['register']\nclient = 'resp'\nrecovery-deadline = '4s'
         process = [{ command = ['redis-server', '--protected-mode', 'no'], ready.tcp = '{ip}:{port}' }]
-        fault.mark = { begin = ['touch', 'mark'], end = ['true'], evidence = ['ls'] }
+        fault.mark = { begin = ['touch', 'mark'], end = ['true'], evidence = ['ls'], evidence-stays = true }
         check = [{ name = 'mine', command = ['sh', '-c', 'test ! -e mark || exit 0'] }]";
     let path = lab.path("mine.toml");
     for (text, by, exit, message) in [

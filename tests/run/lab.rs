@@ -100,7 +100,15 @@ impl Lab {
     }
 
     pub fn faultbench(&self, args: &[&str]) -> Ended {
-        let mut command = self.command(args);
+        self.finished(&mut self.command(args), args)
+    }
+
+    /// Like [`Lab::faultbench`], with another `PATH`.
+    pub fn with_path(&self, path: &str, args: &[&str]) -> Ended {
+        self.finished(self.command(args).env("PATH", path), args)
+    }
+
+    fn finished(&self, command: &mut Command, args: &[&str]) -> Ended {
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = child.spawn().unwrap();
         let pid = Pid::from_raw(child.id() as i32);
@@ -127,8 +135,11 @@ impl Lab {
     pub fn start(&self, args: &[&str]) -> Child {
         // Remove the link, so that the previous run is not mistaken for the new one.
         let _ = fs::remove_file(Path::new(&self.store()).join("latest"));
-        let mut command = self.command(&run_args(args));
-        command
+        self.in_background(&run_args(args))
+    }
+
+    pub fn in_background(&self, args: &[&str]) -> Child {
+        self.command(args)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()

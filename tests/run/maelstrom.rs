@@ -3,6 +3,7 @@
 pub mod node;
 
 use std::fs;
+use std::sync::OnceLock;
 
 use crate::lab::{Ended, Lab};
 use crate::schema;
@@ -15,6 +16,9 @@ pub const TESTS: &[Test] = tests![
     only_a_durable_node_survives_every_fault,
     timers_agree_with_the_network,
     limits_fail_the_run,
+    nodes_start_at_different_times,
+    committed_offsets_are_checked,
+    maelstroms_command_line_works,
     real_time_is_used_where_needed,
     protocol_errors_are_named,
     bad_options_are_usage_errors,
@@ -37,18 +41,22 @@ fn test(lab: &Lab, mode: &str, options: &str, code: i32) -> Ended {
 
 /// Skips the test if the host forbids fast-forwarding, because the runs would take minutes.
 pub fn lab() -> Result<Lab, Skipped> {
-    let lab = Lab::anywhere();
-    let run = lab.faultbench(&[
-        "maelstrom",
-        "-w",
-        "echo",
-        "--bin=/bin/true",
-        "--node-count=1",
-    ]);
-    if !cfg!(target_arch = "x86_64") || run.stdout.contains("PTRACE_SEIZE") {
+    static IS_ABLE: OnceLock<bool> = OnceLock::new();
+    let is_able = || {
+        let args = [
+            "maelstrom",
+            "-w",
+            "echo",
+            "--bin=/bin/true",
+            "--node-count=1",
+        ];
+        let run = Lab::anywhere().faultbench(&args);
+        cfg!(target_arch = "x86_64") && !run.stdout.contains("PTRACE_SEIZE")
+    };
+    if !IS_ABLE.get_or_init(is_able) {
         return skip("this host does not support fast-forwarding");
     }
-    Ok(lab)
+    Ok(Lab::anywhere())
 }
 
 fn assert_says(run: &Ended, parts: &[&str]) {
@@ -85,6 +93,42 @@ fn correct_nodes_pass_every_workload() -> Outcome {
         assert_eq!(results["messages"]["virtual_time"], true, "{results}");
         assert_eq!(schema::compare("", &results, &schema, &schema), Ok(()));
     }
+    Ok(())
+}
+
+fn nodes_start_at_different_times() -> Outcome {
+    test(
+        &lab()?,
+        "clock",
+        "-w unique-ids --node-count=5 --rate=100 --time-limit=500ms",
+        0,
+    );
+    Ok(())
+}
+
+fn committed_offsets_are_checked() -> Outcome {
+    let run = test(&lab()?, "wrong-commits", &format!("-w kafka {SMALL}"), 3);
+    assert_says(&run, &["offsets that clients committed"]);
+    Ok(())
+}
+
+/// The workload is optional, and the node's arguments need no `--`.
+fn maelstroms_command_line_works() -> Outcome {
+    let (lab, node) = (lab()?, std::env::current_exe().unwrap());
+    let script = format!("exec {} {} $1", node.display(), node::FLAG);
+    fs::write(lab.path("node.sh"), script).unwrap();
+    let script = lab.path("node.sh").display().to_string();
+    let args = [
+        "maelstrom",
+        "test",
+        "--seed=1",
+        "--bin",
+        "/bin/sh",
+        &script,
+        "lin-kv",
+    ];
+    let run = lab.faultbench(&Vec::from_iter(args.into_iter().chain(SMALL.split(' '))));
+    assert_says(&run, &["exit Some(0)", "a linearizable register"]);
     Ok(())
 }
 

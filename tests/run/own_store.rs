@@ -35,7 +35,7 @@ struct Node<const HASTY: bool> {
 
 /// A client request forwarded between nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Asked(Op);
+pub struct Asked(Op);
 
 impl Message for Asked {
     type Reply = Reply;
@@ -43,7 +43,7 @@ impl Message for Asked {
 
 /// This store has no planted bugs.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-enum NoBug {}
+pub enum NoBug {}
 
 impl Bug for NoBug {
     const ALL: &'static [BugKind] = &[];

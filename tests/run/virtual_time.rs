@@ -10,6 +10,7 @@ pub const TESTS: &[Test] = tests![
     a_violation_of_etcd_repeats_exactly,
     a_custom_fault_is_shrunk_with_one_run_per_candidate,
     an_endless_loop_is_interrupted_and_reported,
+    redis_runs_with_a_fake_clock_and_any_path,
     impossible_requests_are_refused,
 ];
 
@@ -24,6 +25,23 @@ fn expect(ended: &Ended, code: i32, text: &str) {
         ended.code == Some(code) && ended.to_string().contains(text),
         "expected {text}: {ended}"
     );
+}
+
+/// Redis has no signal stack, unlike programs in Go and Rust.
+fn redis_runs_with_a_fake_clock_and_any_path() -> Outcome {
+    let lab = with_kernel(&["redis-server"])?;
+    let target = "nodes = 1\nport = 6379\nworkloads = ['register']\nclient = 'resp'\n[[process]]
+command = ['sh', '-c', 'exec redis-server --protected-mode no']\nready.tcp = '{ip}:{port}'";
+    fs::write(lab.path("redis.toml"), target).unwrap();
+    let run = "run --virtual -t redis.toml -w register --nemesis clock --time-limit 3s --seed 1";
+    let history = |before: &str| {
+        let path = format!("{before}{}", std::env::var("PATH").unwrap());
+        let ended = lab.with_path(&path, &Vec::from_iter(run.split(' ')));
+        expect(&ended, 0, "observed fault");
+        ended.results()["virtual_time"]["history"].clone()
+    };
+    assert_eq!(history(""), history("/usr/local/bin:/no/such/directory:"));
+    Ok(())
 }
 
 fn a_violation_of_etcd_repeats_exactly() -> Outcome {

@@ -220,6 +220,16 @@ fn run_limits() -> String {
             "MiB",
         ),
         (
+            "size of a client program's answer or an HTTP response",
+            faultbench::targets::ANSWER_BYTES_MAX as u64 >> 20,
+            "MiB",
+        ),
+        (
+            "size of a node's or client's log",
+            faultbench::backend::log_limit::LOG_BYTES_MAX >> 20,
+            "MiB",
+        ),
+        (
             "size of a model program's answer",
             faultbench::analysis::model_program::ANSWER_BYTES_MAX >> 20,
             "MiB",

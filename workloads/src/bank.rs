@@ -66,6 +66,16 @@ impl Workload for Bank {
         vec![transfer, self.read_all()]
     }
 
+    /// Each round tries another account, because an account may be empty.
+    fn final_updates(&self, n: u64) -> Vec<Call> {
+        let from = n as i64 % self.accounts;
+        vec![Call::Transfer {
+            from,
+            to: (from + 1) % self.accounts,
+            amount: 1,
+        }]
+    }
+
     fn probe(&self) -> Call {
         self.read_all()
     }

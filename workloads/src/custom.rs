@@ -1,5 +1,7 @@
 //! User-defined workloads: the `[workload.NAME]` tables of a target file.
 
+use std::collections::BTreeSet;
+
 use faultbench_checkers::registry::CUSTOM;
 use proptest::prelude::*;
 use proptest::strategy::{Union, ValueTree};
@@ -139,9 +141,28 @@ impl Pattern {
     }
 }
 
-/// Generates one call from each pattern.
-fn draw(patterns: &[Pattern], last_unique: &mut i64) -> Result<Vec<Call>, String> {
+/// Picks the first of `calls` for each function that is not among the final reads. A queue is then
+/// drained again, or its new elements would count as lost.
+pub fn as_final_updates(calls: Vec<Call>, final_reads: &[Call]) -> Vec<Call> {
+    let mut seen: BTreeSet<&str> = final_reads.iter().map(Call::f).collect();
+    let updates = calls.into_iter().filter(|call| !call.is_read());
+    let mut updates: Vec<Call> = updates.filter(|call| seen.insert(call.f())).collect();
+    updates.extend(
+        final_reads
+            .iter()
+            .filter(|call| call.f() == "drain")
+            .cloned(),
+    );
+    updates
+}
+
+/// Generates one call from each pattern. Successive rounds give different calls.
+fn draw(patterns: &[Pattern], last_unique: &mut i64, round: u64) -> Result<Vec<Call>, String> {
+    const DISTINCT_ROUNDS: u64 = 64;
     let mut runner = TestRunner::deterministic();
+    for _ in 0..round % DISTINCT_ROUNDS {
+        runner.new_rng();
+    }
     let call = |pattern: &Pattern| {
         let tree = pattern.calls(last_unique)?.new_tree(&mut runner);
         Ok(tree.map_err(|reason| reason.to_string())?.current())
@@ -169,11 +190,11 @@ impl CustomWorkload {
         let mut last_unique = 0;
         let mut for_each_key = |patterns: &[Pattern]| {
             let patterns: Result<Vec<_>, _> = patterns.iter().map(Pattern::for_each_key).collect();
-            draw(&patterns?.concat(), &mut last_unique)
+            draw(&patterns?.concat(), &mut last_unique, 0)
         };
         let (setup, final_reads) = (for_each_key(&self.setup)?, for_each_key(&self.final_reads)?);
         let uniques_before = last_unique;
-        let examples = draw(&ops, &mut last_unique)?;
+        let examples = draw(&ops, &mut last_unique, 0)?;
         Ok(Box::new(Validated {
             ops,
             setup,
@@ -221,6 +242,12 @@ impl Workload for Validated {
         self.final_reads.clone()
     }
 
+    fn final_updates(&self, n: u64) -> Vec<Call> {
+        let mut last_unique = self.uniques_before + n as i64 * self.uniques_per_call;
+        let calls = draw(&self.ops, &mut last_unique, n).expect("`build` checked the rules");
+        as_final_updates(calls, &self.final_reads)
+    }
+
     fn probe(&self) -> Call {
         self.final_reads[0].clone()
     }
@@ -236,8 +263,6 @@ impl Workload for Validated {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use serde_json::json;
 
     use super::*;

@@ -8,6 +8,7 @@ mod answer;
 pub mod bank;
 pub mod breaker;
 pub mod call;
+pub mod closing;
 pub mod counter;
 pub mod custom;
 pub mod kv_mixed;

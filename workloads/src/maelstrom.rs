@@ -180,6 +180,10 @@ impl Workload for Exercise {
         }
     }
 
+    fn converges(&self) -> bool {
+        self.kind.converges()
+    }
+
     fn probe(&self) -> Call {
         match self.kind {
             Kind::Echo => Call::Echo { number: 0 },

@@ -11,6 +11,8 @@ pub enum Outcome {
     Fail(Failure),
     /// The call may have taken effect, or may do so later. This is the safe choice when unsure.
     Info(String),
+    /// The store answered, but not with what the call returns. The outcome is unknown.
+    Malformed(String),
     /// The client exited without responding, perhaps because its node died. The outcome is unknown.
     ClientEnded(String),
     /// The client failed to start or sent an invalid response. This is not the store's fault, and
@@ -26,12 +28,16 @@ pub enum Failure {
     Declined(String),
     /// The store was unreachable or unable to serve this client.
     Unavailable(String),
+    /// The client does not have this function, so the store was never asked.
+    Unsupported(String),
 }
 
 impl Failure {
     pub fn reason(&self) -> &str {
         match self {
-            Failure::Declined(reason) | Failure::Unavailable(reason) => reason,
+            Failure::Declined(reason)
+            | Failure::Unavailable(reason)
+            | Failure::Unsupported(reason) => reason,
         }
     }
 }

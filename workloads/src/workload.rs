@@ -54,6 +54,20 @@ pub trait Workload: Sync + Send {
         vec![self.probe()]
     }
 
+    /// Whether only the final reads must be up to date. They are then marked in the history.
+    fn converges(&self) -> bool {
+        false
+    }
+
+    /// The calls that show, at the end of a run, that the store still accepts every kind of update.
+    /// A healthy store accepts them in this order. Each round gets its own `n`, which no call of
+    /// the load has.
+    fn final_updates(&self, n: u64) -> Vec<Call> {
+        let examples = self.examples().into_iter();
+        let updates = examples.filter(|call| !call.is_read() || call.is_stream());
+        updates.map(|call| call.fresh(n)).collect()
+    }
+
     /// A cheap call that tests whether a node is serving. A declined call counts as served.
     fn probe(&self) -> Call;
 

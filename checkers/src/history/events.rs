@@ -66,15 +66,18 @@ pub enum Phase {
     Recover,
     /// Clients read the final state.
     FinalReads,
+    /// Clients make one more update of each kind.
+    FinalUpdates,
 }
 
 impl Phase {
-    pub const NAMES: [(Phase, &'static str); 5] = [
+    pub const NAMES: [(Phase, &'static str); 6] = [
         (Phase::Setup, "setup"),
         (Phase::Load, "load"),
         (Phase::Heal, "heal"),
         (Phase::Recover, "recover"),
         (Phase::FinalReads, "final-reads"),
+        (Phase::FinalUpdates, "final-updates"),
     ];
 
     pub fn name(self) -> &'static str {

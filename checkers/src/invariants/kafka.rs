@@ -6,7 +6,8 @@
 //!
 //! The anomalies are:
 //! - an offset with two values (`inconsistent-offsets`), or a value at two offsets (`duplicate`);
-//! - an acknowledged message that was never polled, though a later message was (`lost-write`);
+//! - an acknowledged message that was never polled, though a later message was, or that the
+//!   [final polls](finals) do not deliver (`lost-write`);
 //! - a poll that returns a message that was never sent (`thin-air-read`), a message whose send
 //!   failed (`G1a`), or its own transaction's uncommitted message (`precommitted-read`);
 //! - a consumer that goes back (`nonmonotonic-poll`) or skips a message (`poll-skip`), with the
@@ -21,6 +22,7 @@
 
 mod consumers;
 mod cycles;
+mod finals;
 mod history;
 mod order;
 
@@ -59,6 +61,10 @@ impl Checker for Kafka {
         self.history.take(call, op)
     }
 
+    fn event(&mut self, op: &Op) {
+        self.history.timeline.push(op);
+    }
+
     fn finish(mut self: Box<Self>, budget: &Budget) -> Report {
         self.history.finish();
         let mut report = Report::new("kafka", "logs without lost, repeated or reordered messages");
@@ -81,9 +87,10 @@ impl Checker for Kafka {
 
 fn judge(history: &History, found: &mut Found, budget: &Budget) -> Result<(), Exhausted> {
     let mut meter = budget.meter();
-    let orders = Orders::new(history, &mut meter)?;
+    let mut orders = Orders::new(history, &mut meter)?;
     orders.offsets(history, found);
     orders.lost(history, found, &mut meter)?;
+    finals::judge(history, &orders, found, &mut meter)?;
     orders.dirty(history, found, &mut meter)?;
     consumers::judge(history, &orders, found, &mut meter)?;
     cycles::judge(history, &orders, found, &mut meter)

@@ -4,6 +4,9 @@
 //! read returns it. Every read that starts later must contain the element. A known element is
 //! *lost* if it disappears permanently, and *stale* if it is missing only temporarily. For a
 //! linearizable set, a single [order] of all `add` operations must also explain the reads.
+//!
+//! Each node's last final read must contain every acknowledged element. An element that it lacks
+//! is lost, even if other nodes have it.
 
 mod elements;
 mod explain;
@@ -41,6 +44,7 @@ const BEFORE_ALL: u32 = 0;
 pub struct Set {
     linearizable: bool,
     keys: Interner,
+    replicas: Interner,
     sets: Vec<OneSet>,
     /// Pending calls, by number.
     open: FxHashMap<usize, Call>,
@@ -59,6 +63,8 @@ struct Call {
     begin: Moment,
     /// The element added; `None` for a read.
     element: Option<u32>,
+    /// For a final read, its node, or its process if the history names no nodes.
+    replica: Option<u32>,
 }
 
 impl Set {
@@ -66,6 +72,7 @@ impl Set {
         Set {
             linearizable: params.linearizable,
             keys: Interner::default(),
+            replicas: Interner::default(),
             sets: Vec::new(),
             open: FxHashMap::default(),
             timeline: Timeline::default(),
@@ -81,10 +88,15 @@ impl Set {
         let set = slot(&mut self.sets, key as usize);
         self.linearizable &= op.f != BROADCAST && !op.is_final;
         let element = (op.f != "read").then(|| set.attempt(&op.value));
+        let replica = self.timeline.is_final_read(op).then(|| {
+            let node = op.node.as_deref().map(Value::str);
+            self.replicas.intern(&node.unwrap_or(call.process.into()))
+        });
         let begun = Call {
             key,
             begin,
             element,
+            replica,
         };
         self.open.insert(call.number, begun);
     }
@@ -122,7 +134,7 @@ impl Set {
             }
             (Some(element), OpType::Fail) => set.refuse(element, ReportedFailure::of(op)),
             (None, OpType::Ok) => {
-                set.read(call.begin, now, shown);
+                set.read(call.begin, now, shown, call.replica);
                 self.reads_ok += 1;
             }
             _ => {}
@@ -231,5 +243,7 @@ fn severity(anomaly: &str) -> usize {
         .unwrap_or(ANOMALIES.len())
 }
 
+#[cfg(test)]
+mod final_reads;
 #[cfg(test)]
 mod tests;

@@ -97,6 +97,40 @@ impl Observer {
     }
 }
 
+/// Tells whether reads return stored data: nothing, always the same, or different values.
+#[derive(Debug, Default)]
+pub(super) enum Variety {
+    #[default]
+    Nothing,
+    Always(Value),
+    Several,
+}
+
+impl Variety {
+    pub(super) fn note(&mut self, op: &Op) {
+        if matches!(self, Variety::Several) || op.kind != OpType::Ok || op.f != "read" {
+            return;
+        }
+        let values = op.value.as_items();
+        let values = values.unwrap_or(std::slice::from_ref(&op.value));
+        for value in values.iter().filter(|value| !value.is_nil()) {
+            match self {
+                Variety::Nothing => *self = Variety::Always(value.clone()),
+                Variety::Always(first) if first == value => {}
+                _ => return *self = Variety::Several,
+            }
+        }
+    }
+
+    pub(super) fn count(&self) -> u8 {
+        match self {
+            Variety::Nothing => 0,
+            Variety::Always(_) => 1,
+            Variety::Several => 2,
+        }
+    }
+}
+
 /// Counts the reads and writes in a list of micro-operations.
 fn of_transaction(value: &Value) -> Option<(u64, u64)> {
     let (reads, all) = match value {

@@ -6,6 +6,7 @@ use tokio::time::timeout;
 
 use super::command::NotReady;
 use super::nodes::{Nodes, READY_POLL};
+use super::probe::PROBE_TIMEOUT;
 use super::{Cluster, log};
 use crate::targets::description::Start;
 use crate::topology::node::NodeId;
@@ -56,12 +57,12 @@ impl Cluster {
         for process in 0..self.target.description.process.len() {
             let in_order = self.target.description.process[process].start == Start::InOrder;
             for node in self.all() {
+                self.await_process(node, process);
                 self.start_process(node, process)?;
                 if in_order {
                     self.until_serves(node, process, deadline).await?;
-                    // The node may have copied data from nodes that started earlier. Sync its disk
-                    // so that the copy survives a power cut. We do this only for servers that start
-                    // in order; servers that start in parallel must sync their own files.
+                    // The node may have copied data from nodes that started earlier. That copy
+                    // survives even a strict power cut.
                     self.disks.sync(node)?;
                 }
             }
@@ -70,7 +71,9 @@ impl Cluster {
             }
             self.set_up_after(process, deadline).await?;
         }
+        self.show_awaited("the store to accept clients".to_owned());
         self.until_prepared(deadline).await?;
+        self.show_awaited("the nodes to agree on a leader".to_owned());
         while self.target.says_leader()
             && let Err(why) = self.one_leads().await
         {
@@ -79,7 +82,17 @@ impl Cluster {
                 .wait("the nodes did not agree on a leader", why.into())
                 .await?;
         }
+        self.all()
+            .try_for_each(|node| self.disks.sync_start(node))?;
         Ok(start.elapsed())
+    }
+
+    fn show_awaited(&self, what: String) {
+        *self.awaited.lock() = Some(what);
+    }
+
+    fn await_process(&self, node: NodeId, process: usize) {
+        self.show_awaited(format!("{} to become ready", self.name(node, process)));
     }
 
     /// Waits until the resources that clients need have been created. Tries every node, because we
@@ -125,7 +138,11 @@ impl Cluster {
         process: usize,
         deadline: Deadline,
     ) -> Result<(), String> {
-        while let Err(not_yet) = self.serves(node, process).await {
+        self.await_process(node, process);
+        let mut within = PROBE_TIMEOUT;
+        while let Err(not_yet) = self.serves(node, process, &mut within).await {
+            let left = deadline.within.saturating_sub(deadline.start.elapsed());
+            within = within.min(left.max(PROBE_TIMEOUT));
             self.check_no_exits()?;
             let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;
@@ -137,6 +154,7 @@ impl Cluster {
     async fn set_up_after(&self, process: usize, deadline: Deadline) -> Result<(), String> {
         for step in &self.target.description.process[process].setup {
             for node in self.all().filter(|node| step.on.includes(node.0)) {
+                self.show_awaited(format!("the setup of {node}"));
                 while let Err(not_yet) = self.task(node, &step.command)?.run_async().await {
                     self.check_no_exits()?;
                     deadline.wait("the setup did not succeed", not_yet).await?;
@@ -147,9 +165,7 @@ impl Cluster {
     }
 
     fn check_no_exits(&self) -> Result<(), String> {
-        match self.ended().into_iter().next() {
-            Some((_, crash)) => Err(crash),
-            None => Ok(()),
-        }
+        let first = self.ended().into_iter().next();
+        first.map_or(Ok(()), |(crash, _)| Err(crash))
     }
 }

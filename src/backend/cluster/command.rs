@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::slice;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+
+use parking_lot::{RwLock, RwLockWriteGuard};
 
 use super::clocks::Clocks;
 use super::{Cluster, log};
@@ -43,10 +45,42 @@ impl From<String> for NotReady {
     }
 }
 
+/// The commands that are running on one node.
+#[derive(Default)]
+pub struct RunningCommands {
+    /// Each command holds a read lock.
+    lock: RwLock<()>,
+    /// A command ends when this number changes.
+    generation: AtomicU64,
+}
+
+impl RunningCommands {
+    /// Kills the commands. No other command starts until the result is dropped.
+    pub fn end_all(&self) -> RwLockWriteGuard<'_, ()> {
+        loop {
+            self.generation.fetch_add(1, Ordering::Relaxed);
+            if let Some(guard) = self.lock.try_write_for(10 * COMMAND_POLL) {
+                return guard;
+            }
+        }
+    }
+}
+
+/// Ends a command whose result is no longer awaited.
+struct Abandon(Arc<AtomicBool>);
+
+impl Drop for Abandon {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 /// A command that is ready to run on a node. It can be started from any thread.
 pub struct NodeTask {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
+    running: Arc<RunningCommands>,
+    is_abandoned: Arc<AtomicBool>,
     node: NodeId,
     command: NodeCommand,
     /// The user that the command appears to run as; the current user if `None`.
@@ -71,7 +105,10 @@ impl NodeTask {
                     .is_some_and(|code| NOT_EXECUTED.contains(&code));
                 Err(self.failed(missing, &format!("it ended with {status}")))
             }
-            None => Err(self.failed(false, &format!("timed out after {:?}", self.within))),
+            None => Err(self.failed(
+                false,
+                &format!("timed out after {:?} or was killed", self.within),
+            )),
         }
     }
 
@@ -121,15 +158,21 @@ impl NodeTask {
             .unwrap_or_else(|binary| binary.as_bytes().escape_ascii().to_string()))
     }
 
-    /// Starts the command and waits for it to exit. Returns `None` on timeout.
+    /// Starts the command and waits for it to exit. Returns `None` if it had to be killed.
     fn wait(&self, spawn: Spawn<'_>) -> Result<Option<ExitStatus>, NotReady> {
+        let _running = self.running.lock.read();
+        let generation = || self.running.generation.load(Ordering::Relaxed);
+        let first = generation();
         let mut process = spawn
             .start()
             .map_err(|error| self.failed(true, &error.to_string()))?;
         let start = Instant::now();
         loop {
+            let is_wanted = generation() == first && !self.is_abandoned.load(Ordering::Relaxed);
             match process.try_exit_status() {
-                Ok(None) if start.elapsed() <= self.within => std::thread::sleep(COMMAND_POLL),
+                Ok(None) if is_wanted && start.elapsed() <= self.within => {
+                    std::thread::sleep(COMMAND_POLL)
+                }
                 ended => return ended.map_err(|error| self.failed(false, &error.to_string())),
             }
         }
@@ -168,8 +211,17 @@ impl NodeTask {
 
     /// Calls [`Self::run`] on a blocking thread.
     pub async fn run_async(self) -> Result<(), NotReady> {
-        let ended = tokio::task::spawn_blocking(move || self.run()).await;
-        ended.unwrap_or_else(|error| Err(error.to_string().into()))
+        self.in_background(|task| task.run()).await?
+    }
+
+    /// Calls `run` on a blocking thread. Dropping the future kills the command.
+    pub async fn in_background<T: Send + 'static>(
+        self,
+        run: impl FnOnce(NodeTask) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let _abandon = Abandon(Arc::clone(&self.is_abandoned));
+        let ended = tokio::task::spawn_blocking(move || run(self)).await;
+        ended.map_err(|error| error.to_string())
     }
 }
 
@@ -182,6 +234,8 @@ impl Cluster {
         Ok(NodeTask {
             fabric: Arc::clone(&self.fabric),
             clocks: Arc::clone(&self.clocks),
+            running: Arc::clone(&member.commands),
+            is_abandoned: Arc::default(),
             node,
             command: self.target.command(argv, &place)?,
             user: None,

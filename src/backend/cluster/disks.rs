@@ -54,6 +54,16 @@ impl Disks {
         synced.map_err(|error| format!("cannot sync the disk of {node}: {error}"))
     }
 
+    /// Keeps what the node has written while the cluster started. Does nothing in a run with strict
+    /// power cuts, which test that the node has synced the names of its first files.
+    pub fn sync_start(&self, node: NodeId) -> Result<(), String> {
+        let is_strict = self
+            .0
+            .as_ref()
+            .is_ok_and(|disks| disks[node.0].has_strict_names());
+        if is_strict { Ok(()) } else { self.sync(node) }
+    }
+
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Fails if the node has no virtual disk.
     pub fn trouble(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
@@ -63,9 +73,10 @@ impl Disks {
         Ok(health.met())
     }
 
-    pub fn is_sick(&self, node: NodeId) -> bool {
+    /// Whether a fault makes file operations fail.
+    pub fn is_failing(&self, node: NodeId) -> bool {
         let disks = self.0.as_ref();
-        disks.is_ok_and(|disks| !disks[node.0].health().is_good())
+        disks.is_ok_and(|disks| disks[node.0].health().is_failing())
     }
 
     pub fn heal_all(&self) {
@@ -103,6 +114,8 @@ impl Cluster {
         let Some(killed) = self.members[node.0].lock().kill(node)? else {
             return Ok(None);
         };
+        // The target's commands run on the node too, and would keep its disk in use.
+        let _no_commands = self.members[node.0].commands.end_all();
         let forgotten = disks[node.0].cut_power(tear);
         let forgotten = forgotten.map_err(|error| format!("the disk of {node}: {error}"))?;
         let observed = match forgotten {

@@ -21,7 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use faultbench_workloads::Workload;
+use faultbench_workloads::{Call, Workload};
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -229,6 +229,10 @@ impl System for Hosts {
         let log = self.clients.logs.join(node.to_string()).join(CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn supports(&self, call: &Call) -> bool {
+        self.target.description.supports(call)
     }
 
     fn checks(&self) -> Vec<CheckRules> {

@@ -34,11 +34,36 @@ pub fn excerpt(texts: &[String]) -> String {
             shown.push(line);
         }
     }
-    let shown = shown.iter().rev();
-    shown
+    quoted(shown.into_iter().rev())
+}
+
+fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    lines
         .map(|line| line.chars().take(SHOWN_LINE_CHARS).collect::<String>())
         .map(|line| format!("\n    | {line}"))
         .collect()
+}
+
+/// How the runtimes of Go and Rust begin the report of a panic, and what libc prints for a failed
+/// assertion.
+const PANIC_MARKS: [&str; 4] = ["panic: ", "fatal error: ", " panicked at ", ": Assertion "];
+/// A panic is looked for in this many bytes at the end of a log. Its backtrace may be long.
+const PANIC_BYTES: u64 = 1 << 20;
+
+pub fn is_panic(line: &str) -> bool {
+    let (first, anywhere) = PANIC_MARKS.split_at(2);
+    first.iter().any(|mark| line.starts_with(mark)) || anywhere.iter().any(|it| line.contains(it))
+}
+
+/// Formats the first lines of a panic, if a log has one after its position in `starts`.
+pub fn panic_excerpt(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<String> {
+    logs.iter().zip(starts).find_map(|(log, start)| {
+        let written = log.metadata().ok()?.len().saturating_sub(start);
+        let text = end_of(log, written.min(PANIC_BYTES));
+        let lines = text.lines().skip_while(|line| !is_panic(line));
+        let lines = lines.filter(|line| !line.trim().is_empty());
+        Some(quoted(lines.take(SHOWN_LINES))).filter(|lines| !lines.is_empty())
+    })
 }
 
 /// Chooses the log to mention in an error. Prefers stderr, unless all the output went to stdout.
@@ -86,6 +111,21 @@ mod tests {
         let excerpt = excerpt(&lines.join("\n"));
         assert!(excerpt.ends_with("| line 99, 0 errors"), "{excerpt}");
         assert_eq!(excerpt.trim().lines().count(), SHOWN_LINES);
+    }
+
+    #[test]
+    fn only_a_panic_of_the_last_start_counts() {
+        let dir = tempfile::tempdir().unwrap();
+        let logs = ["stdout.log", "stderr.log"].map(|log| dir.path().join(log));
+        let earlier = "panic: full\n\ngoroutine 1\n";
+        std::fs::write(
+            &logs[1],
+            format!("{earlier}error: no space; avoiding a panic: bye\n"),
+        )
+        .unwrap();
+        let excerpt = panic_excerpt(&logs, [0, 0]).unwrap();
+        assert!(excerpt.starts_with("\n    | panic: full\n    | goroutine 1"));
+        assert_eq!(panic_excerpt(&logs, [0, earlier.len() as u64]), None);
     }
 
     #[test]

@@ -3,14 +3,18 @@
 use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::command::RunningCommands;
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
+use crate::runner::client::CpuUse;
 use crate::topology::node::NodeId;
 
 const EXIT_POLL: Duration = Duration::from_millis(2);
@@ -18,12 +22,29 @@ const EXIT_POLL: Duration = Duration::from_millis(2);
 pub struct Member {
     dir: PathBuf,
     state: Mutex<State>,
+    pub commands: Arc<RunningCommands>,
+}
+
+/// A process that ended by itself.
+pub struct Exit {
+    pub process: usize,
+    pub status: Result<ExitStatus, ProcessError>,
+    /// The sizes of the stdout and stderr logs when the process started.
+    pub log_starts: [u64; 2],
+}
+
+impl Exit {
+    pub fn how(&self) -> String {
+        let status = self.status.as_ref();
+        status.map_or_else(ToString::to_string, ToString::to_string)
+    }
 }
 
 #[derive(Default)]
 pub struct State {
     /// Running processes, in the order of the target file.
     processes: Vec<Option<Process>>,
+    log_starts: Vec<[u64; 2]>,
     paused: bool,
     /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
     ending: bool,
@@ -44,11 +65,13 @@ impl Member {
             .map_err(|error| format!("cannot create {} for {node}: {error}", data.display()))?;
         let state = State {
             processes: (0..processes).map(|_| None).collect(),
+            log_starts: vec![[0; 2]; processes],
             ..State::default()
         };
         Ok(Member {
             dir,
             state: Mutex::new(state),
+            commands: Arc::default(),
         })
     }
 
@@ -69,11 +92,17 @@ impl Member {
     /// Sends SIGTERM, then SIGKILL if the node has not exited after `within`. Releases the mutex
     /// while waiting. Returns `None` if the node was already down or another fault killed it first.
     pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
-        let cannot = |error| format!("cannot stop {node}: {error}");
         let asked = Instant::now();
-        self.lock().ask_to_end().map_err(cannot)?;
-        while self.lock().is_ending().map_err(cannot)? && asked.elapsed() < within {
-            thread::sleep(EXIT_POLL);
+        let waited = || {
+            self.lock().ask_to_end()?;
+            while self.lock().is_ending()? && asked.elapsed() < within {
+                thread::sleep(EXIT_POLL);
+            }
+            Ok::<_, ProcessError>(())
+        };
+        // Go on after an error, because a node that stays half stopped would not be started again.
+        if let Err(error) = waited() {
+            tracing::warn!("cannot stop {node} gracefully: {error}");
         }
         let mut state = self.lock();
         if state.ending { state.kill(node) } else { Ok(None) }
@@ -93,7 +122,8 @@ impl State {
         self.processes.iter_mut().flatten()
     }
 
-    pub fn started(&mut self, process: usize, started: Process) {
+    pub fn started(&mut self, process: usize, started: Process, log_starts: [u64; 2]) {
+        self.log_starts[process] = log_starts;
         if self.is_down() {
             self.paused = false;
             self.incarnation += 1;
@@ -102,10 +132,8 @@ impl State {
     }
 
     fn ask_to_end(&mut self) -> Result<(), ProcessError> {
-        self.running()
-            .try_for_each(|process| process.ask_to_end())?;
         self.ending = !self.is_down();
-        Ok(())
+        self.running().try_for_each(|process| process.ask_to_end())
     }
 
     /// Whether any process is still running after SIGTERM.
@@ -119,6 +147,7 @@ impl State {
 
     /// Kills all remaining processes and describes how they exited; `None` if the node was down.
     pub fn kill(&mut self, node: NodeId) -> Result<Option<String>, String> {
+        (self.paused, self.ending) = (false, false);
         let mut observed = Vec::new();
         for process in &mut self.processes {
             let Some(mut process) = process.take() else {
@@ -133,7 +162,6 @@ impl State {
             let pid = process.pid();
             observed.push(format!("{node} (pid {pid}{others}) {}", killed.status));
         }
-        (self.paused, self.ending) = (false, false);
         Ok((!observed.is_empty()).then(|| observed.join(", ")))
     }
 
@@ -195,6 +223,15 @@ impl State {
             .map_err(|e| e.to_string())
     }
 
+    pub fn cpu_use(&self) -> CpuUse {
+        let running = self.processes.iter().flatten();
+        let times = running.filter_map(|process| process.scheduling().ok());
+        times.fold(CpuUse::default(), |sum, [ran, waited]| CpuUse {
+            ran: sum.ran + ran,
+            waited: sum.waited + waited,
+        })
+    }
+
     /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
     /// during a pause fault.
     pub fn hold_back(&mut self, node: NodeId, back: bool) -> Result<(), String> {
@@ -243,21 +280,26 @@ impl State {
             .map_err(|error| error.to_string())
     }
 
-    /// Removes the processes that exited unexpectedly. Returns the index and exit status of each.
-    /// Ignores exits after SIGTERM, because [`Member::stop`] handles them.
-    pub fn ended(&mut self) -> Vec<(usize, String)> {
+    /// Removes the processes that exited unexpectedly. Ignores exits after SIGTERM, because
+    /// [`Member::stop`] handles them.
+    pub fn ended(&mut self) -> Vec<Exit> {
         let mut all = Vec::new();
         if self.ending {
             return all;
         }
-        for (at, slot) in self.processes.iter_mut().enumerate() {
-            let ended = match slot.as_mut().map(Process::try_exit_status) {
-                None | Some(Ok(None)) => continue,
-                Some(Ok(Some(status))) => status.to_string(),
-                Some(Err(error)) => error.to_string(),
+        for (process, slot) in self.processes.iter_mut().enumerate() {
+            let Some(status) = slot
+                .as_mut()
+                .and_then(|it| it.try_exit_status().transpose())
+            else {
+                continue;
             };
             *slot = None;
-            all.push((at, ended));
+            all.push(Exit {
+                process,
+                status,
+                log_starts: self.log_starts[process],
+            });
         }
         all
     }

@@ -10,21 +10,28 @@ use crate::targets::description::Probe;
 use crate::targets::http::Http;
 use crate::topology::node::NodeId;
 
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for a first probe. It doubles after each probe that needs longer.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The log probe searches this many bytes at the end of each log.
 const LOG_BYTES: u64 = 1 << 20;
 
 impl Cluster {
-    /// Runs the process's readiness probe once.
-    pub(super) async fn serves(&self, node: NodeId, process: usize) -> Result<(), NotReady> {
+    /// Runs the process's readiness probe once. If that takes longer than `within`, doubles it.
+    pub(super) async fn serves(
+        &self,
+        node: NodeId,
+        process: usize,
+        within: &mut Duration,
+    ) -> Result<(), NotReady> {
         let Some(probe) = &self.target.description.process[process].ready else {
             return Ok(());
         };
-        let attempt = self.run_probe(node, process, probe);
-        match tokio::time::timeout(PROBE_TIMEOUT, attempt).await {
-            Ok(answer) => answer,
-            Err(_) => Err(format!("no answer within {PROBE_TIMEOUT:?}").into()),
-        }
+        let attempt = tokio::time::timeout(*within, self.run_probe(node, process, probe));
+        attempt.await.unwrap_or_else(|_| {
+            let late = format!("no answer within {within:.1?}");
+            *within *= 2;
+            Err(late.into())
+        })
     }
 
     async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
@@ -43,7 +50,11 @@ impl Cluster {
                 let answer = self.get(node, &url).await;
                 answer.map_err(|error| format!("{url}: {error}").into())
             }
-            Probe::Command(argv) => self.task(node, argv)?.run_async().await,
+            Probe::Command(argv) => {
+                let mut task = self.task(node, argv)?;
+                task.within = Duration::MAX;
+                task.run_async().await
+            }
             Probe::Log(text) => {
                 let text = self.target.render(text, &place);
                 let logs = self.logs(node, process);

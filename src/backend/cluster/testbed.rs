@@ -257,4 +257,8 @@ impl CustomFaults for Cluster {
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(self.fault_step(fault, step, node))
     }
+
+    fn shows_its_end(&self, fault: &str) -> bool {
+        self.target.description.shows_end_of(fault)
+    }
 }

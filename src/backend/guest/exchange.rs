@@ -31,6 +31,8 @@ pub fn dir(run: &RunDir) -> PathBuf {
 pub struct Job {
     pub program: PathBuf,
     pub env: BTreeMap<String, String>,
+    /// Where the host has found the target's programs.
+    pub found: BTreeMap<String, PathBuf>,
     pub keep_data: bool,
     pub capture: bool,
 }
@@ -42,6 +44,7 @@ pub enum Event {
     Phase(String),
     Load(LoadSoFar),
     Fault(String),
+    Waiting(String),
     Finished(Box<FinishedRun>),
     Failed(String),
 }
@@ -68,5 +71,9 @@ impl Progress for ToHost {
 
     fn fault(&self, text: &str) {
         Event::Fault(text.to_owned()).send(std::io::stdout());
+    }
+
+    fn waiting(&self, text: &str) {
+        Event::Waiting(text.to_owned()).send(std::io::stdout());
     }
 }

@@ -84,6 +84,7 @@ fn export_nodes(run: &RunDir, keep_data: bool) -> io::Result<()> {
 fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box<dyn Error>> {
     let job = job(run)?;
     let plan = Plan::read(&*fs::read(exchange::dir(run).join(PLAN))?)?;
+    crate::targets::assume_found(job.found);
     sandbox::enter(sandbox::Options::default())?;
     let options = Options {
         keep_data: job.keep_data,

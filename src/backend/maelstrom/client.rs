@@ -14,8 +14,9 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::cluster::Cluster;
+use super::exact;
 use super::protocol::{Address, DECLINED, KEY_DOES_NOT_EXIST, Message, UNAVAILABLE, quoted};
-use crate::runner::client::{Client, System};
+use crate::runner::client::{Client, CpuUse, System};
 use crate::targets::json;
 use crate::topology::node::NodeId;
 
@@ -29,6 +30,20 @@ impl System for Cluster {
             requests: 0,
             offsets: BTreeMap::new(),
         })
+    }
+
+    /// These exercises are usually solved with a leader, and Maelstrom lets the others refuse.
+    fn followers_may_refuse(&self) -> bool {
+        self.exercise.kind == Kind::LinKv || self.exercise.kind.has_transactions()
+    }
+
+    /// A clock that fast-forwards waits for the nodes, however busy the machine is.
+    fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
+        let router = self.router();
+        router
+            .time
+            .is_none()
+            .then(|| router.nodes[node].cpu_use())?
     }
 
     /// Nodes do not report convergence, so always wait for the full duration.
@@ -110,36 +125,37 @@ impl Connection {
             _ => reply.body.get(field).and_then(json::value),
         };
         call.returned(value.as_ref())
-            .map_err(|expected| self.malformed(&reply, field, expected))
+            .map_err(|expected| malformed(&reply, field, expected))
     }
 
     async fn send(&mut self, key: String, message: i64) -> Result<Value, Outcome> {
         let reply = self
             .ask("send", json!({"key": key, "msg": message}))
             .await?;
-        let offset: i64 = self.field(&reply, "offset", "a whole number")?;
+        let offset: i64 = field(&reply, "offset", "a whole number")?;
         let record = ints(&[offset, message]);
         Ok(micro_op("send", &[Value::str(&key), record]))
     }
 
     /// Polls from this client's offsets, then commits the highest offsets received. As in
-    /// Maelstrom, the client sends `list_committed_offsets` before it first polls a key. We check
-    /// the format of that reply, but ignore its offsets.
+    /// Maelstrom, the client sends `list_committed_offsets` before it first polls a key. It
+    /// starts at offset 0 anyway, which shows more of the log.
     async fn poll(&mut self, keys: [String; 2]) -> Result<Value, Outcome> {
         if keys.iter().any(|key| !self.offsets.contains_key(key)) {
-            let reply = self
-                .ask("list_committed_offsets", json!({"keys": keys}))
-                .await?;
-            self.field::<BTreeMap<String, i64>>(&reply, "offsets", "a map from keys to offsets")?;
+            self.check_committed(&keys).await?;
         }
         let offsets =
             BTreeMap::from(keys.map(|key| (key.clone(), *self.offsets.entry(key).or_default())));
         let reply = self.ask("poll", json!({"offsets": offsets})).await?;
-        let logs: BTreeMap<String, Option<Vec<[i64; 2]>>> = self.field(
+        let mut logs: BTreeMap<String, Option<Vec<[i64; 2]>>> = field(
             &reply,
             "msgs",
             "a map from keys to lists of [offset, message] pairs",
         )?;
+        // Record an empty list for each key that has nothing new. That shows the end of its log.
+        for key in offsets.into_keys() {
+            logs.entry(key).or_default();
+        }
         let (mut last, mut polled) = (BTreeMap::new(), Vec::new());
         for (key, pairs) in logs {
             let pairs = pairs.unwrap_or_default();
@@ -147,6 +163,11 @@ impl Connection {
             polled.push((Value::str(&key), Value::List(values.collect())));
             let highest = pairs.iter().map(|[offset, _]| *offset).max();
             last.extend(highest.map(|offset| (key, offset)));
+        }
+        for (key, offset) in &last {
+            let mut committed = self.cluster.committed.lock();
+            let highest = committed.entry(key.clone()).or_default();
+            *highest = *offset.max(highest);
         }
         if !last.is_empty() {
             self.ask("commit_offsets", json!({"offsets": last})).await?;
@@ -156,6 +177,24 @@ impl Connection {
             *next = offset.saturating_add(1).max(*next);
         }
         Ok(micro_op("poll", &[Value::Map(polled)]))
+    }
+
+    /// A consumer that trusted an offset that nobody committed would skip messages. A node may
+    /// answer with the offset after the committed one, as Kafka does.
+    async fn check_committed(&mut self, keys: &[String; 2]) -> Result<(), Outcome> {
+        let request = json!({"keys": keys});
+        let reply = self.ask("list_committed_offsets", request).await?;
+        let listed: BTreeMap<String, i64> = field(&reply, "offsets", "a map from keys to offsets")?;
+        let committed = self.cluster.committed.lock();
+        let next = |key| committed.get(key).map_or(0, |last| last.saturating_add(1));
+        match listed.iter().all(|(key, offset)| *offset <= next(key)) {
+            true => Ok(()),
+            false => Err(malformed(
+                &reply,
+                "offsets",
+                "offsets that clients committed",
+            )),
+        }
     }
 
     /// Sends a request and returns its `_ok` reply. Otherwise, `Err` holds the call's outcome.
@@ -175,12 +214,14 @@ impl Connection {
             return Ok(reply);
         }
         if reply.kind() != "error" {
-            return Err(self.malformed(&reply, "type", &format!("`{kind}_ok` or `error`")));
+            return Err(malformed(
+                &reply,
+                "type",
+                &format!("`{kind}_ok` or `error`"),
+            ));
         }
         // Maelstrom's Go library omits the error code if it is 0 (timeout).
-        let code = self
-            .field::<Option<i64>>(&reply, "code", "a whole number")?
-            .unwrap_or(0);
+        let code = field::<Option<i64>>(&reply, "code", "a whole number")?.unwrap_or(0);
         let why = format!(
             "error {code}: {}",
             reply.body["text"].as_str().unwrap_or("no text")
@@ -194,30 +235,20 @@ impl Connection {
             _ => Outcome::Info(why),
         })
     }
+}
 
-    fn field<'a, T: Deserialize<'a>>(
-        &self,
-        reply: &'a Message,
-        name: &str,
-        expected: &str,
-    ) -> Result<T, Outcome> {
-        T::deserialize(&reply.body[name]).map_err(|_| self.malformed(reply, name, expected))
-    }
+fn field<'a, T: Deserialize<'a>>(
+    reply: &'a Message,
+    name: &str,
+    expected: &str,
+) -> Result<T, Outcome> {
+    T::deserialize(&reply.body[name]).map_err(|_| malformed(reply, name, expected))
+}
 
-    /// Handles a malformed reply. As in Maelstrom, the outcome is unknown and the run continues.
-    fn malformed(&self, reply: &Message, field: &str, expected: &str) -> Outcome {
-        let problem = format!(
-            "{} sent a malformed reply: {}. Its `{field}` must be {expected}",
-            reply.from,
-            quoted(&reply.line)
-        );
-        self.cluster
-            .router()
-            .warnings
-            .entry("malformed")
-            .or_insert_with(|| problem.clone());
-        Outcome::Info(problem)
-    }
+/// The outcome is unknown and the run continues, so that it can still show a violation.
+fn malformed(reply: &Message, field: &str, expected: &str) -> Outcome {
+    let line = quoted(&reply.line);
+    Outcome::Malformed(format!("{line}. Its `{field}` must be {expected}"))
 }
 
 /// An id can be any JSON value. Strings and small integers are recorded as they are, and other
@@ -227,27 +258,8 @@ fn identifier(reply: &Message) -> Option<Value> {
     if id.is_i64() || id.is_string() {
         return json::value(id);
     }
-    let exact: Json = serde_json::from_str(&with_long_numbers_quoted(&reply.line)).ok()?;
-    Some(Value::str(&exact["body"]["id"].to_string()))
-}
-
-/// Turns long numbers into strings, because parsing would round distinct ids to the same float.
-fn with_long_numbers_quoted(json: &str) -> String {
-    const EXACT_DIGITS_MAX: usize = 18;
-    let (mut out, mut number) = (String::new(), String::new());
-    let (mut in_string, mut is_escaped) = (false, false);
-    for c in json.chars() {
-        if !in_string && (c.is_ascii_digit() || "+-.eE".contains(c)) {
-            number.push(c);
-            continue;
-        }
-        let quote = if number.len() > EXACT_DIGITS_MAX { "\"" } else { "" };
-        out.extend([quote, &std::mem::take(&mut number), quote]);
-        out.push(c);
-        in_string ^= c == '"' && !is_escaped;
-        is_escaped = c == '\\' && !is_escaped;
-    }
-    out
+    let exact = exact::body(reply)["id"].to_string();
+    Some(Value::str(&exact::unmarked(&exact)))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! below waits only if all nodes are idle. Otherwise, the loop advances the clock at the pace of
 //! real time.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -12,11 +13,14 @@ use faultbench_workloads::Workload;
 use faultbench_workloads::maelstrom::Exercise;
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
+use rand::Rng;
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, timeout_at};
 
 use super::router::{Abort, Router};
 use crate::backend::drive::{Deployment, Ending};
+use crate::faults::testbed::Testbed;
+use crate::seed::Seed;
 
 /// The resolution of Tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
@@ -25,6 +29,8 @@ const TICK: Duration = Duration::from_millis(1);
 const STEP_MS_MAX: u128 = 10;
 /// How far each round of messages advances the clock, so that time passes even without latency.
 const ROUND: Duration = Duration::from_micros(50);
+/// The time between the starts of two nodes. Nodes may seed their random numbers from the clock.
+const START_GAP_MS: std::ops::RangeInclusive<u32> = 2..=5;
 /// Warn if busy nodes have prevented fast-forwarding for this long.
 const BUSY_WARNING_AFTER: Duration = Duration::from_secs(1);
 
@@ -33,6 +39,9 @@ pub struct Cluster {
     changed: Notify,
     pub start: Instant,
     pub exercise: Exercise,
+    seed: u64,
+    /// For each log, the highest offset that a client has asked to commit.
+    pub committed: Mutex<BTreeMap<String, i64>>,
     /// The number of clients created so far. The runner creates one client per process, so process
     /// 7 is client `c7`. Process 0 makes no calls, so `c0` is free to send the setup requests.
     pub clients: AtomicU64,
@@ -61,6 +70,11 @@ impl Deployment for Cluster {
     /// Waits until every node has answered its setup requests. The router enforces the time limit.
     fn until_ready(&self, _: Duration) -> BoxFuture<'_, Result<Duration, String>> {
         Box::pin(async {
+            let mut rng = Seed(self.seed).stream("start", 0);
+            for node in self.topology().nodes() {
+                self.router().start(node);
+                tokio::time::sleep(TICK * rng.random_range(START_GAP_MS)).await;
+            }
             while !self
                 .router
                 .lock()
@@ -92,15 +106,14 @@ impl Deployment for Cluster {
 }
 
 impl Cluster {
-    /// Starts the router's nodes.
-    pub fn start(mut router: Router, exercise: Exercise) -> Arc<Cluster> {
-        let nodes = router.nodes.topology.clone();
-        nodes.nodes().for_each(|node| router.start(node));
+    pub fn new(router: Router, exercise: Exercise, seed: u64) -> Arc<Cluster> {
         Arc::new_cyclic(|this| Cluster {
             router: Mutex::new(router),
             changed: Notify::new(),
             start: Instant::now(),
             exercise,
+            seed,
+            committed: Mutex::default(),
             clients: AtomicU64::new(0),
             this: Weak::clone(this),
             abort: OnceLock::new(),

@@ -56,12 +56,16 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
         results.verdict.coverage = Part::default();
     }
     let (verdict, name) = (&mut results.verdict, options.name());
-    if !problems.is_empty() {
+    // On an overloaded machine, latencies and timeouts say nothing about the nodes.
+    if !problems.is_empty() && verdict.overload.is_none() {
         verdict.exit_code = verdict.exit().worse(Exit::Liveness).code();
-        verdict.liveness.problems.splice(..0, problems);
-        verdict.liveness.cause = Some(Cause::RequirementMissed);
+        verdict.liveness.add(Cause::RequirementMissed, problems);
     }
-    for problem in &mut verdict.coverage.problems {
+    let (liveness, coverage) = (
+        &mut verdict.liveness.problems,
+        &mut verdict.coverage.problems,
+    );
+    for problem in liveness.iter_mut().chain(coverage) {
         *problem = reworded(problem);
     }
     results.sentence = match (verdict.exit(), verdict.liveness.problems.first()) {
@@ -139,6 +143,7 @@ pub fn reworded(advice: &str) -> String {
         .next()
         .unwrap_or_default();
     advice
+        .replace("--recovery-deadline", &format!("{:?}", super::RECOVERY))
         .replace(" and --fault-gap", "")
         .replace("--fault-duration", "--nemesis-interval")
         .replace("--nodes", "--node-count")

@@ -63,14 +63,9 @@ pub struct Options {
     #[arg(long)]
     pub real_time: bool,
 
-    /// Arguments for the node
-    #[arg(last = true, index = 2)]
+    /// Arguments for the node, after `--` if they start with `-`. A first `test` before `--` is
+    /// ignored, so that `maelstrom test` command lines work unchanged
     pub args: Vec<String>,
-
-    /// Ignored; accepted so that `maelstrom test` command lines work unchanged
-    #[arg(index = 1, value_name = "test", value_parser = ["test"], hide_possible_values = true)]
-    #[serde(skip)]
-    verb: Option<String>,
 }
 
 const LATENCY_MS_MAX: i64 = 3_600_000;

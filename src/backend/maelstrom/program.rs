@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::options::Options;
+use crate::backend::cluster::log::is_panic;
 use crate::host::process::{Process, Spawn};
 use crate::text::clip::clipped;
 
@@ -126,14 +127,9 @@ pub fn stderr_excerpt(dir: &Path) -> String {
     if lines.is_empty() {
         return String::new();
     }
-    let is_cause = |line: &&str| {
-        ["panic: ", "fatal error: ", " panicked at "]
-            .iter()
-            .any(|mark| line.contains(mark))
-    };
     let first = lines
         .iter()
-        .position(is_cause)
+        .position(|line| is_panic(line))
         .unwrap_or(lines.len().saturating_sub(TAIL_LINES));
     let shown = lines[first..].iter().take(TAIL_LINES);
     let shown: String = shown

@@ -13,6 +13,7 @@ use serde_json::Value as Json;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::exact;
 use super::journal::Journal;
 use super::network::{Network, link_of};
 use super::options::{Options, Output};
@@ -21,6 +22,7 @@ use super::protocol::{Address, Message, Undeliverable, quoted};
 use super::services::Services;
 use crate::host::clock::virtual_time::Timekeeper;
 use crate::plan::Setting;
+use crate::runner::client::CpuUse;
 use crate::topology::PerNode;
 use crate::topology::node::NodeId;
 use crate::verdict::run_dir::RunDir;
@@ -65,12 +67,19 @@ pub struct Node {
     program: Option<Program>,
     /// The setup request that the node has yet to answer, and the deadline for its reply.
     setup: Option<(lifecycle::Setup, Instant)>,
+    /// The messages that arrived before the node's first start, with their numbers.
+    early: Vec<(u64, Message)>,
     /// How many times the node has been started.
     pub starts: u64,
     pub is_paused: bool,
 }
 
 impl Node {
+    pub fn cpu_use(&self) -> Option<CpuUse> {
+        let [ran, waited] = self.program.as_ref()?.process.scheduling().ok()?;
+        Some(CpuUse { ran, waited })
+    }
+
     pub fn is_ready(&self) -> bool {
         self.program.is_some() && self.setup.is_none()
     }
@@ -159,12 +168,16 @@ impl Router {
             match message.to {
                 _ if dropped.is_some() => {}
                 Address::Client(_) => self.deliver_reply(message),
+                Address::Node(node) if self.nodes[node].starts == 0 => {
+                    self.nodes[node].early.push((id, message));
+                }
                 Address::Node(node) => self.deliver_to_node(node, id, &message),
                 Address::Service(service) => {
-                    let reply = self
-                        .services
-                        .serve(service, message.reply_to, &message.body);
-                    self.send(Message::new(message.to, message.reply_to, reply));
+                    let request = exact::body(&message);
+                    let reply = self.services.serve(service, message.reply_to, &request);
+                    let mut reply = Message::new(message.to, message.reply_to, reply);
+                    exact::restore(&mut reply);
+                    self.send(reply);
                 }
             }
         }
@@ -200,7 +213,8 @@ impl Router {
         // Nodes do not expect requests from their peers until setup has finished.
         let is_request = link.is_some() && message.body["in_reply_to"].is_null();
         let is_restarting = node.starts > 1 && node.setup.is_some();
-        (node.program.is_none() || is_restarting && is_request).then_some("node down")
+        (node.program.is_none() && node.starts > 0 || is_restarting && is_request)
+            .then_some("node down")
     }
 
     fn deliver_to_node(&mut self, node: NodeId, id: u64, message: &Message) {

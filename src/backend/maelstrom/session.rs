@@ -4,16 +4,12 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Instant;
 
-use faultbench_workloads::maelstrom::Kind;
-
 use super::cluster::Cluster;
-use super::final_reads;
 use super::options::Options;
 use super::router::{Abort, Router};
 use crate::backend::drive::{drive, no_runtime};
 use crate::backend::lifecycle::Running;
 use crate::backend::outcome::FinishedRun;
-use crate::runner::RunFacts;
 use crate::verdict::results::Messages;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
@@ -61,16 +57,12 @@ fn attempt(
     let runtime = runtime.map_err(no_runtime)?;
     let (kind, _clock) = (exercise.kind, runtime.enter());
     let router = Router::new(&plan.setting, kind, options, dir, how.messages);
-    let cluster = Cluster::start(router, exercise);
+    let cluster = Cluster::new(router, exercise, plan.setting.seed);
     let nodes = Arc::clone(&cluster);
     let (mut run, _) = drive(&runtime, nodes, plan, Some(&dir.history()), how, stop)?;
     let mut router = cluster.router();
     let abort = cluster.abort.get().cloned();
-    if abort.is_none() {
-        final_reads::mark(dir, kind)?;
-    }
-    let mut warnings: Vec<String> = router.warnings.values().cloned().collect();
-    warnings.extend(forgive_outage(&mut run.facts, kind));
+    let warnings = router.warnings.values().cloned().collect();
     run.harness.extend(router.journal.flush().err());
     let messages = Messages {
         all: router.journal.all,
@@ -86,17 +78,4 @@ fn attempt(
         warnings,
     };
     Ok((session, abort))
-}
-
-/// A node that fails to recover causes at most a warning, because Maelstrom lets a follower refuse
-/// all requests. Only the final reads, if the workload has any, must be answered.
-fn forgive_outage(facts: &mut RunFacts, kind: Kind) -> Option<String> {
-    let mut recovery = std::mem::take(&mut facts.recovery).into_iter();
-    let (node, why) = recovery.find_map(|(node, served)| Some((node, served.err()?)))?;
-    (!kind.converges()).then(|| {
-        format!(
-            "{node} did not serve requests after the load ended: {}",
-            why.reason()
-        )
-    })
 }

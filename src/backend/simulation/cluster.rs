@@ -10,6 +10,7 @@ use faultbench_stores::StoreKind;
 use faultbench_stores::protocol::{ClientError, Op, Reply, Status, Token};
 use faultbench_stores::simulation::Nodes;
 use faultbench_stores::store::CallError;
+use faultbench_workloads::Call;
 use futures_util::future::{BoxFuture, join_all};
 use rand::RngCore;
 use tokio::time::{Instant, sleep, timeout};
@@ -166,6 +167,10 @@ impl System for Cluster {
         } else {
             Session::new(way, 1, 0)
         })
+    }
+
+    fn supports(&self, call: &Call) -> bool {
+        self.target.description.supports(call)
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

@@ -29,8 +29,13 @@ impl Health {
         *self.trouble.lock() = trouble;
     }
 
-    pub fn is_good(&self) -> bool {
-        self.trouble.lock().is_none()
+    /// Whether a fault makes operations return errors.
+    pub fn is_failing(&self) -> bool {
+        let trouble = *self.trouble.lock();
+        !matches!(
+            trouble,
+            None | Some(DiskFault::Slow(_) | DiskFault::LyingSync)
+        )
     }
 
     /// The number of file operations affected by faults so far.

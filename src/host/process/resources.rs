@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::time::{clock_getcpuclockid, clock_gettime};
 use nix::unistd::Pid;
 
-use super::{Process, ProcessError};
+use super::{Process, ProcessError, tree};
 
 impl Process {
     /// Total CPU time of all live processes in the tree.
@@ -18,6 +19,21 @@ impl Process {
         // Skip processes that exited after the scan.
         let times = members.iter().filter_map(|member| spent(member.pid).ok());
         Ok(times.map(Duration::from).sum())
+    }
+
+    /// How long the tree's live threads have run, and how long they have waited for a CPU. Both are
+    /// zero if the kernel keeps no scheduler statistics.
+    pub fn scheduling(&self) -> Result<[Duration; 2], ProcessError> {
+        let mut sums = [Duration::ZERO; 2];
+        for member in self.scan()? {
+            for thread in tree::threads(&Path::new("/proc").join(member.pid.to_string())) {
+                let line = fs::read_to_string(thread.join("schedstat")).unwrap_or_default();
+                for (sum, ns) in sums.iter_mut().zip(line.split(' ')) {
+                    *sum += Duration::from_nanos(ns.parse().unwrap_or(0));
+                }
+            }
+        }
+        Ok(sums)
     }
 
     /// If `refuse` is true, limits each process's data segment to its current size. Otherwise,

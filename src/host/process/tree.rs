@@ -176,7 +176,7 @@ impl fmt::Display for Member {
 }
 
 /// The /proc directories of a process's threads. Empty if the process is gone.
-fn threads(process: &Path) -> impl Iterator<Item = PathBuf> {
+pub(super) fn threads(process: &Path) -> impl Iterator<Item = PathBuf> {
     let threads = fs::read_dir(process.join("task")).into_iter().flatten();
     threads.filter_map(|thread| Some(thread.ok()?.path()))
 }

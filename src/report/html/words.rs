@@ -86,7 +86,7 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
                 @if let Some(svg) = &failure.diagram { (diagram(svg)) }
             }
             p.ops {
-                "Operations"
+                @if !failure.ops.is_empty() || !failure.beyond.is_empty() { "Operations" }
                 @for bar in bars { " " (bar.complete.unwrap_or(bar.invoke)) }
                 @for index in &failure.beyond { " " (index) " (not in the timeline)" }
                 @if !failure.ops.is_empty() {

@@ -104,6 +104,11 @@ impl Folder {
         Ok(all)
     }
 
+    /// Whether a store has journals from before each gate had a directory.
+    pub fn has_loose_journals(store: &Path) -> bool {
+        jsonl(&store.join("gate")).is_ok_and(|journals| !journals.is_empty())
+    }
+
     pub fn path(&self) -> &Path {
         &self.0
     }

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::class::classes;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
+use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
 pub fn document(summary: &Summary) -> String {
@@ -17,8 +18,8 @@ pub fn document(summary: &Summary) -> String {
         let _ = writeln!(
             out,
             "| {mark} | {} | {} | {} | {:.0} s |",
-            cell(&case.name),
-            cell(&case.expected),
+            text(&case.name),
+            text(&case.expected),
             Exit::tally(&case.exits()),
             case.seconds()
         );
@@ -33,7 +34,7 @@ fn surprises(out: &mut String, case: &CaseOutcome) {
     if case.surprises().next().is_none() {
         return;
     }
-    let _ = writeln!(out, "\n### {}\n", cell(&case.name));
+    let _ = writeln!(out, "\n### {}\n", text(&case.name));
     for class in classes(&case.runs) {
         let RunOutcome { record, surprise } = class.first;
         let problem = surprise.as_ref().map(|surprise| &*surprise.problem);
@@ -41,43 +42,67 @@ fn surprises(out: &mut String, case: &CaseOutcome) {
             out,
             "- seed {}: {}",
             record.seed,
-            cell(problem.unwrap_or_default())
+            text(problem.unwrap_or_default())
         );
-        let _ = writeln!(out, "  - `{}`", record.command());
+        let _ = writeln!(out, "  - {}", code(&record.command()));
         if let Some(dir) = &record.dir {
-            let _ = writeln!(out, "  - kept in `{dir}`");
+            let _ = writeln!(out, "  - kept in {}", code(dir));
         }
         if let Some(replay) = class.first.replay() {
-            let _ = writeln!(out, "  - the smallest plan: `{replay}`");
+            let _ = writeln!(out, "  - the smallest plan: {}", code(&replay));
         }
         if let Some(others) = class.others() {
-            let _ = writeln!(out, "  - also {}", cell(&others));
+            let _ = writeln!(out, "  - also {}", text(&others));
         }
     }
     if let Some(missing) = &case.missing {
-        let _ = writeln!(out, "- {}", cell(&missing.problem));
+        let _ = writeln!(out, "- {}", text(&missing.problem));
         let valid = |run: &&RunOutcome| run.record.exit() == Exit::Valid;
         for run in case.runs.iter().filter(valid) {
             let _ = writeln!(
                 out,
-                "  - did not reproduce with: `{}`",
-                run.record.command()
+                "  - did not reproduce with: {}",
+                code(&run.record.command())
             );
         }
     }
 }
 
-/// Escapes text for a Markdown table cell.
-pub fn cell(text: &str) -> String {
-    text.replace('|', "\\|")
+/// Fits Markdown into a table cell.
+pub fn cell(markdown: &str) -> String {
+    markdown
+        .replace('|', "\\|")
         .replace('<', "&lt;")
         .replace(['\n', '\r'], " ")
+}
+
+/// Escapes a user's text, in a table cell or elsewhere.
+fn text(text: &str) -> String {
+    let mut out = String::new();
+    for c in escaped(&text.replace(['\n', '\r'], " ")).chars() {
+        out.extend("\\`*_[]~&#$".contains(c).then_some('\\'));
+        out.push(c);
+    }
+    cell(&out)
+}
+
+/// A code span whose fence is longer than any run of backticks in the text.
+fn code(text: &str) -> String {
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let (fence, gap) = ("`".repeat(longest + 1), if longest > 0 { " " } else { "" });
+    format!("{fence}{gap}{}{gap}{fence}", escaped(text))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::series::gate::summary::tests::summary;
+
+    #[test]
+    fn text_stays_text() {
+        assert_eq!(text("![a](b) `c`\u{1b}"), r"!\[a\](b) \`c\`\\u{1b}");
+        assert_eq!(code("a `b`\n"), r"`` a `b`\u{a} ``");
+    }
 
     #[test]
     fn unexpected_results_include_their_commands() {

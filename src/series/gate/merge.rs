@@ -33,6 +33,11 @@ impl Part {
         }
         let gates = Folder::all(&real).unwrap_or_default();
         match &gates[..] {
+            [] if Folder::has_loose_journals(&real) => Err(format!(
+                "{shown} has gate results from an early version, which did not record the gate's \
+                 cases; run `faultbench gate FILE --resume --store {shown}` once, with the same \
+                 --shard if there was one, and then merge"
+            )),
             [] => Err(format!(
                 "{shown} has no gate results; expected the --store directory of `faultbench gate`"
             )),

@@ -1,15 +1,18 @@
 //! The client settings of a target file.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 
+use faultbench_workloads::{Call, workload_named};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::Argv;
 use super::http::HttpApi;
+use super::{Argv, Description};
 use crate::targets::template::Template;
+use crate::text::names;
 
 /// Where clients are attached to the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
@@ -110,6 +113,37 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for UrlOrTable<T> {
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<T, A::Error> {
         T::deserialize(MapAccessDeserializer::new(map))
+    }
+}
+
+impl Description {
+    /// A custom function without an HTTP request is a mistake, which the client reports.
+    pub fn supports(&self, call: &Call) -> bool {
+        let f = call.f();
+        let has_request = match (&self.client, call) {
+            (_, Call::Custom { .. }) => true,
+            (ClientKind::Http(api), _) => ["read", "write"].contains(&f) || api.ops.contains_key(f),
+            _ => true,
+        };
+        has_request && self.unsupported.iter().all(|name| name != f)
+    }
+
+    /// A generator's functions are not known in advance, so they cannot be listed.
+    pub(super) fn check_unsupported(&self) -> Result<(), String> {
+        let built_in = self
+            .workloads
+            .iter()
+            .filter_map(|name| workload_named(name));
+        let calls = built_in.flat_map(|kind| (kind.build)().examples());
+        let custom = self.workload.values().flat_map(|custom| &custom.ops);
+        let known = calls.map(|call| call.f()).chain(custom.map(|op| op.f));
+        let known = BTreeSet::from_iter(known);
+        let unknown = self
+            .unsupported
+            .iter()
+            .find(|f| !known.contains(f.as_str()));
+        let missing = unknown.map(|f| names::missing("function", f, known.iter().copied()));
+        missing.map_or(Ok(()), |missing| Err(format!("`unsupported`: {missing}")))
     }
 }
 

@@ -23,6 +23,10 @@ pub struct CustomFault {
     pub end: Argv,
     /// A command whose output changes when the fault takes effect.
     pub evidence: Argv,
+    /// Whether `evidence` keeps its output after `end`, as a counter does. Otherwise the fault has
+    /// ended only once that output changes again.
+    #[serde(default)]
+    pub evidence_stays: bool,
     /// The default nodes, in `--nemesis` syntax.
     pub on: Option<String>,
     #[serde(default, deserialize_with = "duration::deserialize")]
@@ -133,6 +137,12 @@ impl CustomCheck {
 }
 
 impl Description {
+    /// Whether a custom fault has an `end` whose effect its `evidence` must show.
+    pub fn shows_end_of(&self, fault: &str) -> bool {
+        let fault = self.fault.get(fault);
+        fault.is_some_and(|fault| !fault.end.is_empty() && !fault.evidence_stays)
+    }
+
     /// A request for each custom fault, with the fault's default nodes and duration.
     pub fn custom_faults(&self) -> Result<Vec<Request>, String> {
         let request = |(name, fault): (&String, &CustomFault)| {

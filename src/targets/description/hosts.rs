@@ -19,11 +19,13 @@ const SUPPORTED: [&str; 6] = [
 const STOPPING: [&str; 3] = ["kill", "restart", "rolling-restart"];
 
 /// The default `shell`. It never prompts, and it notices a dead connection within seconds.
-const SSH: [&str; 7] = [
+/// It shares no connection, because ending it must end the login.
+const SSH: [&str; 8] = [
     "ssh",
     "-T",
     "-oBatchMode=yes",
     "-oConnectTimeout=10",
+    "-oControlPath=none",
     "-oServerAliveInterval=2",
     "{host}",
     r#"exec sh -c '[ "$(id -u)" = 0 ] && exec sh; exec sudo -n env "SSH_CONNECTION=$SSH_CONNECTION" sh'"#,

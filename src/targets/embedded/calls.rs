@@ -6,7 +6,10 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 
 use crate::targets::json;
 use crate::targets::outcomes::{declined, unavailable};
+use crate::text::clip::clipped;
 
+/// The maximum length of a result that is quoted in an error.
+const QUOTED_CHARS_MAX: usize = 200;
 /// Workloads use a single set, which is stored under this key.
 const THE_SET: i64 = 0;
 /// The key of the register that holds the counter and generates unique ids.
@@ -62,11 +65,37 @@ fn micro_op(step: &Step) -> protocol::MicroOp {
 
 pub(super) fn outcome(call: &Call, reply: Reply) -> Outcome {
     match reply {
+        Reply::Ok(value) if !fits(call, &value) => {
+            Outcome::Malformed(clipped(&format!("{value:?}"), QUOTED_CHARS_MAX).to_string())
+        }
         Reply::Ok(protocol::Value::Status(status)) => status_outcome(call, &status),
         Reply::Ok(value) => Outcome::Ok(returned(call, value)),
         Reply::Declined(reason) => declined(reason),
         Reply::Unavailable(reason) => unavailable(reason),
         Reply::Indefinite(reason) => Outcome::Info(reason),
+    }
+}
+
+/// Whether a result has the form that the protocol gives it.
+fn fits(call: &Call, value: &protocol::Value) -> bool {
+    use protocol::{MicroValue, Value as Result};
+    let step_fits = |(step, found): (&Step, &MicroValue)| match found {
+        MicroValue::List(_) => matches!(step, Step::Read { .. } | Step::Scan { .. }),
+        MicroValue::Register(_) => matches!(step, Step::ReadRegister { .. }),
+        MicroValue::Done => !step.is_read(),
+    };
+    match (call, value) {
+        (Call::Txn { ops }, Result::Txn(found)) => {
+            ops.len() == found.len() && ops.iter().zip(found).all(step_fits)
+        }
+        (Call::Read { .. } | Call::ReadCounter, Result::Register(_))
+        | (Call::Generate, Result::Register(Some(_)))
+        | (Call::Inc { .. } | Call::Increment { .. }, Result::Register(_))
+        | (Call::ReadSet, Result::Set(_) | Result::List(_))
+        | (Call::ReadAccounts { .. }, Result::Accounts(_))
+        | (Call::Inspect | Call::Breaker, Result::Status(_)) => true,
+        (_, Result::Done) => call.returned(None).is_ok(),
+        _ => false,
     }
 }
 

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use faultbench_checkers::Value;
-use faultbench_workloads::{Call, Outcome, Step, ints};
+use faultbench_workloads::{Call, Outcome, Step};
 use serde_json::{Value as Json, json};
 
 use super::gateway::{self, Found, Gateway, GatewayError};
 use crate::targets::optimistic::{Lists, TRIES_MAX, apply, contended};
-use crate::targets::outcomes::{declined, unavailable, unsupported};
+use crate::targets::outcomes::{declined, stored, unavailable, unsupported};
 
 /// A key, or the keys from the first up to but not including the second.
 type Span = (String, Option<String>);
@@ -28,11 +28,9 @@ impl Kv {
             Call::Read { key } => {
                 let request = gateway::get(&self.gateway.key("register", key), self.serializable);
                 let found = self.range(&request).await?;
-                match found.first().map(|found| found.value.parse()) {
-                    None => Value::Nil,
-                    Some(Ok(number)) => Value::Int(number),
-                    Some(Err(_)) => return Ok(unavailable("the register does not hold a number")),
-                }
+                found
+                    .first()
+                    .map_or(Value::Nil, |found| stored(&found.value))
             }
             Call::Write { key, value } => {
                 let key = self.gateway.key("register", key);
@@ -45,8 +43,10 @@ impl Kv {
                 let mut request = gateway::get_all(&self.gateway.key("set", ""), self.serializable);
                 request["keys_only"] = true.into();
                 let found = self.range(&request).await?;
-                let element = |found: &Found| found.key.rsplit('/').next()?.parse().ok();
-                ints(&found.iter().filter_map(element).collect::<Vec<i64>>())
+                let names = found
+                    .iter()
+                    .filter_map(|found| found.key.rsplit('/').next());
+                Value::List(names.map(stored).collect())
             }
             Call::OpenAccounts { accounts, balance } => {
                 let key = |account| self.gateway.key("account", account);

@@ -35,6 +35,7 @@ pub async fn perform(redis: &mut Wire, call: &Call, durability: Durability) -> D
         Ok(outcome) => outcome,
         Err(WireError::Refused(why)) => return Done::Refused(why),
         Err(WireError::Unclear(why)) => in_doubt(call, why),
+        Err(WireError::Malformed(why)) => Outcome::Malformed(why),
     };
     let wrote = matches!(outcome, Outcome::Ok(_)) && !call.is_read();
     if wrote && durability.wait_replicas > 0 {
@@ -55,7 +56,7 @@ async fn wait(redis: &mut Wire, durability: Durability, outcome: Outcome) -> Out
                 "{replicas} of {wanted} replicas acknowledged the write"
             ))
         }
-        Err(WireError::Refused(why) | WireError::Unclear(why)) => Outcome::Info(why),
+        Err(error) => Outcome::Info(error.reason()),
     }
 }
 

@@ -86,6 +86,7 @@ impl Locks {
             Ok(outcome) => outcome,
             Err(WireError::Refused(why)) => unavailable(why),
             Err(WireError::Unclear(why)) => in_doubt(call, why),
+            Err(WireError::Malformed(why)) => Outcome::Malformed(why),
         }
     }
 

@@ -192,7 +192,7 @@ impl SentinelClient {
             Ok(_) => Err(format!(
                 "a sentinel pointed to {address}, but that server is not a primary"
             )),
-            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why),
+            Err(error) => Err(error.reason()),
         }
     }
 
@@ -225,7 +225,9 @@ impl SentinelClient {
                 address.ok_or_else(|| "the sentinel returned an invalid address".to_owned())
             }
             Ok(_) => Err("the sentinel does not know the primary".to_owned()),
-            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why.clone()),
+            Err(WireError::Refused(why) | WireError::Unclear(why) | WireError::Malformed(why)) => {
+                Err(why.clone())
+            }
         }
     }
 }

@@ -52,6 +52,15 @@ pub enum WireError {
     Refused(String),
     /// The command may have taken effect.
     Unclear(String),
+    /// The reply is not of the command's type.
+    Malformed(String),
+}
+
+impl WireError {
+    pub fn reason(self) -> String {
+        let (WireError::Refused(why) | WireError::Unclear(why) | WireError::Malformed(why)) = self;
+        why
+    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -110,7 +119,7 @@ impl Wire {
             Err(WireError::Unclear(why)) if why.starts_with("ERR") => {
                 Err("the server rejected AUTH; check `login`".to_owned())
             }
-            Err(WireError::Refused(why) | WireError::Unclear(why)) => Err(why),
+            Err(error) => Err(error.reason()),
         }
     }
 
@@ -264,7 +273,7 @@ impl Reply {
     }
 
     fn instead_of(&self, expected: &str) -> WireError {
-        unclear(format!(
+        WireError::Malformed(format!(
             "the server answered {self:?} instead of {expected}"
         ))
     }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use faultbench_checkers::Value;
-use faultbench_workloads::{Call, Outcome, Step, ints};
+use faultbench_workloads::{Call, Outcome, Step};
 use serde_json::json;
 
 use super::wire::{ANY, BAD_VERSION, NO_NODE, NODE_EXISTS, Problem, Request, Session, Znode};
 use crate::targets::optimistic::{TRIES_MAX, apply, contended};
-use crate::targets::outcomes::{declined, unavailable, unsupported};
+use crate::targets::outcomes::{declined, stored, unavailable, unsupported};
 
 /// The parent znode of the set's elements, below the run's root.
 pub const SET: &str = "set";
@@ -30,8 +30,8 @@ impl Tree {
                 let path = self.path("register", key);
                 self.catch_up(&path).await?;
                 let held = self.session.get(&path).await?;
-                let value = held.map_or(Ok(Value::Nil), |held| number(&held).map(Value::Int));
-                Ok(Outcome::Ok(Some(value?)))
+                let value = held.map_or(Value::Nil, |held| stored(&held.data));
+                Ok(Outcome::Ok(Some(value)))
             }
             Call::Write { key, value } => self.write(&self.path("register", key), value).await,
             Call::Cas { key, old, new } => {
@@ -47,8 +47,8 @@ impl Tree {
                 let set = format!("{}/{SET}", self.root);
                 self.catch_up(&set).await?;
                 let names = self.session.children(&set).await?;
-                let elements = names.iter().filter_map(|name| name.parse().ok());
-                Ok(Outcome::Ok(Some(ints(&elements.collect::<Vec<_>>()))))
+                let elements = names.iter().map(|name| stored(name));
+                Ok(Outcome::Ok(Some(Value::List(elements.collect()))))
             }
             Call::Txn { ref ops } => self.transact(call, ops).await,
             _ => Ok(unsupported(call)),

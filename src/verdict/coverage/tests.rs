@@ -38,8 +38,9 @@ impl History {
     fn calls(&mut self, count: u64, node: usize, f: &'static str, end: OpType) {
         for _ in 0..count {
             let process = Process::Client(self.ops.len() as i64);
+            let value = Value::Int(self.ops.len() as i64);
             for kind in [OpType::Invoke, end] {
-                let op = self.event(process.clone(), kind, f, Value::Int(1));
+                let op = self.event(process.clone(), kind, f, value.clone());
                 op.node = Some(NodeId(node).to_string().into());
             }
         }
@@ -82,7 +83,10 @@ impl History {
             ok_ops: 1,
             facts: Some(&facts),
             statistics: Some(&self.statistics()),
-            setting: Some(&setting()),
+            setting: Some(&Setting {
+                nemesis: vec!["partition".parse().unwrap()],
+                ..setting()
+            }),
             ..VerdictInputs::default()
         })
         .problems
@@ -142,10 +146,12 @@ fn explicit_call_lists_have_no_minimum() {
     history.calls(1, 0, "read", OpType::Ok);
     let written = Setting {
         time_limit_ms: crate::plan::TIME_MS_MAX,
+        nemesis: Vec::new(),
         ..setting()
     };
     let problems = part(&VerdictInputs {
         ok_ops: 2,
+        facts: Some(&RunFacts::default()),
         statistics: Some(&history.statistics()),
         setting: Some(&written),
         ..VerdictInputs::default()
@@ -166,4 +172,42 @@ fn faults_without_effect_are_reported() {
     history.calls(1, 0, "read", OpType::Ok);
     assert_eq!(unfelt(&history.statistics()), None);
     assert_eq!(unfelt(&History::default().statistics()), None);
+}
+
+#[test]
+fn a_function_that_never_succeeds_is_not_covered() {
+    let mut history = partitioned([5, 5], OpType::Ok);
+    history.calls(1, 0, "cas", OpType::Info);
+    assert_eq!(
+        history.problems(1),
+        ["the only call to `cas` did not succeed; the history has the errors"]
+    );
+}
+
+#[test]
+fn reads_must_show_an_update() {
+    for (value, returned) in [(Value::Nil, "nothing"), (Value::Int(7), "the same data")] {
+        let mut history = partitioned([5, 5], OpType::Ok);
+        let reads = history.ops.iter_mut().filter(|op| op.f == "read");
+        reads.for_each(|op| op.value = value.clone());
+        let problems = history.problems(1);
+        assert!(problems[0].contains(returned), "{problems:?}");
+    }
+}
+
+#[test]
+fn a_requested_kind_of_fault_must_be_in_the_plan() {
+    let facts = RunFacts {
+        faults: vec![fault_between(0, 1)],
+        ..RunFacts::default()
+    };
+    let setting = Setting {
+        nemesis: ["partition", "kill:all"]
+            .map(|it| it.parse().unwrap())
+            .into(),
+        ..setting()
+    };
+    let mut part = Part::default();
+    asked::faults(&mut part, Some(&setting), &facts);
+    assert_eq!(part.problems, ["the plan has no fault of kind kill:all"]);
 }

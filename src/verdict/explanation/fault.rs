@@ -1,5 +1,6 @@
 //! Describes when a finding occurred relative to the faults. The text never claims a cause.
 
+use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::history::events::FaultWindow;
 
 use super::Context;
@@ -82,32 +83,62 @@ impl Context<'_> {
         }
     }
 
-    /// Circumstances that may change a finding's usual cause, most specific first. The glossary
-    /// lists the causes.
-    pub(super) fn circumstances(&self, operations: &[Operation]) -> Vec<String> {
-        let Some(wrong) = operations.iter().rfind(|op| op.wrong) else {
+    /// The circumstances that can pick a finding's usual cause, which the glossary lists. There
+    /// are none after faults of several families, since any of them may have done the harm.
+    pub(super) fn circumstances(&self, finding: &Finding, operations: &[Operation]) -> Vec<String> {
+        let ends = operations.iter().filter_map(|op| op.end_ns.or(op.begin_ns));
+        let until = ends.max().unwrap_or(i64::MAX);
+        let windows = self.statistics.windows.iter();
+        let mut earlier = windows.filter(|window| window.begin <= until);
+        let Some(first) = earlier.next() else {
+            return vec!["without faults".to_owned()];
+        };
+        let wrong = operations.iter().rfind(|op| op.wrong);
+        let Some(wrong) = wrong.filter(|_| earlier.all(|it| it.family == first.family)) else {
             return Vec::new();
         };
         // The preceding call wrote or read the value that the wrong answer missed.
         let missed = operations
             .iter()
             .rfind(|op| op.indices < wrong.indices && op.end_ns.is_some());
+        // A store with a weaker model, or without a leader, may serve on both sides of a partition.
+        let needs_majority = match finding.anomaly {
+            "nonlinearizable" | "stale" => true,
+            "lost" => !self.statistics.leaders.is_empty(),
+            _ => false,
+        };
+        let isolation = |op: &Operation| {
+            let window = self.isolation(op).filter(|_| needs_majority)?;
+            let is_over = window
+                .end
+                .is_some_and(|end| op.end_ns.is_none_or(|it| it > end));
+            (op.begin_ns >= Some(window.begin) && !is_over).then_some(window)
+        };
+        let missed_was_isolated = missed.and_then(isolation).is_some();
+        let could_not_know = isolation(wrong)
+            .zip(missed)
+            .is_some_and(|(window, missed)| {
+                missed.begin_ns >= Some(window.begin) && !missed_was_isolated
+            });
         let since_missed = missed.and_then(|op| op.begin_ns.zip(wrong.end_ns));
-        let windows = self.statistics.windows.iter();
-        let windows = windows.filter(|it| since_missed.is_some_and(|span| overlaps(it, span)));
-        let was_stopped = windows
-            .clone()
-            .any(|it| self.stops(it, wrong.node.as_deref()));
-        let missed_was_isolated = missed.is_some_and(|op| self.isolation(op).is_some());
+        let mut windows = self.statistics.windows.iter();
+        let was_active = windows.any(|it| since_missed.is_some_and(|span| overlaps(it, span)));
+        let under = format!("under a {} fault", first.family);
         [
-            (self.isolation(wrong).is_some(), "on an isolated node"),
-            (missed_was_isolated, "after a call to an isolated node"),
-            (was_stopped, "on a node that was stopped"),
+            (
+                could_not_know,
+                "of a write made during the node's isolation",
+            ),
+            (isolation(wrong).is_some(), "on an isolated node"),
+            (
+                missed_was_isolated && isolation(wrong).is_none(),
+                "after a call to an isolated node",
+            ),
+            (was_active, &under),
         ]
         .into_iter()
         .filter(|(applies, _)| *applies)
         .map(|(_, circumstance)| circumstance.to_owned())
-        .chain(windows.map(|window| format!("under a {} fault", window.family)))
         .collect()
     }
 

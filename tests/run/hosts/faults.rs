@@ -134,9 +134,11 @@ fn systemd_does_not_restart_a_killed_store_early() -> Outcome {
         "--time-limit 12s --schedule 'kill on n1 3s at 1s; restart on n1 2s at 7s'",
     );
     observed(&evidence, &["store.service stopped", "SIGTERM"]);
+    site.sh("retry on db1 systemctl is-active app.service");
     site.start("--time-limit 9s --schedule 'kill on n1 4s at 1s'");
     site.sh("retry grep 'begin: kill' output; kill -KILL $(cat controller)");
     site.until(|state| state == before);
+    site.sh("retry on db1 systemctl is-active app.service");
     Ok(())
 }
 

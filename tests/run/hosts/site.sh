@@ -95,8 +95,8 @@ END
     echo "exec $ssh -F $PWD/ssh_config \"\$@\"" | program ssh
 }
 
-# systemd_host N CGROUP: a host whose PID 1 is systemd, with Redis as its only service. systemd sees
-# this machine's files and kernel settings as read-only.
+# systemd_host N CGROUP: a host whose PID 1 is systemd, with Redis and a service that needs it.
+# systemd sees this machine's files and kernel settings as read-only.
 systemd_host() {
     mkdir units
     cat >units/store.service <<END
@@ -106,6 +106,14 @@ DefaultDependencies=no
 ExecStart=$(command -v redis-server) --port 7000 --protected-mode no --dir /run --appendonly yes
 StandardOutput=null
 Restart=always
+END
+    cat >units/app.service <<END
+[Unit]
+DefaultDependencies=no
+Requires=store.service
+[Service]
+ExecStart=$(command -v sleep) 86400
+StandardOutput=null
 END
     program boot <<'END'
 set -e
@@ -119,7 +127,7 @@ mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount -o remount,bind,ro /
 exec setpriv --bounding-set -sys_time,-sys_module,-sys_boot env -i container=test \
     SYSTEMD_UNIT_PATH="$PWD/units" SYSTEMD_GENERATOR_PATH=/run/none \
-    /lib/systemd/systemd --unit=store.service --log-target=null
+    /lib/systemd/systemd --unit=app.service --log-target=null
 END
     host "$1" "echo 0 >$2/cgroup.procs && exec unshare --cgroup boot"
     retry listens "db$1" 7000

@@ -15,6 +15,7 @@ const GOSSIP_EVERY: Duration = Duration::from_millis(700);
 struct Node {
     mode: String,
     id: Value,
+    started_us: u64,
     peers: Vec<Value>,
     inbox: Receiver<Value>,
     /// Requests that arrived during a call to a service.
@@ -44,6 +45,7 @@ pub fn serve(mode: String) -> ! {
     let mut node = Node {
         mode,
         id: Value::Null,
+        started_us: SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64,
         peers: Vec::new(),
         inbox,
         deferred: VecDeque::new(),
@@ -137,6 +139,10 @@ impl Node {
             }
             ("echo", _) => json!({"echo": body["echo"]}),
             ("generate", "constant") => json!({"id": [self.id, 1]}),
+            ("generate", "clock") => {
+                self.updates.insert(message["id"].to_string(), Value::Null);
+                json!({"id": [self.started_us / 1000, self.updates.len()]})
+            }
             ("generate", _) => json!({"id": self.call("lin-tso", json!({"type": "ts"}))["ts"]}),
             ("broadcast" | "add", mode) => {
                 let value = ["message", "element", "delta"]
@@ -163,6 +169,7 @@ impl Node {
                 json!({"messages": elements, "value": elements})
             }
             ("txn" | "send" | "poll", _) => self.transact(|state| apply(state, body)),
+            ("list_committed_offsets", "wrong-commits") => json!({"offsets": {"0": 1000}}),
             ("list_committed_offsets", _) => json!({"offsets": {}}),
             _ => json!({}),
         };

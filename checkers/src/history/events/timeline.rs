@@ -68,6 +68,11 @@ impl Timeline {
         &self.phases
     }
 
+    /// Whether `op`, the latest event, belongs to the reads that end a run.
+    pub fn is_final_read(&self, op: &Op) -> bool {
+        op.is_final || matches!(self.phases.last(), Some((Phase::FinalReads, _)))
+    }
+
     /// The nodes that claimed to be leader, in order.
     pub fn leaders(&self) -> &[Leader] {
         &self.leaders

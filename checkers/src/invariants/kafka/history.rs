@@ -6,6 +6,7 @@ use crate::check::OpError;
 use crate::check::attempts::Attempts;
 use crate::check::words::Moment;
 use crate::history::CallId;
+use crate::history::events::Timeline;
 use crate::history::intern::{Interner, ValueId};
 use crate::{Op, OpType, Value};
 
@@ -26,8 +27,15 @@ pub(super) struct Message {
 pub(super) struct Done {
     pub process: i64,
     pub kind: OpType,
+    /// The index of the invocation.
+    pub begun: u64,
     pub end: Moment,
     pub messages: Vec<Message>,
+    /// Whether the operation has a poll, and the keys that the poll's result names.
+    pub polls: bool,
+    pub keys: Vec<ValueId>,
+    /// For a final poll, its node.
+    pub final_on: Option<ValueId>,
     pub consumes: Option<Consumes>,
 }
 
@@ -47,6 +55,8 @@ pub(super) struct History {
     /// The invocation index and messages of each pending call.
     invoked: FxHashMap<usize, (u64, Vec<Message>)>,
     pub attempts: Attempts<Entry>,
+    pub timeline: Timeline,
+    nodes: Interner,
 }
 
 pub(super) type Entry = (ValueId, ValueId);
@@ -74,9 +84,26 @@ impl History {
         for sent in messages.iter().filter(|message| !message.is_polled) {
             self.attempts.ended((sent.key, sent.value), begun, op);
         }
+        let steps = op.value.as_items().unwrap_or_default().iter();
+        let is_poll = |step: &&[Value]| step.first().and_then(Value::as_name) == Some("poll");
+        let polls: Vec<&[Value]> = steps.filter_map(Value::as_items).filter(is_poll).collect();
+        let mut keys = Vec::new();
+        for poll in &polls {
+            if let [_, Value::Map(logs)] = poll {
+                keys.extend(logs.iter().map(|(key, _)| self.keys.intern(key)));
+            }
+        }
+        let node = op
+            .node
+            .as_deref()
+            .filter(|_| self.timeline.is_final_read(op));
         self.done.push(Done {
             process: call.process,
             kind: op.kind,
+            begun,
+            polls: !polls.is_empty(),
+            keys,
+            final_on: node.map(|node| self.nodes.intern(&Value::str(node))),
             end: Moment::of(op),
             messages,
             consumes,

@@ -25,6 +25,8 @@ pub(super) struct Orders {
     pub writers: FxHashMap<Entry, u32>,
     /// Messages returned by successful polls.
     read: FxHashSet<Entry>,
+    /// Messages that no poll returned, although a later message was polled.
+    skipped: FxHashSet<Entry>,
     /// Whether each operation is known to have taken effect.
     pub committed: Vec<bool>,
 }
@@ -125,7 +127,7 @@ impl Orders {
 
     /// Finds committed messages that were never polled, although a later message was.
     pub fn lost(
-        &self,
+        &mut self,
         history: &History,
         found: &mut Found,
         meter: &mut Meter,
@@ -158,6 +160,7 @@ impl Orders {
                     unseen += u64::from(!is_read);
                     continue;
                 };
+                self.skipped.insert(entry);
                 let ends = [writer, *reader].map(|done| history.done[done as usize].end);
                 found.add("lost-write", || {
                     let (key, value) = (history.key_text(*key), history.value_text(*value));
@@ -174,6 +177,11 @@ impl Orders {
         }
         found.count("unseen", unseen);
         Ok(())
+    }
+
+    /// Whether [`Self::lost`] has reported the message.
+    pub fn is_skipped(&self, entry: Entry) -> bool {
+        self.skipped.contains(&entry)
     }
 
     /// Finds polls that returned an invalid message. A message is invalid if it was never sent, if

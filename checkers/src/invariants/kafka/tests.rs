@@ -199,3 +199,35 @@ fn unsent_messages_are_reported() {
     polled(&mut consumers, 2, &[(10, 1), (20, 99)]);
     assert_eq!(consumers.check("kafka").validity, Validity::Valid);
 }
+
+#[test]
+fn the_final_polls_of_every_node_must_deliver_the_whole_log() {
+    let found_after = |polls: &[&[(i64, i64)]]| {
+        let mut recording = Recording::default();
+        sent(&mut recording, 0, &[1, 2]);
+        recording.phase("final-reads");
+        for (process, node, polls) in [(1, "n1", &[&[(10, 1), (20, 2)][..]][..]), (2, "n2", polls)]
+        {
+            for pairs in polls {
+                polled(&mut recording, process, pairs);
+                recording.ops.last_mut().unwrap().node = Some(node.into());
+            }
+        }
+        found(&recording.check("kafka"))
+    };
+    assert_eq!(found_after(&[&[(10, 1)], &[]]), ["lost-write"]);
+    assert_eq!(found_after(&[&[(10, 1)], &[], &[(20, 2)]]), [""; 0]);
+    // The consumer stopped before the end of the log.
+    assert_eq!(found_after(&[&[(10, 1)]]), [""; 0]);
+}
+
+#[test]
+fn a_consumer_that_is_assigned_after_the_last_send_must_get_the_rest() {
+    let mut recording = Recording::default();
+    sent(&mut recording, 0, &[1, 2]);
+    recording.call(1, "assign", ints(&[1]));
+    polled(&mut recording, 1, &[(10, 1)]);
+    assert_eq!(recording.check("kafka").validity, Validity::Valid);
+    polled(&mut recording, 1, &[]);
+    assert_eq!(found(&recording.check("kafka")), ["lost-write"]);
+}

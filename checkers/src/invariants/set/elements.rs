@@ -3,6 +3,8 @@
 //! Each read is stored as a bitset of elements. A backward scan finds the last read that missed
 //! each element. The scan handles 64 elements at a time, so it takes O(reads · elements / 64).
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 
 use crate::Value;
@@ -69,6 +71,8 @@ pub(super) struct OneSet {
     /// Indexed by id. Nil always has an entry, even if it is never added.
     elements: Vec<Element>,
     pub reads: Vec<Read>,
+    /// For each replica, the position in `reads` of its last final read.
+    final_reads: BTreeMap<u32, usize>,
     /// The adds that did not fail.
     pub adds: Vec<Add>,
     duplicated: Vec<(u32, ReadOf)>,
@@ -103,6 +107,8 @@ pub(super) struct Verdicts {
     /// The number of elements that are present even though their add had an unknown outcome.
     pub recovered: u64,
     pub lost: Vec<Fate>,
+    /// The elements that are missing from the final read of some replica, but not of all.
+    pub left_out: Vec<Fate>,
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
@@ -116,7 +122,7 @@ impl Verdicts {
         [
             ("attempts", self.attempts),
             ("stable", self.stable),
-            ("lost", self.lost.len() as u64),
+            ("lost", (self.lost.len() + self.left_out.len()) as u64),
             ("stale", self.stale.len() as u64),
             ("never_read", self.never_read),
             ("recovered", self.recovered),
@@ -159,8 +165,10 @@ impl OneSet {
         self.refusals.get(&element)
     }
 
-    pub fn read(&mut self, begin: Moment, end: Moment, elements: &[Value]) {
+    pub fn read(&mut self, begin: Moment, end: Moment, elements: &[Value], replica: Option<u32>) {
         let of = ReadOf { begin, end };
+        let position = self.reads.len();
+        self.final_reads.extend(replica.map(|it| (it, position)));
         let mut shown = vec![0u64; self.elements.len().div_ceil(64)];
         for value in elements {
             let id = self.id(value);
@@ -246,7 +254,9 @@ impl OneSet {
             missed: absent,
         });
         let is_lost = |absent| seen.is_none_or(|seen| begin(seen) < begin(absent));
+        let left_out = fate.and_then(|fate| self.left_out(fate));
         match (seen, fate) {
+            _ if left_out.is_some() => verdicts.left_out.extend(left_out),
             (_, Some(fate)) if is_lost(fate.missed) => verdicts.lost.push(lost(fate, reads)),
             (Some(_), fate) => {
                 verdicts.stable += 1;
@@ -260,6 +270,21 @@ impl OneSet {
             }
             (None, _) => verdicts.never_read += 1,
         }
+    }
+
+    /// Finds a replica whose final read lacks an acknowledged element that another replica has.
+    fn left_out(&self, fate: Fate) -> Option<Fate> {
+        let (word, bit) = (fate.element as usize / 64, 1 << (fate.element % 64));
+        let has = |read: &Read| read.word(word) & bit != 0;
+        let mut reads = self.final_reads.values().map(|at| &self.reads[*at]);
+        let is_later = |read: &Read| read.of.begin.position > fate.known.position;
+        let missed = reads.clone().find(|read| is_later(read) && !has(read))?.of;
+        let seen = Some(reads.find(|read| has(read))?.of);
+        fate.acknowledged.then_some(Fate {
+            seen,
+            missed,
+            ..fate
+        })
     }
 
     /// For each element, finds the last read whose bitset has the element's bit set. `word(read,

@@ -30,6 +30,7 @@ impl Explainer<'_> {
         let duplicated = |_| ("Duplicate element", " more than once".to_owned());
         let findings = [
             self.lost(&self.verdicts.lost),
+            self.left_out(&self.verdicts.left_out),
             self.stale(&self.verdicts.stale),
             self.shown("unexpected", &self.verdicts.unexpected, unexpected),
             self.shown("duplicated", &self.verdicts.duplicated, duplicated),
@@ -76,6 +77,20 @@ impl Explainer<'_> {
             .with_note(wrong, None, note)
             .with_proof(&Losses::of(fates, self.timeline).sentences(self.set));
         Some(finding)
+    }
+
+    fn left_out(&self, fates: &[Fate]) -> Option<Finding> {
+        let example = fates.iter().min_by_key(|fate| fate.known.position)?;
+        let summary = format!(
+            "{}the store acknowledged element {}, and another replica has it, but the final read \
+             that began {} lacks it",
+            self.subject(),
+            self.set.element(example.element),
+            example.missed.begin.event
+        );
+        let finding = self.absent("lost", summary, example, fates);
+        let read = example.missed.end.event.index;
+        Some(finding.with_title("Lost write").with_wrong([read]))
     }
 
     fn stale(&self, fates: &[Fate]) -> Option<Finding> {

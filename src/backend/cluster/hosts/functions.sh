@@ -87,6 +87,20 @@ fb_unit() {
     done
 }
 
+# fb_dependents UNIT: prints the active units that systemd stops together with UNIT.
+fb_dependents() {
+    fb_found=" $1 "
+    while [ $# -gt 0 ]; do
+        for fb_name in $(systemctl show -p RequiredBy -p BoundBy -p ConsistsOf -p RequisiteOf "$1" |
+            sed 's/^[^=]*=//'); do
+            case $fb_found in *" $fb_name "*) continue ;; esac
+            fb_found="$fb_found$fb_name "
+            systemctl is-active --quiet "$fb_name" && echo "$fb_name" && set -- "$@" "$fb_name"
+        done
+        shift
+    done
+}
+
 # Wrappers such as su and sudo stop themselves when their child stops. Prints those wrappers.
 fb_wrappers() {
     for fb_pid in $(fb_listeners); do

@@ -1,6 +1,7 @@
 //! Pauses, stops and starts the store on a host. The store consists of the processes that listen
 //! on the target's port, and their descendants.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::host::{ANSWER_WITHIN, Host};
@@ -22,6 +23,8 @@ pub struct Store {
     incarnation: u64,
     /// The processes that should be running, as `PID:START_TIME` words. Empty if not known yet.
     pub processes: String,
+    /// The units that systemd has stopped together with the store's, and does not start with it.
+    dependents: BTreeSet<String>,
     pub crashes: Vec<String>,
 }
 
@@ -75,7 +78,13 @@ impl Hosts {
     /// Ends the store with `KILL` or `TERM`. Returns the evidence, or `None` if the store was down.
     pub(super) fn stop_store(&self, node: NodeId, signal: &str) -> Result<Option<String>, String> {
         let (host, mut store) = (&self.hosts[node.0], lock(&self.stores[node.0]));
-        let (start, unit) = (quote(&self.start_script(node)?), self.unit(node));
+        let unit = self.unit(node);
+        if let Some(unit) = &unit {
+            let active = host.ask(&format!("fb_dependents {}", quote(unit)))?;
+            let active = active.split_whitespace().map(str::to_owned);
+            store.dependents.extend(active);
+        }
+        let start = quote(&self.start_script(node, &store)?);
         store.check(host)?;
         if std::mem::take(&mut store.processes).is_empty() {
             return Ok(None);
@@ -102,7 +111,8 @@ impl Hosts {
     pub(super) fn start_store(&self, node: NodeId) -> Result<(), String> {
         let mut store = lock(&self.stores[node.0]);
         if store.down {
-            self.end_outage(node, &format!("fb_up {}", quote(&self.start_script(node)?)))?;
+            let start = quote(&self.start_script(node, &store)?);
+            self.end_outage(node, &format!("fb_up {start}"))?;
             store.down = false;
         }
         Ok(())
@@ -164,12 +174,17 @@ impl Hosts {
         Ok(user.unwrap_or_default() + &self.command_line(node, &process.command, &[]))
     }
 
-    fn start_script(&self, node: NodeId) -> Result<String, String> {
+    fn start_script(&self, node: NodeId, store: &Store) -> Result<String, String> {
+        let dependents = store
+            .dependents
+            .iter()
+            .map(|unit| format!(" {}", quote(unit)));
+        let dependents: String = dependents.collect();
         let start = self.start_command(node)?;
         Ok(match self.unit(node) {
             // Frequent kills would otherwise exceed the service's start limit.
             Some(unit) => format!(
-                "systemctl reset-failed {} 2>/dev/null; {start} --no-block",
+                "systemctl reset-failed {}{dependents} 2>/dev/null; {start}{dependents} --no-block",
                 quote(&unit)
             ),
             None => format!("fb_detach {start}"),

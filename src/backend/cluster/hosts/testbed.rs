@@ -23,19 +23,17 @@ impl Testbed for Hosts {
         Topology::of(self.hosts.len())
     }
 
-    /// Runs the hooks. At the end of a fault, also returns an error if a host did not answer or
-    /// ended the fault early. The runner then reports the fault as indeterminate.
     fn hooks<'a>(
         &'a self,
         moment: Moment,
         family: &'a str,
         selected: &'a [NodeId],
     ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let doubt = lock(&self.doubt).take_if(|_| moment == Moment::End);
-            self.run_hooks(moment, family, selected).await?;
-            doubt.map_or(Ok(()), Err)
-        })
+        Box::pin(self.run_hooks(moment, family, selected))
+    }
+
+    fn take_doubt(&self) -> Option<String> {
+        lock(&self.doubt).take()
     }
 
     fn clients_keep_to_their_node(&self) -> bool {
@@ -165,5 +163,9 @@ impl CustomFaults for Hosts {
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(self.guarded_fault_step(fault, step, node))
+    }
+
+    fn shows_its_end(&self, fault: &str) -> bool {
+        self.target.description.shows_end_of(fault)
     }
 }

@@ -55,6 +55,9 @@ impl Router {
             self.abort = Some(Abort::NeedsRealTime(refused.to_string()));
         }
         self.request_setup(id, Setup::Init);
+        for (number, message) in std::mem::take(&mut self.nodes[id].early) {
+            self.deliver_to_node(id, number, &message);
+        }
     }
 
     /// Sends a setup request. It bypasses the network, so that `init` is a process's first message.

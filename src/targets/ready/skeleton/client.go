@@ -58,7 +58,7 @@ func (s store) Call(request Request) (any, error) {
 		}
 		return nil, err
 	}
-	return nil, Declined("the client has no operation " + request.F)
+	return nil, Declined("unsupported: the client has no operation " + request.F)
 }
 
 func (s store) send(format string, arguments ...any) (string, error) {

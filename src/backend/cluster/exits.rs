@@ -1,0 +1,58 @@
+//! Notices processes that end by themselves, and decides whether they were allowed to.
+
+use std::os::unix::process::ExitStatusExt;
+
+use super::member::Exit;
+use super::nodes::Nodes;
+use super::{Cluster, log};
+use crate::topology::node::NodeId;
+
+impl Cluster {
+    /// Records the processes that have ended by themselves, and warns of crashes.
+    pub fn watch(&self) {
+        for (crash, _) in self.ended().iter().filter(|(_, is_excused)| !is_excused) {
+            tracing::warn!("{crash}");
+        }
+    }
+
+    /// Records each process that has ended by itself as a crash, unless a fault excuses it. Returns
+    /// a description of each end, and whether it is excused.
+    pub(super) fn ended(&self) -> Vec<(String, bool)> {
+        let mut all = Vec::new();
+        for node in self.all() {
+            let exits = self.members[node.0].lock().ended();
+            for exit in exits {
+                let logs = self.logs(node, exit.process);
+                let panic = log::panic_excerpt(&logs, exit.log_starts);
+                let is_excused = self.is_excused(node, &exit, panic.is_some());
+                let crash = format!(
+                    "{} exited unexpectedly: {}; see {}{}",
+                    self.name(node, exit.process),
+                    exit.how(),
+                    log::written(&logs).display(),
+                    panic.unwrap_or_else(|| log::failure_excerpt(&logs))
+                );
+                if is_excused {
+                    tracing::info!("{crash}");
+                } else {
+                    self.members[node.0].lock().crashes.push(crash.clone());
+                }
+                all.push((crash, is_excused));
+            }
+        }
+        all
+    }
+
+    /// A node may exit with an error if its disk fails or it is no longer a member, but it may not
+    /// panic. Without memory it may end in any way, because many runtimes can only abort.
+    fn is_excused(&self, node: NodeId, exit: &Exit, has_panicked: bool) -> bool {
+        let by_signal = exit.status.as_ref().is_ok_and(|it| it.signal().is_some());
+        let may_exit = self.disks.is_failing(node) || !self.is_member(node);
+        self.members[node.0].lock().starved || may_exit && !has_panicked && !by_signal
+    }
+
+    pub fn crashes(&self) -> Vec<String> {
+        let members = self.members.iter();
+        members.flat_map(|m| m.lock().crashes.clone()).collect()
+    }
+}

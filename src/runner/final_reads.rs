@@ -1,0 +1,111 @@
+//! Reads the final state from every node. A read of a set or a log that may lag is repeated until
+//! it has shown every acknowledged element, or its time is up.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use faultbench_workloads::Call;
+use faultbench_workloads::closing::Element;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::worker::Worker;
+use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
+use crate::topology::node::NodeId;
+
+/// How long to wait for an element that no node shows. Only an element that some node has can be
+/// expected to spread, and gets the recovery deadline.
+const APPEARS_WITHIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// What the readers of all nodes share.
+struct Reading {
+    /// The nodes that have missed the recovery deadline. They get only one more chance.
+    down: Vec<NodeId>,
+    start: Instant,
+    acknowledged: HashSet<Element>,
+    shown_anywhere: Mutex<HashSet<Element>>,
+    spreads_within: Duration,
+}
+
+/// Returns each read that never succeeded, and why it failed.
+pub(super) async fn make(
+    context: &Arc<RunContext>,
+    calls: u64,
+    facts: &RunFacts,
+) -> Vec<(String, Unserved)> {
+    let down = facts.recovery.iter().filter(|(_, served)| served.is_err());
+    let reading = Arc::new(Reading {
+        down: down.map(|(node, _)| *node).collect(),
+        start: Instant::now(),
+        acknowledged: context.answers.take_published(),
+        shown_anywhere: Mutex::default(),
+        // Such nodes have had their time while the cluster settled.
+        spreads_within: match context.workload.converges() {
+            true => APPEARS_WITHIN,
+            false => context.plan.setting.recovery_deadline(),
+        },
+    });
+    let mut readers = JoinSet::new();
+    for node in context.topology.servers() {
+        let (context, reading) = (Arc::clone(context), Arc::clone(&reading));
+        readers.spawn(async move { reading.read_node(&context, node, calls).await.err() });
+    }
+    let mut missing: Vec<_> = readers.join_all().await.into_iter().flatten().collect();
+    missing.sort_by(|(one, _), (other, _)| one.cmp(other));
+    missing
+}
+
+impl Reading {
+    async fn read_node(
+        &self,
+        context: &Arc<RunContext>,
+        node: NodeId,
+        calls: u64,
+    ) -> Result<(), (String, Unserved)> {
+        let mut reader = Worker::new(node, context);
+        let patience = if self.down.contains(&node) { Duration::ZERO } else { MUST_SUCCEED_WITHIN };
+        for call in context.workload.final_reads(calls) {
+            let read = self.read(context, &mut reader, &call, patience).await;
+            read.map_err(|why| (format!("{} through {node}", call.f()), why))?;
+        }
+        Ok(())
+    }
+
+    async fn read(
+        &self,
+        context: &RunContext,
+        reader: &mut Worker,
+        call: &Call,
+        patience: Duration,
+    ) -> Result<(), Unserved> {
+        // A new watch may begin at any revision, so it owes nothing.
+        let owed = self.acknowledged.iter().copied();
+        let owed = owed.filter(|it| call.covers(*it) && !matches!(call, Call::Watch { .. }));
+        let mut owed: HashSet<Element> = owed.collect();
+        loop {
+            let deadline = Instant::now() + patience;
+            let shown = HashSet::from_iter(reader.read_until_ok(call, deadline).await?);
+            let missing = &owed - &shown;
+            let is_spreading = {
+                let mut anywhere = self.shown_anywhere.lock();
+                anywhere.extend(&shown);
+                !missing.is_disjoint(&anywhere)
+            };
+            let within = if is_spreading { self.spreads_within } else { APPEARS_WITHIN };
+            let is_delivering = call.is_stream() && missing.len() < owed.len();
+            let is_late = self.start.elapsed() >= within || context.recorder.has_failed();
+            if missing.is_empty() || is_late && !is_delivering {
+                return Ok(());
+            }
+            if call.is_stream() {
+                owed = missing;
+            }
+            if !is_delivering {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+}

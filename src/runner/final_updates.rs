@@ -1,0 +1,187 @@
+//! Shows that the healed store still accepts every kind of update.
+//!
+//! One node must accept them, because the others may be replicas. If all nodes accepted updates
+//! before the first fault, all must do so again. The updates come last, so that they can neither
+//! hide a loss from the final reads nor make a lagging node look wrong.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use faultbench_workloads::Call;
+use faultbench_workloads::custom::as_final_updates;
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::worker::Worker;
+use super::{RunContext, Unserved};
+use crate::text::names::{self, Name};
+use crate::topology::node::NodeId;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// How often a declined call is made in one round. Its node may not have the previous update yet.
+const TRIES_PER_ROUND: usize = 3;
+/// After this many rounds, we give up on a declined call that may never succeed.
+const DECLINED_ROUNDS_MAX: usize = 12;
+/// The number of calls that a generator program supplies for one round.
+const GENERATED_PER_ROUND: usize = 32;
+const GENERATED_ROUNDS: usize = 32;
+
+/// An update that a node did not accept.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RefusedUpdate {
+    pub node: NodeId,
+    #[serde(deserialize_with = "names::deserialize")]
+    pub f: Name,
+    pub why: Unserved,
+    /// The call was declined, and the store may be right to do so: the function has never
+    /// succeeded, or its precondition is unknown.
+    pub may_be_right: bool,
+}
+
+/// What the clients of all nodes share.
+struct Updating {
+    context: Arc<RunContext>,
+    planned: u64,
+    /// The calls that follow the plan's, if a program generates the workload.
+    generated: Option<Vec<Call>>,
+    rounds: AtomicU64,
+    deadline: Instant,
+    has_one_accepted: AtomicBool,
+}
+
+/// `planned` is a number that no call of the load has reached.
+pub(super) async fn make(context: &Arc<RunContext>, planned: u64) -> Vec<RefusedUpdate> {
+    let updating = Arc::new(Updating {
+        generated: generated(context, planned).await,
+        context: Arc::clone(context),
+        planned,
+        rounds: AtomicU64::new(0),
+        deadline: Instant::now() + context.plan.setting.recovery_deadline(),
+        has_one_accepted: AtomicBool::new(false),
+    });
+    let mut clients = JoinSet::new();
+    for node in context.topology.servers() {
+        let updating = Arc::clone(&updating);
+        clients.spawn(async move { updating.update_node(node).await.err() });
+    }
+    let mut refused: Vec<_> = clients.join_all().await.into_iter().flatten().collect();
+    refused.retain(|refused| !updating.is_excused(refused));
+    refused.sort_by_key(|refused| refused.node);
+    refused
+}
+
+/// A program that has no more calls leaves the rounds empty.
+async fn generated(context: &Arc<RunContext>, planned: u64) -> Option<Vec<Call>> {
+    let custom = context.plan.setting.custom_workload.as_ref();
+    custom?.generator.as_ref()?;
+    let (context, more) = (Arc::clone(context), GENERATED_PER_ROUND * GENERATED_ROUNDS);
+    let generate = move || context.plan.setting.generated(planned + more as u64);
+    let calls = tokio::task::spawn_blocking(generate).await.ok()?;
+    let calls = calls.inspect_err(|error| tracing::warn!("no final updates: {error}"));
+    Some(calls.ok()??.split_off(planned as usize))
+}
+
+impl Updating {
+    fn next_round(&self) -> Vec<Call> {
+        let (round, workload) = (
+            self.rounds.fetch_add(1, Ordering::Relaxed),
+            &self.context.workload,
+        );
+        let Some(generated) = &self.generated else {
+            return workload.final_updates(self.planned + 1 + round);
+        };
+        let calls = generated.chunks(GENERATED_PER_ROUND).nth(round as usize);
+        as_final_updates(calls.unwrap_or_default().to_vec(), &workload.final_reads(0))
+    }
+
+    fn is_excused(&self, refused: &RefusedUpdate) -> bool {
+        let context = &self.context;
+        let may_be_replica = !context.answers.all_took_updates() || refused.may_be_right;
+        self.has_one_accepted.load(Ordering::Relaxed)
+            && (may_be_replica || context.may_be_follower(&refused.why))
+    }
+
+    async fn update_node(&self, node: NodeId) -> Result<(), RefusedUpdate> {
+        let mut worker = Worker::new(node, &self.context);
+        let (mut declined, mut last) = (0, None);
+        loop {
+            let calls = self.next_round();
+            if calls.is_empty() {
+                return last.map_or(Ok(()), Err);
+            }
+            let Err((call, why)) = self.round(&mut worker, &calls).await else {
+                self.has_one_accepted.store(true, Ordering::Relaxed);
+                return Ok(());
+            };
+            let is_unproven = is_custom(call) || !self.context.answers.has_succeeded(call.f());
+            let refused = RefusedUpdate {
+                may_be_right: matches!(why, Unserved::Declined(_)) && is_unproven,
+                why: worker.with_client_errors(why),
+                f: call.f(),
+                node,
+            };
+            declined += usize::from(refused.may_be_right);
+            let is_late = Instant::now() >= self.deadline || self.context.recorder.has_failed();
+            if is_late || declined == DECLINED_ROUNDS_MAX || self.is_excused(&refused) {
+                return Err(refused);
+            }
+            last = Some(refused);
+            // A client holds at most one lock.
+            if worker.holds_a_lock() {
+                worker = Worker::new(node, &self.context);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Makes the calls in order, and returns the first that fails. The preconditions of a custom
+    /// workload are unknown, so its calls may be declined as long as one of them succeeds.
+    async fn round<'a>(
+        &self,
+        worker: &mut Worker,
+        calls: &'a [Call],
+    ) -> Result<(), (&'a Call, Unserved)> {
+        let (mut published, mut declined, mut succeeded) = (None, None, false);
+        for call in calls {
+            let owed = published.filter(|element| call.covers(*element));
+            match self.update(worker, call, owed).await {
+                Ok(()) => succeeded = true,
+                Err(Unserved::Unsupported(_)) => {}
+                Err(why @ Unserved::Declined(_)) if is_custom(call) => declined = Some((call, why)),
+                Err(why) => return Err((call, why)),
+            }
+            published = call.publishes().or(published);
+        }
+        declined.filter(|_| !succeeded).map_or(Ok(()), Err)
+    }
+
+    /// Makes one call. A read of a stream is repeated until it delivers the `owed` element.
+    async fn update(
+        &self,
+        worker: &mut Worker,
+        call: &Call,
+        owed: Option<(i64, i64)>,
+    ) -> Result<(), Unserved> {
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            match (worker.read(call).await, owed) {
+                (Ok(shown), Some(owed)) if !shown.contains(&owed) => {
+                    if Instant::now() >= self.deadline {
+                        let why = "it never delivered an acknowledged update";
+                        return Err(Unserved::Unavailable(why.to_owned()));
+                    }
+                }
+                (Err(Unserved::Declined(_)), _) if tries < TRIES_PER_ROUND && !is_custom(call) => {}
+                (result, _) => return result.map(drop),
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+fn is_custom(call: &Call) -> bool {
+    matches!(call, Call::Custom { .. })
+}

@@ -1,0 +1,94 @@
+//! Finds out whether the machine, and not the store, is the reason for a missed deadline.
+//!
+//! The load average would not tell: a node that hangs does so on a busy machine too. The evidence
+//! is that a node was ready to run for most of the time, and was not given a CPU.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::client::{CpuUse, System};
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
+
+/// A node is starved if it waits for a CPU for half of the time, and this many times as long as it
+/// runs.
+const WAITED_PER_RAN_MIN: u32 = 3;
+/// Shorter periods say nothing about a machine.
+const MEASURED_MIN: Duration = Duration::from_secs(1);
+const STALL_POLL: Duration = Duration::from_millis(200);
+
+/// Measures the nodes' CPU use from its creation on.
+pub struct CpuMeter {
+    start: std::time::Instant,
+    before: Vec<(NodeId, CpuUse)>,
+}
+
+impl CpuMeter {
+    pub fn start(system: &dyn System, topology: &Topology) -> CpuMeter {
+        let of = |node| (node, system.cpu_use(node).unwrap_or_default());
+        CpuMeter {
+            start: std::time::Instant::now(),
+            before: topology.nodes().map(of).collect(),
+        }
+    }
+
+    /// Describes the first node that was starved, if any.
+    pub fn overload(&self, system: &dyn System) -> Option<String> {
+        let elapsed = self.start.elapsed();
+        self.before.iter().find_map(|(node, before)| {
+            let now = system.cpu_use(*node)?;
+            let used = CpuUse {
+                ran: now.ran.saturating_sub(before.ran),
+                waited: now.waited.saturating_sub(before.waited),
+            };
+            starved(*node, used, elapsed)
+        })
+    }
+}
+
+fn starved(node: NodeId, CpuUse { ran, waited }: CpuUse, elapsed: Duration) -> Option<String> {
+    let is_starved = waited >= elapsed / 2 && waited >= WAITED_PER_RAN_MIN * ran;
+    (is_starved && elapsed >= MEASURED_MIN).then(|| {
+        format!("in {elapsed:.1?}, {node} ran for {ran:.1?} and waited {waited:.1?} for a CPU")
+    })
+}
+
+/// Runs `work`, and returns the longest time for which the runner got no turn meanwhile.
+pub(super) async fn with_longest_stall<T>(work: impl Future<Output = T>) -> (T, Duration) {
+    let (mut work, mut longest) = (std::pin::pin!(work), Duration::ZERO);
+    loop {
+        let asleep = Instant::now();
+        let done = tokio::select! {
+            biased;
+            done = &mut work => Some(done),
+            () = sleep(STALL_POLL) => None,
+        };
+        longest = longest.max(asleep.elapsed().saturating_sub(STALL_POLL));
+        if let Some(done) = done {
+            return (done, longest);
+        }
+    }
+}
+
+/// Describes a stall of the runner, if it used up half of a deadline.
+pub(super) fn stall(stalled: Duration, within: Duration) -> Option<String> {
+    (stalled >= (within / 2).max(MEASURED_MIN))
+        .then(|| format!("faultbench itself stalled for {stalled:.1?} of {within:.1?}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_waits_for_a_cpu_is_starved() {
+        let in_twenty = |ran, waited| {
+            let [ran, waited, elapsed] = [ran, waited, 20].map(Duration::from_secs);
+            starved(NodeId(0), CpuUse { ran, waited }, elapsed).is_some()
+        };
+        assert!(in_twenty(1, 15));
+        // These nodes sleep, spin, and share a core with one other program.
+        assert!(!in_twenty(0, 1) && !in_twenty(20, 0) && !in_twenty(10, 10));
+    }
+}

@@ -1,0 +1,83 @@
+//! Waits until the healed cluster serves again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::overload::{self, CpuMeter};
+use super::worker::Worker;
+use super::{RunContext, RunFacts, Unserved};
+use crate::topology::node::NodeId;
+
+/// How often the recovery deadline is granted to nodes that get too little CPU time.
+const WAITS_MAX: usize = 3;
+
+pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
+    let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
+    let not_joined = facts.unsettled.take();
+    for _ in 0..WAITS_MAX {
+        let meter = CpuMeter::start(&*context.system, &context.topology);
+        let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
+        let ((recovery, settled), stalled) = overload::with_longest_stall(waits).await;
+        facts.recovery = recovery;
+        facts.unsettled = not_joined.clone().or(settled.err());
+        excuse_followers(context, facts);
+        // Nodes that converge do not say when they are done, so any delay can make them look wrong.
+        let is_in_doubt = !facts.has_recovered() || context.workload.converges();
+        let overload = || meter.overload(&*context.system);
+        let stall = || overload::stall(stalled, within);
+        facts.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
+        if facts.overload.is_none() || context.stop.is_requested() {
+            return;
+        }
+    }
+}
+
+/// Probes each node until the node serves requests again. Times are counted from `start`.
+async fn probe(
+    context: &Arc<RunContext>,
+    start: Instant,
+) -> Vec<(NodeId, Result<Duration, Unserved>)> {
+    let deadline = Instant::now() + context.plan.setting.recovery_deadline();
+    let mut probes = JoinSet::new();
+    for node in context.topology.servers() {
+        let context = Arc::clone(context);
+        probes.spawn(async move {
+            let mut prober = Worker::new(node, &context);
+            // A declined call still shows that the node is serving.
+            let declined = |unserved: &Unserved| matches!(unserved, Unserved::Declined(_));
+            let probe = context.workload.probe();
+            let served = prober.call_until(&probe, deadline, declined).await;
+            (node, served.map(|()| start.elapsed()))
+        });
+    }
+    let mut recovery = probes.join_all().await;
+    recovery.sort_by_key(|(node, _)| *node);
+    recovery
+}
+
+/// If one node serves, the others may be followers that refuse all requests.
+fn excuse_followers(context: &RunContext, facts: &mut RunFacts) {
+    let unserved =
+        |(node, served): &(NodeId, Result<_, Unserved>)| Some((*node, served.clone().err()?));
+    let failed: Vec<_> = facts.recovery.iter().filter_map(unserved).collect();
+    facts.followers_refusing.clear();
+    if (1..facts.recovery.len()).contains(&failed.len())
+        && failed.iter().all(|(_, why)| context.may_be_follower(why))
+    {
+        facts.followers_refusing = failed;
+        // There is no time at which all nodes were serving.
+        facts.recovery.clear();
+    }
+}
+
+impl RunContext {
+    /// Whether a healthy follower may fail every call in this way. Where all nodes used to accept
+    /// updates, a node that gives no answer at all has hung.
+    pub(super) fn may_be_follower(&self, why: &Unserved) -> bool {
+        let has_hung = matches!(why, Unserved::Late(_)) && self.answers.all_took_updates();
+        self.system.followers_may_refuse() && !has_hung
+    }
+}

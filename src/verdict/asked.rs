@@ -1,0 +1,149 @@
+//! Compares what a run was asked to test with what it showed.
+//!
+//! A plan asks for its whole length, for each of its kinds of fault, and for each function of its
+//! workload. Whatever is asked and not shown keeps a run from `valid`, on every backend.
+
+use std::collections::BTreeSet;
+
+use faultbench_checkers::history::events::Phase;
+use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
+
+use super::{Cause, Part};
+use crate::plan::Setting;
+use crate::runner::RunFacts;
+use crate::runner::faults::FaultRecord;
+
+/// A custom workload's function may be declined for good reasons, but not this many times.
+const ATTEMPTS_MIN: u64 = 10;
+
+/// The whole plan.
+pub fn length(part: &mut Part, facts: &RunFacts) {
+    let (seconds, issued) = (facts.load.as_secs_f64(), facts.issued);
+    let problem = facts.interrupted.then(|| {
+        format!(
+            "the run was interrupted after {seconds:.1} s and {issued} calls, before the end of \
+             its plan; no violation had shown by then"
+        )
+    });
+    part.add(Cause::Interrupted, problem);
+}
+
+/// A success of each function, and of each update after the last fault.
+pub fn functions(part: &mut Part, setting: &Setting, facts: &RunFacts, statistics: &Statistics) {
+    let needed = facts.unsupported.iter().filter(|it| !it.is_optional);
+    let needed = needed.map(|it| format!("the client does not support `{}`", it.f));
+    part.add(Cause::FunctionNeverSucceeded, needed);
+    // In a list of calls, each is meant to succeed. A shrunk plan may have any calls left.
+    let is_list = !setting.is_drawn() && setting.origin.is_none();
+    let load = statistics.phases.iter();
+    let mut load = load.filter(|phase| is_list && phase.name == Phase::Load.name());
+    let is_custom = setting.custom_workload.is_some();
+    let is_missing = |function: &&FunctionStatistics| {
+        let is_excused =
+            is_custom && function.availability.served > 0 && function.invoked < ATTEMPTS_MIN;
+        let is_supported = facts.unsupported.iter().all(|it| it.f != function.f);
+        function.ok == 0 && function.invoked > 0 && is_supported && !is_excused
+    };
+    let functions = load.next().unwrap_or(&statistics.overall).functions.iter();
+    let missing = functions.filter(is_missing).map(never_succeeded);
+    part.add(Cause::FunctionNeverSucceeded, missing);
+    let declined = facts.updates_refused.iter().find(|it| it.may_be_right);
+    let declined = declined.filter(|_| part.ok() && !facts.faults.is_empty());
+    let declined = declined.map(|refused| {
+        format!(
+            "no update was accepted after the last fault: `{}` was declined with {:?}",
+            refused.f,
+            refused.why.reason()
+        )
+    });
+    part.add(Cause::FunctionNeverSucceeded, declined);
+}
+
+fn never_succeeded(function: &FunctionStatistics) -> String {
+    let FunctionStatistics { f, invoked, .. } = function;
+    let advice = match function.availability.served {
+        0 => "the history has the errors",
+        _ => {
+            "if the store or its client lacks this function, list it under `unsupported` in the \
+             target file"
+        }
+    };
+    match invoked {
+        1 => format!("the only call to `{f}` did not succeed; {advice}"),
+        _ => format!("none of the {invoked} calls to `{f}` succeeded; {advice}"),
+    }
+}
+
+/// Reads that return what was written. A checker may well accept a store that ignores all updates.
+pub fn stored_data(part: &mut Part, setting: &Setting, statistics: &Statistics) {
+    let mut functions = statistics.overall.functions.iter();
+    let Some(reads) = functions.find(|function| function.f == "read") else {
+        return;
+    };
+    let is_custom = setting.custom_workload.is_some();
+    let returned = match statistics.distinct_reads {
+        // Without a model, a custom workload's reads only show that the store is up.
+        0 if !is_custom || setting.model.is_some() => "nothing",
+        1 if !is_custom => "the same data",
+        _ => return,
+    };
+    let problem = format!(
+        "all {} reads returned {returned}, so they show the effect of no update; check that reads \
+         and updates reach the same data",
+        reads.ok
+    );
+    part.add(Cause::TooFewReads, [problem]);
+}
+
+/// The kinds of fault of which at least one was observed. A single fault may have no effect.
+pub fn observed_kinds(faults: &[FaultRecord]) -> BTreeSet<&str> {
+    let observed = faults.iter().filter(|fault| fault.observed());
+    observed.map(|fault| fault.kind.as_str()).collect()
+}
+
+/// The end of every fault. Otherwise the rest of the run tested something that was not planned.
+pub fn ends(part: &mut Part, facts: &RunFacts) {
+    part.add(Cause::FaultNotObserved, facts.ends_failed.iter().cloned());
+}
+
+/// An observed fault of each kind. A random mix asks for no kind in particular.
+pub fn faults(part: &mut Part, setting: Option<&Setting>, facts: &RunFacts) {
+    let kinds = observed_kinds(&facts.faults);
+    if setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
+        return;
+    }
+    let unseen = facts.faults.iter();
+    let unseen = unseen.filter(|fault| !kinds.contains(fault.kind.as_str()));
+    let unseen = unseen.map(|fault| {
+        let (id, plan, reason) = (fault.id, &fault.plan, fault.evidence.reason());
+        format!("fault {id} ({plan}) was not observed: {reason}")
+    });
+    part.add(Cause::FaultNotObserved, unseen);
+    // A plan that was shrunk keeps the requests of the plan that it came from.
+    let requests = setting.filter(|setting| setting.origin.is_none() && part.ok());
+    let requests = requests.into_iter().flat_map(|setting| &setting.nemesis);
+    let absent = requests.filter(|request| {
+        let (kind, family) = (request.to_string(), request.family());
+        let mut faults = facts.faults.iter();
+        !faults.any(|fault| fault.kind == kind || fault.kind == family)
+    });
+    let absent = absent.map(|request| format!("the plan has no fault of kind {request}"));
+    part.add(Cause::FaultNotObserved, absent.collect::<Vec<_>>());
+}
+
+/// What a valid run has left untested.
+pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
+    let optional = facts.unsupported.iter().filter(|it| it.is_optional);
+    let mut warnings: Vec<String> = optional
+        .map(|it| format!("`{}` was not tested: the client does not support it", it.f))
+        .collect();
+    let kinds = facts.faults.iter().map(|fault| fault.kind.as_str());
+    let unseen = &BTreeSet::from_iter(kinds) - &observed_kinds(&facts.faults);
+    let unseen = crate::text::names::joined(&Vec::from_iter(unseen)).filter(|_| setting.mixed);
+    warnings.extend(unseen.map(|kinds| format!("in this mix, no effect was observed of {kinds}")));
+    warnings.extend(facts.followers_refusing.first().map(|(node, why)| {
+        let why = why.reason();
+        format!("{node} did not serve requests after the load ended: {why}")
+    }));
+    warnings
+}

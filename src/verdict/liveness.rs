@@ -1,0 +1,57 @@
+//! Decides whether the store served when it had to, and whether anything else may be to blame.
+
+use super::{Cause, Part, VerdictInputs};
+use crate::runner::{RunFacts, Unserved};
+
+/// Lists everything that the store did wrong by itself. These problems do not depend on time.
+pub fn failures(findings: &VerdictInputs<'_>) -> Part {
+    let malformed = findings.facts.and_then(|facts| facts.malformed.as_ref());
+    let malformed = malformed.map(|malformed| match malformed.count - 1 {
+        0 => malformed.first.clone(),
+        more => format!("{} ({more} more replies were malformed)", malformed.first),
+    });
+    let mut part = Part::default();
+    part.add(Cause::Crashed, findings.crashes.iter().cloned());
+    part.add(Cause::Malformed, malformed);
+    part
+}
+
+/// Adds the deadlines that the store missed.
+pub fn add_missed_deadlines(part: &mut Part, findings: &VerdictInputs<'_>) {
+    let Some(facts) = findings.facts else { return };
+    let by_store = unserved(findings).filter(|(by_client, _)| !by_client);
+    part.add(Cause::SetupFailed, facts.setup_failed.clone());
+    part.add(Cause::NotRecovered, by_store.map(|(_, problem)| problem));
+    part.add(Cause::Unsettled, facts.unsettled.clone());
+}
+
+/// Lists the failed recovery probes, final reads and final updates. Each entry says whether the
+/// client is to blame. A client is blamed if it exited although the run had no faults and no
+/// crashes.
+pub fn unserved<'a>(
+    findings: &VerdictInputs<'a>,
+) -> impl Iterator<Item = (bool, String)> + use<'a> {
+    let facts = findings.facts.into_iter();
+    let untouched = findings.crashes.is_empty() && facts.clone().all(|f| f.faults.is_empty());
+    facts.flat_map(failed_calls).map(move |(what, why)| {
+        let by_client = untouched && matches!(why, Unserved::ClientEnded(_));
+        (by_client, format!("{what}: {}", why.reason()))
+    })
+}
+
+fn failed_calls(facts: &RunFacts) -> impl Iterator<Item = (String, &Unserved)> {
+    const IN_TIME: &str = "within --recovery-deadline after the load ended";
+    let silent = facts.recovery.iter().filter_map(|(node, served)| {
+        let what = format!("{node} did not serve again {IN_TIME}");
+        served.as_ref().err().map(|why| (what, why))
+    });
+    let reads = facts.final_reads_missing.iter();
+    let reads = reads.map(|(read, why)| (format!("no answer to the final {read}"), why));
+    let updates = facts.updates_refused.iter().filter(|it| !it.may_be_right);
+    let updates = updates.map(|refused| {
+        let (f, node) = (refused.f, refused.node);
+        let what = format!("no `{f}` through {node} succeeded {IN_TIME}");
+        (what, &refused.why)
+    });
+    silent.chain(reads).chain(updates)
+}
