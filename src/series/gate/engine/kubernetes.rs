@@ -61,7 +61,11 @@ impl Engine for Kubernetes {
             "containers": [{
                 "name": "worker",
                 "image": image,
-                "command": ["sh", "-c", script(job)],
+                "command": ["sh", "-c", script(job, &name)],
+                "env": [{
+                    "name": "JOB_UID",
+                    "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['controller-uid']"}}
+                }],
                 "resources": {"requests": limits, "limits": limits},
                 "securityContext": {"privileged": resources.privileged},
                 "volumeMounts": [
@@ -190,19 +194,21 @@ fn get(what: &[&str]) -> Result<Value, String> {
 }
 
 /// Builds a pod's shell script. A replacement pod resumes the shard if the store is on a volume.
-fn script(job: &Job) -> String {
+/// A volume outlives its jobs, so each job has its own directory, even if its name is used again.
+fn script(job: &Job, name: &str) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();
     format!(
         r#"part=$((JOB_COMPLETION_INDEX + 1))
-journal() {{ cat {STORE}/$part/gate/gate/*.jsonl 2>/dev/null; }}
+store={STORE}/{name}${{JOB_UID:+-$JOB_UID}}/$part
+journal() {{ cat $store/gate/gate/*.jsonl 2>/dev/null; }}
 printed=0
 while sleep 1; do
     lines=$(journal | wc -l)
     journal | head -n $lines | tail -n +$((printed + 1))
     printed=$lines
 done &
-faultbench gate {GATE}/gate.toml --resume {} --store {STORE}/$part --shard $part/{count}
+faultbench gate {GATE}/gate.toml --resume {} --store $store --shard $part/{count}
 code=$?
 kill $!
 echo
