@@ -37,6 +37,7 @@ check_properties() {
 check_tests() {
     install_test_tools mariadb-server nats-server openssl postgresql zookeeper
     kernel/build.sh --download
+    export FAULTBENCH_FULL_MATRIX=1
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run
 }
 

@@ -5,6 +5,8 @@
 #[cfg(target_os = "linux")]
 mod backends;
 #[cfg(target_os = "linux")]
+mod blame;
+#[cfg(target_os = "linux")]
 mod campaign;
 #[cfg(target_os = "linux")]
 mod clients;
@@ -35,11 +37,15 @@ mod real;
 #[cfg(target_os = "linux")]
 mod released;
 #[cfg(target_os = "linux")]
+mod saboteurs;
+#[cfg(target_os = "linux")]
 mod schema;
 #[cfg(target_os = "linux")]
 mod selftest;
 #[cfg(target_os = "linux")]
 mod shrink;
+#[cfg(target_os = "linux")]
+mod signals;
 #[cfg(target_os = "linux")]
 mod sql;
 #[cfg(target_os = "linux")]
@@ -60,16 +66,25 @@ fn main() -> std::process::ExitCode {
     {
         maelstrom::node::serve(mode);
     }
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    if let [flag, args @ ..] = &args[..]
+        && flag == saboteurs::programs::FLAG
+    {
+        saboteurs::programs::main(args);
+    }
     bypass_python_wrappers();
     // A test spends most of its time waiting, so several tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
         manual::TESTS,
+        saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,
         backends::TESTS,
         real::TESTS,
+        signals::TESTS,
+        blame::TESTS,
         campaign::TESTS,
         extending::TESTS,
         faults::TESTS,

@@ -1,0 +1,226 @@
+//! The store gets the blame for its own failures, and for no others.
+
+use std::fs;
+
+use crate::lab::{Ended, Lab};
+use crate::real;
+use crate::trials::{Outcome, Skipped, Test, skip, tests};
+
+pub const TESTS: &[Test] = tests![
+    an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not,
+    a_crash_during_a_rolling_restart_is_reported,
+    a_command_does_not_block_a_power_cut,
+    start_up_survives_a_power_cut,
+    a_slow_probe_gets_more_time_and_is_shown,
+    a_fault_must_be_seen_to_end,
+    overlapping_restarts_leave_no_node_down,
+    shared_memory_stays_in_the_sandbox,
+    a_probe_fails_if_one_of_its_calls_does,
+    a_call_that_the_client_lacks_is_not_made,
+];
+
+/// The client makes up ids by itself, so only the node's process decides the outcome.
+const CLIENT: &str = r#"while read -r request; do
+    id=${request#*'"id":'} id=${id%%[!0-9 ]*}
+    echo "{\"id\": $id, \"type\": \"ok\", \"value\": \"$$-$id\"}"
+done
+"#;
+
+/// Runs one node, which is this shell script. `more` continues its `[[process]]` table.
+fn run(lab: &Lab, script: &str, more: &str, schedule: &str) -> Ended {
+    let target = format!(
+        "nodes = 1\nworkloads = ['unique-ids']\nrecovery-deadline = '60s'
+client = {{ command = ['sh', '{{dir}}/client.sh', '{{peers}}'] }}
+[[process]]\ncommand = ['sh', '{{dir}}/node.sh']\n{more}"
+    );
+    for (file, text) in [
+        ("t.toml", &*target),
+        ("node.sh", script),
+        ("client.sh", CLIENT),
+    ] {
+        fs::write(lab.path(file), text).unwrap();
+    }
+    let options = "-t t.toml -w unique-ids --time-limit 3s --op-timeout 60s".split(' ');
+    let schedule = ["--schedule", schedule]
+        .into_iter()
+        .filter(|_| !schedule.is_empty());
+    lab.run(&Vec::from_iter(options.chain(schedule)))
+}
+
+#[track_caller]
+fn expect(run: &Ended, code: i32, text: &str) {
+    let is_right = run.code == Some(code) && run.to_string().contains(text);
+    assert!(is_right, "expected exit {code} and {text:?}: {run}");
+}
+
+fn with_disks() -> Result<Lab, Skipped> {
+    let fuse = fs::File::options().write(true).open("/dev/fuse");
+    fuse.map_or_else(|_| skip("virtual disks need /dev/fuse"), |_| Lab::new())
+}
+
+const WRITES: &str = "while echo x >>data; do sleep 0.05; done";
+
+fn an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not() -> Outcome {
+    let lab = with_disks()?;
+    let full = "disk:full at 500ms for 4s";
+    let ends = |how: &str| run(&lab, &format!("{WRITES}; {how}"), "", full);
+    expect(&ends("echo error: no space >&2; exit 1"), 0, "valid");
+    expect(
+        &ends("echo panic: no space >&2; exit 2"),
+        3,
+        "| panic: no space",
+    );
+    expect(&ends("kill -SEGV $$"), 3, "SIGSEGV");
+    Ok(())
+}
+
+fn a_crash_during_a_rolling_restart_is_reported() -> Outcome {
+    let script = "if [ -e old ] && mkdir crashed; then echo panic: corrupt >&2; exit 2; fi
+touch old; exec sleep 86400";
+    let ready = "ready.command = ['sh', '-c', 'sleep 0.2; test ! -e crashed -a -e old']";
+    let run = run(
+        &Lab::new()?,
+        script,
+        ready,
+        "rolling-restart at 500ms for 1s",
+    );
+    expect(&run, 3, "| panic: corrupt");
+    Ok(())
+}
+
+fn a_command_does_not_block_a_power_cut() -> Outcome {
+    // The check passes before and after the load, and hangs from its second run until the cut.
+    let check = "[[check]]\nname = 'slow'\nevery = '10ms'\ntimeout = '1h'
+command = ['sh', '-c', 'mkdir {dir}/1 || ! mkdir {dir}/2 || sleep 86400']";
+    let run = run(&with_disks()?, WRITES, check, "power:clean at 1s for 1s");
+    expect(&run, 0, "1 observed fault");
+    Ok(())
+}
+
+fn start_up_survives_a_power_cut() -> Outcome {
+    let script =
+        format!("if mkdir ../first; then echo x >setup; fi\ngrep -q x setup || exit 1\n{WRITES}");
+    let ready = "ready.command = ['test', '-s', 'data']";
+    let run = run(
+        &with_disks()?,
+        &script,
+        ready,
+        "power:clean at 1s for 500ms",
+    );
+    expect(&run, 0, "1 observed fault");
+    Ok(())
+}
+
+fn a_slow_probe_gets_more_time_and_is_shown() -> Outcome {
+    let run = run(
+        &Lab::new()?,
+        "exec sleep 86400",
+        "ready.command = ['sleep', '2.5']",
+        "",
+    );
+    expect(&run, 0, "waiting for n1 to become ready");
+    Ok(())
+}
+
+fn a_fault_must_be_seen_to_end() -> Outcome {
+    let lab = Lab::new()?;
+    let fault = "[fault.flag]\nbegin = ['touch', 'flag']\nend = ['true']\nevidence = ['ls']";
+    let stays = format!("{fault}\nevidence-stays = true");
+    let schedule = "flag at 500ms for 1s";
+    expect(
+        &run(&lab, "exec sleep 86400", &stays, schedule),
+        0,
+        "1 observed fault",
+    );
+    let target = fs::read_to_string(lab.path("t.toml")).unwrap();
+    fs::write(
+        lab.path("t.toml"),
+        target.replace("stays = true", "stays = false"),
+    )
+    .unwrap();
+    let options = "-t t.toml -w unique-ids --time-limit 2s --recovery-deadline 1s --schedule";
+    let again = lab.run(&Vec::from_iter(options.split(' ').chain([schedule])));
+    expect(&again, 255, "`evidence` still printed \"flag\"");
+    Ok(())
+}
+
+/// Throttling reaps a process that has ended, while the restart is still waiting for it.
+fn overlapping_restarts_leave_no_node_down() -> Outcome {
+    let script = "trap 'sleep 0.2; exit' TERM; echo up; while :; do sleep 0.01; done";
+    let restarts = "rolling-restart at 300ms for 1s; rolling-restart at 400ms for 1s; \
+                    rolling-restart at 1s for 1s; rolling-restart at 1500ms for 1s";
+    let lab = Lab::new()?;
+    let run = run(
+        &lab,
+        script,
+        "",
+        &format!("{restarts}; cpu at 100ms for 2500ms"),
+    );
+    let log = fs::read_to_string(lab.latest().join("run.log")).unwrap();
+    assert!(!log.contains("cannot stop"), "{log}");
+    assert_eq!(
+        run.results()["verdict"]["liveness"]["problems"],
+        serde_json::json!([]),
+        "{run}"
+    );
+    Ok(())
+}
+
+fn shared_memory_stays_in_the_sandbox() -> Outcome {
+    let lab = real::lab(&["ipcmk"])?;
+    // An odd size identifies the segment.
+    let (file, size) = (format!("/dev/shm/left-by-{}", std::process::id()), "123457");
+    let script = format!("touch {file} && ipcmk -M {size} && echo made && exec sleep 86400");
+    expect(&run(&lab, &script, "ready.log = 'made'", ""), 0, "valid");
+    let segments = fs::read_to_string("/proc/sysvipc/shm").unwrap();
+    assert!(
+        !fs::exists(file).unwrap() && !segments.contains(size),
+        "{segments}"
+    );
+    Ok(())
+}
+
+/// Writes a register store that lives in its client, whose `cas` is the given answer.
+fn register_with_cas(lab: &Lab, cas: &str) {
+    let client = format!(
+        r#"import json, sys
+data = {{}}
+for line in sys.stdin:
+    call, answer = json.loads(line), {{"type": "ok"}}
+    if call["f"] == "cas":
+        answer = {cas}
+    elif call["f"] == "write":
+        data[call["key"]] = call["value"]
+    else:
+        answer["value"] = data.get(call["key"])
+    print(json.dumps({{"id": call["id"], **answer}}), flush=True)
+"#
+    );
+    let target = "nodes = 1\nworkloads = ['register']\npromises.register = ['read-your-writes']
+client.command = ['python3', '{dir}/client.py']\nprocess = [{ command = ['sleep', '86400'] }]";
+    fs::write(lab.path("client.py"), client).unwrap();
+    fs::write(lab.path("t.toml"), target).unwrap();
+}
+
+fn a_probe_fails_if_one_of_its_calls_does() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    let once = r#"{"type": "ok"} if call["key"] else {"type": "fail", "error": "unavailable"}"#;
+    register_with_cas(&lab, once);
+    let probe = lab.faultbench(&["probe", "t.toml", "--op-timeout=60s"]);
+    expect(&probe, 4, "the only call to `cas` did not succeed");
+    Ok(())
+}
+
+fn a_call_that_the_client_lacks_is_not_made() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    register_with_cas(&lab, r#"{"type": "fail", "error": "unsupported"}"#);
+    let options = "-t t.toml -w register -c 1 --time-limit 3s --op-timeout 60s";
+    expect(
+        &lab.run(&Vec::from_iter(options.split(' '))),
+        0,
+        "`cas` was not tested",
+    );
+    let history = lab.latest_history();
+    assert_eq!(history.iter().filter(|op| op["f"] == "cas").count(), 2);
+    Ok(())
+}
