@@ -230,3 +230,16 @@ fn a_map_may_come_from_a_file() {
     );
     expect(&["--map", "who=op"], table, 254, "in the entry `who=op`");
 }
+
+#[test]
+fn an_address_may_be_the_key() {
+    let table = "op,addr,value,start,end\nwrite,1,5,1,2\nwrite,2,6,3,4\nread,1,5,5,6\n";
+    expect(&[], table, 2, "whether `addr` is the key");
+    expect(&["--map", "key=addr"], table, 0, "valid");
+}
+
+#[test]
+fn a_map_names_fields_in_any_letter_case() {
+    let table = "OP,VALUE,STATUS,START,END\nwrite,5,stored,1,2\nread,5,ok,3,4\n";
+    expect(&["--map", "status:stored=ok"], table, 0, "valid");
+}

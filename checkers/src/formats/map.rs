@@ -154,7 +154,7 @@ impl Map {
     /// What the last matching entry says about a word.
     pub(crate) fn meaning(&self, field: &str, word: &str) -> Option<&str> {
         let mut entries = self.words.iter().rev();
-        let entry = entries.find(|entry| entry.field == field && entry.word == word);
+        let entry = entries.find(|it| it.field.eq_ignore_ascii_case(field) && it.word == word);
         entry.map(|entry| entry.meaning.as_str())
     }
 

@@ -67,7 +67,8 @@ pub(super) fn settle(
         {
             return Err(refusal((table, roles), at, spread));
         }
-        if !is_harmless && !roles.has(Role::Key) && spread.rows >= asked && is_scalar(column) {
+        let could_be_key = !is_harmless || names_places(column, asked);
+        if could_be_key && !roles.has(Role::Key) && spread.rows >= asked && is_scalar(column) {
             rivals.push(Rival::of_key(&column.path));
         }
         roles.give(at, Role::Ignore);
@@ -101,6 +102,13 @@ fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
         .iter()
         .for_each(|row| count(*row, false, false));
     spreads
+}
+
+/// Whether a field that is usually incidental may name the object, as an array's index does. Its
+/// values must then repeat.
+fn names_places(column: &Column, calls: usize) -> bool {
+    const PLACES: [&str; 6] = ["index", "idx", "i", "addr", "address", "line"];
+    PLACES.contains(&&*lexicon::plain(&column.name)) && (2..calls).contains(&column.words.len())
 }
 
 fn is_scalar(column: &Column) -> bool {
