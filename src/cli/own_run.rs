@@ -67,7 +67,7 @@ fn merged(mut request: Request, planned: Request) -> Request {
     if name(&request) == name(&planned) {
         request.params.total = request.params.total.or(planned.params.total);
     }
-    request.is_recorded = true;
+    request.is_recorded = planned.is_recorded;
     request.asked.time_unit = request.asked.time_unit.or(planned.asked.time_unit);
     request.read.format = request.read.format.or(planned.read.format);
     let (Some(model), params) = (request.asked.model, &mut request.params) else {

@@ -40,7 +40,7 @@ pub struct Request {
     pub asked: Asked,
     /// What the user said about the file's layout.
     pub map: Map,
-    /// Whether faultbench recorded the history itself, so that nothing about it is guessed.
+    /// Whether a built-in workload recorded the history, so that nothing about it is guessed.
     pub is_recorded: bool,
     /// The program that implements a custom model.
     pub model_program: Option<PathBuf>,
@@ -92,7 +92,8 @@ impl Request {
                 ..Asked::default()
             },
             map: Map::default(),
-            is_recorded: true,
+            // A custom workload records whatever its client returns.
+            is_recorded: setting.custom_workload.is_none(),
             model_program,
             is_init_unknown: false,
             params: Params {

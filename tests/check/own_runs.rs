@@ -115,3 +115,15 @@ fn a_run_keeps_its_model_program_whose_children_end_with_the_check() {
     assert!(exit == 1 && text.contains("strict"), "{text}");
     assert!(!mark.exists());
 }
+
+#[test]
+fn only_a_custom_workload_leaves_room_for_guesses() {
+    let dir = tempfile::tempdir().unwrap();
+    let history = events(&[(0, "write", "4", "4"), (1, "read", "null", r#""4""#)]);
+    assert_eq!(check(&[&run_in(dir.path(), json!({}), &history)], "").0, 1);
+    let reads = json!([{"f": "read"}]);
+    let own = json!({"model": "register", "ops": reads, "final-reads": reads});
+    let custom = json!({"workload": "own", "custom_workload": own, "model": "register"});
+    let (exit, text) = check(&[&run_in(dir.path(), custom, &history)], "");
+    assert!(exit == 0 && text.contains("read as"), "{text}");
+}
