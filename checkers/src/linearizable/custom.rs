@@ -225,8 +225,8 @@ impl Vocabulary for Cached {
         let f = &op.f;
         match (&op.value, op.result.as_ref()) {
             (Json::Null, Some(result)) if f == "read" => format!("read of {result}"),
-            (Json::Null, None | Some(Json::Null)) => f.clone(),
-            (Json::Null, Some(result)) => format!("{f} with the result {result}"),
+            (Json::Null, None | Some(Json::Null)) => format!("{f} call"),
+            (Json::Null, Some(result)) => format!("{f} call with the result {result}"),
             (value, Some(result)) => {
                 format!("{f} of {value} with the result {result}")
             }
@@ -253,7 +253,8 @@ impl Checker for CustomChecker {
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let succeeded = self.inner.calls.succeeded;
         let mut report = Box::new(self.inner).finish(budget);
-        report.promise = format!("a linearizable {}", self.object);
+        let article = if self.object.ends_with('s') { "" } else { "a " };
+        report.promise = format!("{article}linearizable {}", self.object);
         let mut cache = self.model.lock();
         if report.validity == Validity::Valid
             && succeeded >= REFUSAL_NEEDED_FROM_OPS
