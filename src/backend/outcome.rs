@@ -95,6 +95,12 @@ impl FinishedRun {
         } else {
             warnings.extend(sentence::caveats(&setting, &self.facts));
         }
+        if matches!(
+            verdict.exit(),
+            verdict::Exit::Safety | verdict::Exit::Liveness
+        ) {
+            warnings.extend(sentence::erased_majority(&setting, &self.facts));
+        }
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),

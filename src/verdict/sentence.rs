@@ -1,5 +1,7 @@
 //! Builds the verdict line, which says whether the promise was kept and which models still hold.
 
+use std::collections::BTreeSet;
+
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
@@ -99,6 +101,21 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
     let families: Vec<&str> = begun.map(|fault| fault.family).collect();
     targets::describe(&setting.target).map_or(Vec::new(), |target| target.caveats(&families))
+}
+
+/// A note for a failed run in which most nodes lost their disks, which few stores can survive.
+pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
+    let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
+    let losses = begun.filter_map(|fault| fault.what.strip_prefix("lose-disk "));
+    let erased: BTreeSet<&str> = losses.flat_map(str::split_whitespace).collect();
+    (2 * erased.len() > setting.nodes).then(|| {
+        format!(
+            "{} of {} lost their disks. Data survives that only if each node catches up before \
+             the next loss; use --schedule to leave time for it",
+            erased.len(),
+            counted(setting.nodes, "node")
+        )
+    })
 }
 
 /// Names the violated models. Says "broke its promise" only for models that the target promises.

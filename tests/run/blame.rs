@@ -17,6 +17,7 @@ pub const TESTS: &[Test] = tests![
     shared_memory_stays_in_the_sandbox,
     a_probe_fails_if_one_of_its_calls_does,
     a_call_that_the_client_lacks_is_not_made,
+    losing_most_disks_is_pointed_out,
 ];
 
 /// The client makes up ids by itself, so only the node's process decides the outcome.
@@ -222,5 +223,13 @@ fn a_call_that_the_client_lacks_is_not_made() -> Outcome {
     );
     let history = lab.latest_history();
     assert_eq!(history.iter().filter(|op| op["f"] == "cas").count(), 2);
+    Ok(())
+}
+
+fn losing_most_disks_is_pointed_out() -> Outcome {
+    let options = "sim -t raft --nodes 3 -w set --time-limit 4s --seed 1 --schedule".split(' ');
+    let args = Vec::from_iter(options.chain(["lose-disk:all at 2s"]));
+    let run = Lab::anywhere().faultbench(&args);
+    expect(&run, 1, "3 of 3 nodes lost their disks");
     Ok(())
 }
