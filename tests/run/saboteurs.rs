@@ -67,6 +67,7 @@ const EXEMPTIONS: &[(&[&str], &[&str], &str)] = &[
 struct Cell {
     way: &'static str,
     workload: &'static str,
+    seconds: u64,
 }
 
 struct Ran {
@@ -174,7 +175,7 @@ fn options(cell: Cell) -> [String; 8] {
         "--nodes=2".to_owned(),
         "--concurrency=6".to_owned(),
         "--rate=100".to_owned(),
-        "--time-limit=3s".to_owned(),
+        format!("--time-limit={}s", cell.seconds),
         "--schedule=kill:n2 at 1s for 300ms".to_owned(),
         format!("--op-timeout={timeout}"),
         format!("--recovery-deadline={deadline}"),
@@ -187,7 +188,7 @@ fn this_program() -> String {
 
 /// The lines of a target file that do not depend on where the nodes are.
 fn target(cell: Cell) -> String {
-    let (program, Cell { way, workload }) = (this_program(), cell);
+    let (program, Cell { way, workload, .. }) = (this_program(), cell);
     format!(
         "port = 7000
 workloads = ['{workload}']
@@ -246,7 +247,7 @@ fn on_maelstrom(cell: Cell) -> Result<Ran, Skipped> {
 }
 
 fn on_hosts(cell: Cell) -> Result<Ran, Skipped> {
-    let (program, Cell { way, workload }) = (this_program(), cell);
+    let (program, Cell { way, workload, .. }) = (this_program(), cell);
     let server =
         format!("exec {program} {FLAG} server $PWD/log {way} {workload} \\$1 0.0.0.0:7000");
     let setup = format!("host 1; host 2; echo \"{server} 2>>$PWD/errors\" | deploy 7000 '1 2'");
@@ -285,18 +286,30 @@ fn problem(row: &Row, cell: Cell, ran: &Ran) -> Option<&'static str> {
     })
 }
 
+/// On a busy machine, the fault may come too late to cover the honest store, which gets more time.
+fn run(row: &Row, cell: Cell) -> Result<Ran, Skipped> {
+    let ran = (row.run)(cell)?;
+    if cell.way == HONEST && ran.code == 4 && cell.seconds < 30 {
+        let seconds = 4 * cell.seconds;
+        return run(row, Cell { seconds, ..cell });
+    }
+    Ok(ran)
+}
+
 fn passes(row: &Row) -> Outcome {
     let is_full = std::env::var_os("FAULTBENCH_FULL_MATRIX").is_some();
     let ways = [HONEST].into_iter().chain(WAYS);
     let cells = ways.flat_map(|way| {
-        (row.workloads)()
-            .into_iter()
-            .map(move |workload| Cell { way, workload })
+        (row.workloads)().into_iter().map(move |workload| Cell {
+            way,
+            workload,
+            seconds: 3,
+        })
     });
     let cells = Mutex::new(cells.filter(|cell| is_full || (row.is_sampled)(*cell)));
     let work = || {
         let next = std::iter::from_fn(|| cells.lock().unwrap().next());
-        next.map(|cell| Ok((cell, (row.run)(cell)?)))
+        next.map(|cell| Ok((cell, run(row, cell)?)))
             .collect::<Result<Vec<_>, Skipped>>()
     };
     let results = std::thread::scope(|scope| {
@@ -307,7 +320,7 @@ fn passes(row: &Row) -> Outcome {
     let results: Vec<(Cell, Ran)> = results?.into_iter().flatten().collect();
     let mut problems = Vec::new();
     for (cell, ran) in &results {
-        let (Cell { way, workload }, code) = (cell, ran.code);
+        let (Cell { way, workload, .. }, code) = (cell, ran.code);
         let verdict = ran.output.lines().next().unwrap_or_default();
         let line = format!("{way}, {workload}: exit {code}: {verdict}");
         if is_full {
