@@ -7,6 +7,7 @@ pub mod clip;
 pub(crate) mod duration;
 pub mod log;
 pub(crate) mod names;
+pub mod pattern;
 pub mod shell;
 pub(crate) mod typed;
 pub mod version;
