@@ -17,6 +17,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
+use crate::faults::trigger::{Event, Trigger};
 use crate::host::fabric::FabricChoice;
 use crate::host::sandbox::{self, ProcessTracking};
 use crate::plan::{Plan, PlanError, Setting};
@@ -50,6 +51,11 @@ pub trait Backend: Sync {
 
     /// Whether the nodes exchange packets that can be captured.
     fn has_packets(&self) -> bool {
+        false
+    }
+
+    /// Whether faults can wait for the file operations and log lines of nodes.
+    fn has_events(&self) -> bool {
         false
     }
 
@@ -187,6 +193,15 @@ pub fn of(setting: &Setting) -> &'static dyn Backend {
 /// Fails if the plan has a fault that its backend cannot inject.
 pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
     let backend = of(&plan.setting);
+    let needs_events = |it: &Trigger| it.at_start_up || it.event != Event::Leader;
+    let mut triggers = plan.faults.iter().flat_map(|planned| &planned.when);
+    if let Some(trigger) = triggers.find(|it| needs_events(it) && !backend.has_events()) {
+        return Err(RunError::Refused(format!(
+            "`{trigger}` needs a local cluster or --virtual; on this backend ({}), faults can wait \
+             only for `leader`, during the load",
+            backend.name()
+        )));
+    }
     let mut families = plan.faults.iter().map(|planned| planned.fault.family());
     let refusal = families.find_map(|family| backend.refusal(family));
     refusal.map_or(Ok(()), |why| Err(RunError::Refused(why)))

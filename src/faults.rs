@@ -21,6 +21,7 @@ pub mod membership;
 mod memory;
 mod packets;
 mod partition;
+pub mod past;
 mod pause;
 mod plain;
 mod power;
@@ -32,6 +33,7 @@ pub mod skew;
 mod start_modes;
 mod task;
 pub mod testbed;
+pub mod trigger;
 
 use std::fmt;
 use std::sync::Arc;

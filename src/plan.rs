@@ -25,9 +25,11 @@ use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::plan::*;
+use crate::faults::Needs;
 use crate::faults::in_place::Members;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
+use crate::faults::trigger::Event;
 use crate::seed::Seed;
 use crate::text::names;
 use crate::text::names::counted;
@@ -287,11 +289,26 @@ impl Plan {
         if ops > OPS_MAX {
             return Err(PlanError::TooLong { ops, max: OPS_MAX });
         }
-        Ok(Plan {
+        let ops = Vec::new();
+        let plan = Plan {
             setting,
             faults,
-            ops: Vec::new(),
-        })
+            ops,
+        };
+        plan.validate().map(|()| plan)
+    }
+
+    /// The virtual devices that the faults and their triggers need.
+    pub fn needs(&self) -> Needs {
+        let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
+        needs.disks |= self.watches_files();
+        needs
+    }
+
+    /// Whether a fault waits for a file operation.
+    pub fn watches_files(&self) -> bool {
+        let mut triggers = self.faults.iter().flat_map(|planned| &planned.when);
+        triggers.any(|trigger| matches!(trigger.event, Event::File(_)))
     }
 
     /// A plan without faults, in which each call is made as soon as a client is free.
@@ -309,13 +326,16 @@ impl Plan {
         })
     }
 
-    /// Checks that a loaded plan's settings are in range and that all its nodes exist.
+    /// Checks that a plan's settings are in range and that all its nodes exist.
     fn validate(&self) -> Result<(), PlanError> {
         self.setting.validate()?;
         let (nodes, topology) = (self.setting.nodes, self.setting.topology());
         let is_missing = |node: &NodeId| topology.position(*node).is_none();
         for planned in &self.faults {
-            if let Some(node) = planned.fault.nodes().into_iter().find(is_missing) {
+            planned
+                .check(self.setting.leaderless)
+                .map_err(PlanError::Nemesis)?;
+            if let Some(node) = planned.nodes().into_iter().find(is_missing) {
                 return Err(PlanError::Nemesis(format!(
                     "fault {} ({}) names {node}, but the cluster has only {}",
                     planned.id,

@@ -14,6 +14,7 @@ mod queue;
 pub mod recorder;
 mod recovery;
 mod start;
+pub mod start_up_faults;
 pub mod stop;
 mod trouble;
 mod watch;
@@ -35,6 +36,7 @@ use tokio::time::Instant;
 pub use crate::compat::runner::*;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
+use crate::faults::trigger::{FileCount, LOAD};
 use crate::plan::{Plan, PlanError};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -172,6 +174,8 @@ pub struct RunFacts {
     /// The load was stopped early.
     pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
+    /// The nodes' file operations until the end of the load, if a trigger watches files.
+    pub file_operations: Vec<FileCount>,
     /// The hooks that failed at the end of a fault.
     pub ends_failed: Vec<String>,
     /// The error from healing the faults, if any.
@@ -254,7 +258,14 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let _watches = watch::begin(context);
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
+    let events = context.testbed.as_ref().and_then(|it| it.events().ok());
+    if let Some(events) = events {
+        events.begin_activity(&Vec::from_iter(context.topology.nodes()), LOAD);
+    }
     let calls = load(context, facts).await;
+    if let Some(events) = events.filter(|_| context.plan.watches_files()) {
+        facts.file_operations = events.file_counts();
+    }
     while let Some(ended) = periodic.try_join_next() {
         facts.checks_broken.extend(ended.ok().flatten());
     }

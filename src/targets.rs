@@ -65,6 +65,8 @@ use template::Template;
 /// The size limit for a client program's answer, and for the body of an HTTP response.
 pub const ANSWER_BYTES_MAX: usize = 64 << 20;
 
+const NO_DIGEST: &str = "this client cannot describe a node's data; give the check a `command`";
+
 /// The client side of a built-in target.
 pub trait Driver: Send + Sync {
     /// Creates a client for `location.node`.
@@ -102,6 +104,29 @@ pub trait Driver: Send + Sync {
         _add_back: bool,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async { Err("the target cannot change cluster membership".to_owned()) })
+    }
+
+    /// The names of the maintenance that [`Driver::maintain`] can do.
+    fn offers(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Does the maintenance of a `[maintenance.NAME]` table without a command. Returns what it did.
+    fn maintain<'a>(
+        &'a self,
+        _location: &'a ClientLocation,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(async move { Err(format!("the client cannot do {name}")) })
+    }
+
+    /// Describes the node's own copy of the data, for a `[[check]]` without a command. Replicas
+    /// that have caught up give the same text. Fails if the node cannot tell yet.
+    fn digest<'a>(
+        &'a self,
+        _location: &'a ClientLocation,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(async { Err(NO_DIGEST.to_owned()) })
     }
 
     /// The value of the `{config}` placeholder.
@@ -262,6 +287,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         Some(make) => Some(make(setting, &options)?),
         None => None,
     };
+    description.check_offered(driver.as_ref().map_or(&[], |driver| driver.offers()))?;
     // Use a fixed run id in virtual time, where runs must repeat exactly. The id cannot collide
     // with an earlier run's keys, because the guest's disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
@@ -407,6 +433,21 @@ impl Target {
             Some(driver) => driver.remove(location, node, add_back).await,
             None => Err("the target file has no `replace` command".to_owned()),
         }
+    }
+
+    /// See [`Driver::maintain`].
+    pub async fn maintain(&self, location: &ClientLocation, name: &str) -> Result<String, String> {
+        let driver = self.driver.as_ref().ok_or("it has no `command`")?;
+        driver.maintain(location, name).await
+    }
+
+    /// See [`Driver::digest`].
+    pub async fn digest(&self, location: &ClientLocation) -> Result<String, String> {
+        self.driver
+            .as_ref()
+            .ok_or(NO_DIGEST)?
+            .digest(location)
+            .await
     }
 
     /// See [`Driver::says_leader`].

@@ -311,6 +311,8 @@ pub(crate) mod tests {
             end_ns: None,
             minority_side: Vec::new(),
             stopped: Vec::new(),
+            when: None,
+            nodes: Vec::new(),
             evidence,
         }
     }

@@ -7,10 +7,11 @@ mod bring_up;
 mod clocks;
 mod command;
 mod disks;
+mod events;
 mod exits;
 mod first_start;
 pub mod hosts;
-pub(super) mod log;
+pub mod log;
 mod member;
 mod network;
 mod nodes;
@@ -60,6 +61,8 @@ pub struct Cluster {
     members: Vec<Member>,
     /// What start-up is waiting for.
     awaited: Mutex<Option<String>>,
+    /// How long the cluster took to start.
+    started_in: Mutex<Duration>,
     membership: Arc<tokio::sync::Mutex<()>>,
     addresses: Arc<[Ipv4Addr]>,
     access: Arc<Access>,
@@ -101,6 +104,7 @@ impl Cluster {
             target,
             members,
             awaited: Mutex::default(),
+            started_in: Mutex::default(),
             membership: Arc::default(),
         })
     }
@@ -139,6 +143,9 @@ impl Cluster {
         let command = self.target.start_command(kind, &place, state.mode)?;
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
+        if let Some(tripwires) = self.disks.tripwires(node) {
+            tripwires.start();
+        }
         let started = Spawn {
             program: command.program,
             args: command.args,
@@ -181,10 +188,21 @@ impl Cluster {
         }
     }
 
+    /// Kills the node. A file operation that a trigger holds does not complete.
+    fn kill_node(&self, node: NodeId) -> Result<Option<String>, String> {
+        let mut state = self.members[node.0].lock();
+        if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
+            // The node must not see the operation fail. An error means that it has just exited.
+            let _ = state.pause(node);
+            tripwires.release(false);
+        }
+        state.kill(node)
+    }
+
     pub fn stop(&self) {
         self.run_stop_commands();
         for node in self.all() {
-            if let Err(error) = self.members[node.0].lock().kill(node) {
+            if let Err(error) = self.kill_node(node) {
                 tracing::warn!("{error}");
             }
         }
@@ -252,7 +270,8 @@ impl Deployment for Cluster {
     }
 
     fn finish(&self) -> Ending {
-        let crashes = self.crashes();
+        let mut crashes = self.crashes();
+        crashes.extend(self.logged_failures(&crashes));
         self.stop();
         Ending {
             crashes,

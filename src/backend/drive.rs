@@ -17,8 +17,10 @@ use super::{Options, ProgressOf};
 use crate::faults::testbed::Testbed;
 use crate::plan::Plan;
 use crate::runner::client::System;
+use crate::runner::faults::FaultRecord;
 use crate::runner::overload::CpuMeter;
 use crate::runner::recorder::Recorder;
+use crate::runner::start_up_faults::StartUpFaults;
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
 use crate::verdict::results::Times;
@@ -145,7 +147,7 @@ async fn supervised(
 ) -> Result<(RunFacts, Reached), String> {
     let mut reached = Reached::default();
     let phases = async {
-        let (took, plan) = match start(&nodes, plan, progress, &stop).await {
+        let (took, plan, early) = match start(&nodes, plan, progress, &stop).await {
             Ok(ready) => ready,
             Err(facts) => return Ok(*facts),
         };
@@ -162,7 +164,10 @@ async fn supervised(
         }
         reached.ready = Some(took);
         let context = reached.context.insert(Arc::new(context));
-        Ok::<_, String>(run_and_poll(context, &nodes).await)
+        let mut facts = run_and_poll(context, &nodes).await;
+        facts.faults.extend(early);
+        facts.faults.sort_by_key(|fault| fault.id);
+        Ok::<_, String>(facts)
     };
     let facts = tokio::select! {
         biased;
@@ -178,26 +183,31 @@ async fn start(
     plan: Plan,
     progress: ProgressOf,
     stop: &Stop,
-) -> Result<(Duration, Plan), Box<RunFacts>> {
+) -> Result<(Duration, Plan, Vec<FaultRecord>), Box<RunFacts>> {
     // Start-up blocks its own task while it runs commands, so watch it from another.
     let mut beside = JoinSet::new();
     beside.spawn(watch_start(Arc::clone(nodes), progress, stop.clone()));
     let meter = CpuMeter::start(&**nodes, &plan.setting.topology());
     let deadline = std::time::Instant::now() + plan.setting.recovery_deadline();
+    let testbed: Arc<dyn Testbed> = Arc::clone(nodes) as _;
+    let (armed, mut faults) = (StartUpFaults::arm(&testbed, &plan).await, Vec::new());
     let ready = tokio::select! {
         biased;
-        ready = bring_up(&**nodes, plan) => ready.map_err(Some),
+        ready = bring_up(&**nodes, plan, armed, &mut faults) => ready.map_err(Some),
         () = stop.requested() => Err(None),
     };
-    ready.map_err(|problem| {
-        let is_late = std::time::Instant::now() >= deadline;
-        Box::new(RunFacts {
-            interrupted: stop.is_requested(),
-            setup_failed: problem.filter(|_| !stop.is_requested()),
-            overload: is_late.then(|| meter.overload(&**nodes)).flatten(),
-            ..RunFacts::default()
-        })
-    })
+    let problem = match ready {
+        Ok((took, plan)) => return Ok((took, plan, faults)),
+        Err(problem) => problem,
+    };
+    let is_late = std::time::Instant::now() >= deadline;
+    Err(Box::new(RunFacts {
+        interrupted: stop.is_requested(),
+        setup_failed: problem.filter(|_| !stop.is_requested()),
+        overload: is_late.then(|| meter.overload(&**nodes)).flatten(),
+        faults,
+        ..RunFacts::default()
+    }))
 }
 
 /// Shows what a slow start-up is waiting for, and cuts it short after an interrupt.
@@ -220,8 +230,19 @@ async fn watch_start(nodes: Arc<dyn Deployment>, progress: ProgressOf, stop: Sto
 }
 
 /// Waits until the nodes serve requests. A derived plan is then aimed at the actual leader.
-async fn bring_up(nodes: &dyn Deployment, mut plan: Plan) -> Result<(Duration, Plan), String> {
-    let took = nodes.until_ready(plan.setting.recovery_deadline()).await?;
+async fn bring_up(
+    nodes: &dyn Deployment,
+    mut plan: Plan,
+    armed: StartUpFaults,
+    faults: &mut Vec<FaultRecord>,
+) -> Result<(Duration, Plan), String> {
+    let took = nodes.until_ready(plan.setting.recovery_deadline()).await;
+    *faults = armed.finish().await;
+    let took = took?;
+    // A node may have been killed after it was found ready.
+    for node in Vec::from_iter(faults.iter().flat_map(|fault| fault.stopped.clone())) {
+        nodes.restarts()?.until_serves(node).await?;
+    }
     if plan.setting.origin.is_some()
         && let Some(leader) = (nodes as &dyn Testbed).leader().await
     {

@@ -71,6 +71,10 @@ impl Backend for GuestKernel {
         true
     }
 
+    fn has_events(&self) -> bool {
+        true
+    }
+
     fn has_packets(&self) -> bool {
         true
     }

@@ -10,7 +10,6 @@ use super::drive::{drive, no_runtime};
 use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
 use super::{Backend, Options, RunError};
-use crate::faults::Needs;
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Fabric, FabricChoice};
 use crate::host::sandbox::ProcessTracking;
@@ -33,6 +32,10 @@ impl Backend for Local {
     /// A fault that this host or fabric lacks is skipped during the run, with the reason.
     fn refusal(&self, _: &str) -> Option<String> {
         None
+    }
+
+    fn has_events(&self) -> bool {
+        true
     }
 
     fn has_packets(&self) -> bool {
@@ -92,7 +95,7 @@ pub(super) fn record(
 ) -> Result<FinishedRun, String> {
     let fabric = network(&plan.setting, dir, options)?;
     let network = fabric.backend().backend.to_string();
-    let needs = Needs::of(plan.faults.iter().map(|planned| &planned.fault));
+    let needs = plan.needs();
     let runtime = runtime_in_hub(&fabric)?;
     let target = targets::build(&plan.setting)?;
     let target_version = runtime.block_on(targets::version::detect(&target));

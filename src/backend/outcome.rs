@@ -113,6 +113,7 @@ impl FinishedRun {
             statistics,
             warnings,
             faults: self.facts.faults,
+            file_operations: self.facts.file_operations,
             interrupted: self.facts.interrupted,
             network: self.network,
             machine: machine::describe(),

@@ -27,6 +27,8 @@ enum Victims {
     Some(fn(&Topology) -> usize),
     /// The nodes that have a given role, such as leader, when the fault starts.
     Role(NodeSelector),
+    /// The nodes that are in a given state when the fault starts, whether or not there is a leader.
+    State(NodeSelector),
     /// Random links that form a pattern, such as a ring or a bridge.
     Shape(fn(&[NodeId], &mut ChaCha8Rng) -> NodeSelector),
 }
@@ -82,6 +84,30 @@ pub const CHOICES: &[NodeChoice] = &[
         victims: Victims::Role(NodeSelector::MajoritySide),
     },
     NodeChoice {
+        name: LAGGING,
+        about: "the nodes that a partition cuts off from the majority; use with --overlap",
+        nodes_min: 3,
+        victims: Victims::State(NodeSelector::Lagging),
+    },
+    NodeChoice {
+        name: "recovered",
+        about: "the node that came back from a fault last",
+        nodes_min: 1,
+        victims: Victims::State(NodeSelector::Recovered),
+    },
+    NodeChoice {
+        name: "spared",
+        about: "the node that the fewest faults have hit",
+        nodes_min: 1,
+        victims: Victims::State(NodeSelector::Spared),
+    },
+    NodeChoice {
+        name: "same",
+        about: "in a schedule, the node at which the event after `when` happened",
+        nodes_min: 1,
+        victims: Victims::State(NodeSelector::Same),
+    },
+    NodeChoice {
         name: "majority-ring",
         about: "links chosen so that each node reaches a different majority",
         nodes_min: 4,
@@ -113,6 +139,7 @@ pub const CHOICES: &[NodeChoice] = &[
 ];
 
 const MAJORITY_SIDE: &str = "majority-side";
+const LAGGING: &str = "lagging";
 
 pub fn choice_named(name: &str) -> Option<&'static NodeChoice> {
     CHOICES.iter().find(|choice| same(name, choice.name))
@@ -140,7 +167,7 @@ impl NodeChoice {
 
     /// Whether this choice requires an active partition.
     pub fn needs_partition(&self) -> bool {
-        self.name == MAJORITY_SIDE
+        [MAJORITY_SIDE, LAGGING].contains(&self.name)
     }
 
     /// Chooses nodes or links. Returns `None` if the active faults leave no valid choice.
@@ -157,6 +184,9 @@ impl NodeChoice {
                 let there =
                     in_place.has_quorum() && (!self.needs_partition() || in_place.is_divided());
                 there.then(|| role.clone())
+            }
+            (Victims::State(state), _) => {
+                (!self.needs_partition() || in_place.is_divided()).then(|| state.clone())
             }
             (Victims::Some(count), Scope::Links) => some(all, count(&in_place.topology), rng),
             (Victims::Some(count), Scope::Nodes) => {

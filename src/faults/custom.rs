@@ -1,5 +1,7 @@
 //! Faults that a target file defines with commands. A fault counts as observed only if the output
 //! of its `evidence` command changes, and as healed only if that output changes again.
+//!
+//! Maintenance is scheduled like such a fault. It has one command, whose success is the evidence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use super::evidence::{Evidence, Injection};
 use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{FaultStep, Testbed};
-use super::{Family, Mode, Scope, Strength};
+use super::{Family, Mode, Scope, Strength, blocking};
 use crate::text::names::{self, Name};
 use crate::text::shell::excerpt;
 use crate::topology::node::NodeId;
@@ -69,6 +71,12 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
             .run_fault_step(fault, step, node)
             .await
     };
+    if testbed
+        .custom_faults()
+        .is_ok_and(|it| it.is_maintenance(fault))
+    {
+        return maintain(&*testbed, node, step(FaultStep::Begin)).await;
+    }
     let before = match step(FaultStep::Evidence).await {
         Ok(before) => before,
         Err(why) => {
@@ -108,6 +116,25 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
             "`evidence` printed {from} on {node} both before and after `begin`"
         )),
         Err(why) => Evidence::indeterminate(format!("`evidence` {why}")),
+    }
+}
+
+async fn maintain(
+    testbed: &dyn Testbed,
+    node: NodeId,
+    work: impl Future<Output = Result<String, String>>,
+) -> Evidence {
+    let is_down = || {
+        let running = blocking(|| testbed.restarts()?.commands(node));
+        running.is_ok_and(|running| running.is_empty())
+    };
+    if is_down() {
+        return Evidence::indeterminate(format!("{node} was down"));
+    }
+    match work.await {
+        Ok(done) => Evidence::installed(format!("{node} finished, reporting {}", excerpt(&done))),
+        Err(_) if is_down() => Evidence::installed(format!("{node} went down before it finished")),
+        Err(why) => Evidence::indeterminate(format!("it {why}")),
     }
 }
 

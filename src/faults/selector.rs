@@ -21,6 +21,14 @@ pub enum NodeSelector {
     Followers,
     /// The larger side of the active partition, once that side has a leader.
     MajoritySide,
+    /// The nodes that a partition cuts off from the majority.
+    Lagging,
+    /// The node that came back from a fault last.
+    Recovered,
+    /// The node that the fewest faults have hit.
+    Spared,
+    /// The node at which the fault's trigger fired.
+    Same,
     /// Links between distant nodes on a ring. Cutting them gives each node a different majority.
     MajorityRing(Vec<NodeId>),
     /// Links between two sides, which stay connected only through `bridge`.
@@ -34,6 +42,19 @@ pub enum NodeSelector {
         to: Vec<NodeId>,
     },
     Links(Vec<Link>),
+}
+
+/// A pattern for the selectors that are resolved at run time.
+macro_rules! roles {
+    () => {
+        NodeSelector::Leader
+            | NodeSelector::Followers
+            | NodeSelector::MajoritySide
+            | NodeSelector::Lagging
+            | NodeSelector::Recovered
+            | NodeSelector::Spared
+            | NodeSelector::Same
+    };
 }
 
 /// The nodes and links selected when a fault starts.
@@ -51,9 +72,7 @@ impl NodeSelector {
     pub fn named(&self) -> Vec<NodeId> {
         match self {
             NodeSelector::Nodes(nodes) | NodeSelector::MajorityRing(nodes) => nodes.clone(),
-            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
-                Vec::new()
-            }
+            roles!() => Vec::new(),
             NodeSelector::Bridge {
                 bridge,
                 sides: [a, b],
@@ -78,9 +97,7 @@ impl NodeSelector {
         };
         Some(match self {
             NodeSelector::Nodes(nodes) => NodeSelector::Nodes(some(nodes)?),
-            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
-                self.clone()
-            }
+            roles!() => self.clone(),
             NodeSelector::MajorityRing(ring) => NodeSelector::MajorityRing(some(ring)?),
             NodeSelector::Bridge {
                 bridge,
@@ -102,19 +119,15 @@ impl NodeSelector {
 
     /// Whether the selector is a role, such as leader. Roles are resolved at run time.
     pub fn is_role(&self) -> bool {
-        matches!(
-            self,
-            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide
-        )
+        matches!(self, roles!())
     }
 
     /// How many nodes the role selects. Zero for selectors without a role.
     pub fn by_role(&self, topology: &Topology) -> usize {
         match self {
-            NodeSelector::Leader => 1,
             NodeSelector::Followers => topology.size() - 1,
             NodeSelector::MajoritySide => topology.majority(),
-            _ => 0,
+            other => usize::from(other.is_role()),
         }
     }
 
@@ -122,9 +135,7 @@ impl NodeSelector {
     pub fn links(&self, topology: &Topology) -> Vec<Link> {
         match self {
             NodeSelector::Nodes(selected) => border(selected, topology),
-            NodeSelector::Leader | NodeSelector::Followers | NodeSelector::MajoritySide => {
-                Vec::new()
-            }
+            roles!() => Vec::new(),
             NodeSelector::MajorityRing(ring) => beyond_neighbours(ring),
             NodeSelector::Bridge { sides: [a, b], .. } => between(a, b),
             NodeSelector::OneWay { from, to } => one_way(from, to).collect(),
@@ -142,6 +153,12 @@ impl NodeSelector {
                 all.nodes().filter(|node| *node != leader).collect()
             }
             NodeSelector::MajoritySide => majority_side(testbed).await?,
+            NodeSelector::Lagging => {
+                let nodes = Some(minority_side(testbed));
+                let nodes = nodes.filter(|nodes| (1..all.size()).contains(&nodes.len()));
+                nodes.ok_or("no node is cut off from a majority")?
+            }
+            role if role.is_role() => return Err(format!("only a run can choose {role}")),
             named => {
                 let nodes = named.named();
                 let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all.size();
@@ -218,6 +235,10 @@ impl fmt::Display for NodeSelector {
             NodeSelector::Leader => f.write_str("the leader"),
             NodeSelector::Followers => f.write_str("the followers"),
             NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
+            NodeSelector::Lagging => f.write_str("the lagging nodes"),
+            NodeSelector::Recovered => f.write_str("the node that recovered last"),
+            NodeSelector::Spared => f.write_str("the node that was hit least"),
+            NodeSelector::Same => f.write_str("the node of the event"),
             NodeSelector::MajorityRing(ring) => {
                 let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
                 write!(f, "between {pairs} in the ring {}", names(ring))

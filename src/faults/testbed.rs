@@ -17,7 +17,8 @@ use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
-use crate::text::names::counted;
+use crate::faults::trigger::{Armed, FileCount, FileEvent};
+use crate::text::names::{Name, counted};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -81,6 +82,10 @@ pub trait Testbed: Processes + Links + Send + Sync {
 
     fn custom_faults(&self) -> Result<&dyn CustomFaults, String> {
         unsupported("custom faults")
+    }
+
+    fn events(&self) -> Result<&dyn Events, String> {
+        unsupported("faults on file operations or log lines")
     }
 }
 
@@ -232,6 +237,27 @@ pub trait CustomFaults: Sync {
 
     /// Whether the fault's evidence must change again when the fault ends.
     fn shows_its_end(&self, fault: &str) -> bool;
+
+    /// Whether the fault is maintenance, which has only [`FaultStep::Begin`].
+    fn is_maintenance(&self, fault: &str) -> bool;
+}
+
+/// Watches the file operations and logs of nodes. Events are counted for each node by itself.
+pub trait Events: Sync {
+    /// Waits for the `nth` such event, and holds its operation. Requires a virtual disk.
+    fn on_file(&self, nodes: &[NodeId], event: &FileEvent, nth: u32) -> Result<Armed<'_>, String>;
+
+    /// Waits for the `nth` new log line that contains the pattern.
+    fn on_log(&self, nodes: &[NodeId], pattern: &str, nth: u32) -> Armed<'_>;
+
+    /// Counts the nodes' file operations under this [activity](FileCount::during) from now on.
+    fn begin_activity(&self, nodes: &[NodeId], activity: Name);
+
+    /// Ends the activity, either now or when the nodes have had time to recover.
+    fn end_activity(&self, nodes: &[NodeId], activity: Name, must_recover: bool);
+
+    /// The file operations so far. Empty without virtual disks.
+    fn file_counts(&self) -> Vec<FileCount>;
 }
 
 /// How a node is started.

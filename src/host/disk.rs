@@ -2,12 +2,13 @@
 //! power cut can discard them.
 //!
 //! Every operation passes through to ordinary files in a backing directory. `files` implements the
-//! file system, `unsynced` is the undo log, `health` injects disk faults, and `names` maps inodes
-//! to paths.
+//! file system, `unsynced` is the undo log, `health` injects disk faults, `tripwires` holds
+//! operations for triggers, and `names` maps inodes to paths.
 
 mod files;
 mod health;
 mod names;
+mod tripwires;
 mod unsynced;
 
 use std::fs::{self, File};
@@ -25,6 +26,7 @@ use super::refused::Refused;
 use crate::host::mark;
 use files::Files;
 pub use health::Health;
+pub use tripwires::Tripwires;
 pub use unsynced::Forgotten;
 use unsynced::Unsynced;
 
@@ -37,6 +39,7 @@ pub struct Disk {
     backing: PathBuf,
     unsynced: Arc<Mutex<Unsynced>>,
     health: Arc<Health>,
+    tripwires: Arc<Tripwires>,
     strict_names: bool,
     session: Mutex<Option<BackgroundSession>>,
 }
@@ -68,6 +71,7 @@ impl Disk {
             backing: kept,
             unsynced: Arc::new(Mutex::new(Unsynced::new(aside, strict_names))),
             health: Arc::default(),
+            tripwires: Arc::default(),
             strict_names,
             session: Mutex::default(),
         };
@@ -90,6 +94,7 @@ impl Disk {
             &self.backing,
             Arc::clone(&self.unsynced),
             Arc::clone(&self.health),
+            Arc::clone(&self.tripwires),
         );
         let session = Session::new(files, &self.mountpoint, &config)?.spawn()?;
         *self.session() = Some(session);
@@ -98,6 +103,10 @@ impl Disk {
 
     pub fn health(&self) -> &Health {
         &self.health
+    }
+
+    pub fn tripwires(&self) -> &Arc<Tripwires> {
+        &self.tripwires
     }
 
     pub fn has_strict_names(&self) -> bool {

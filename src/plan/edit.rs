@@ -4,6 +4,7 @@
 use faultbench_workloads::Call;
 
 use crate::faults::link::conditions::Conditions;
+use crate::faults::trigger::Trigger;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 use crate::topology::node::NodeId;
@@ -84,7 +85,7 @@ pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
         is_left.then(|| NodeId::numbered(other.number() - usize::from(other > node)))
     };
     for planned in &mut plan.faults {
-        planned.fault.on = planned.fault.on.renamed(&name)?;
+        *planned = planned.renamed(&name)?;
         planned.kind = None;
     }
     for by in plan.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
@@ -165,6 +166,14 @@ pub fn with_milder_fault(plan: &Plan, n: usize) -> Option<Plan> {
     planned.fault.action = planned.fault.action.milder()?;
     planned.kind = None;
     plan.setting.nemesis.clear();
+    Some(plan)
+}
+
+/// Replaces the trigger of fault `n` by one of the [simpler](Trigger::simpler) ones.
+pub fn with_simpler_trigger(plan: &Plan, n: usize, which: usize) -> Option<Plan> {
+    let simpler: Trigger = plan.faults[n].when.as_ref()?.simpler()[which].clone()?;
+    let mut plan = plan.clone();
+    plan.faults[n].when = Some(simpler);
     Some(plan)
 }
 

@@ -48,8 +48,8 @@ impl Plan {
             by.node = swapped(by.node);
         }
         for planned in &mut self.faults {
-            let on = planned.fault.on.renamed(&|node| Some(swapped(node)));
-            planned.fault.on = on.expect("every node has a name");
+            let renamed = planned.renamed(&|node| Some(swapped(node)));
+            *planned = renamed.expect("every node has a name");
         }
         self
     }

@@ -1,5 +1,6 @@
 //! Generates the fault schedule.
 
+use std::fmt;
 use std::time::Duration;
 
 use rand::Rng;
@@ -10,8 +11,11 @@ pub use crate::compat::schedule::*;
 use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
+use crate::faults::selector::NodeSelector;
+use crate::faults::trigger::{Event, Trigger};
 use crate::seed::Seed;
 use crate::topology::Topology;
+use crate::topology::node::NodeId;
 
 /// A scheduled fault. Times are in milliseconds from the start of the load phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +29,66 @@ pub struct PlannedFault {
     pub kind: Option<Request>,
     #[serde(flatten)]
     pub fault: Fault,
+    /// The event that the fault waits for between `start_ms` and `end_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<Trigger>,
+}
+
+impl PlannedFault {
+    /// The nodes that the fault and its trigger name.
+    pub fn nodes(&self) -> Vec<NodeId> {
+        let watched = self.when.iter().flat_map(|trigger| trigger.of.clone());
+        self.fault.nodes().into_iter().chain(watched).collect()
+    }
+
+    /// See [`NodeSelector::renamed`].
+    pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<PlannedFault> {
+        let mut renamed = self.clone();
+        renamed.fault.on = self.fault.on.renamed(name)?;
+        if let Some(trigger) = &mut renamed.when {
+            trigger.of = trigger
+                .of
+                .iter()
+                .map(|node| name(*node))
+                .collect::<Option<_>>()?;
+        }
+        Some(renamed)
+    }
+
+    pub fn is_at_start_up(&self) -> bool {
+        self.when.as_ref().is_some_and(|it| it.at_start_up)
+    }
+
+    /// Fails if the fault and its trigger do not go together.
+    pub(super) fn check(&self, leaderless: bool) -> Result<(), String> {
+        let problem = match &self.when {
+            None if self.fault.on == NodeSelector::Same => {
+                "`same` needs an event, as in --schedule \"kill on same when leader\"".to_owned()
+            }
+            None => return Ok(()),
+            Some(trigger) if trigger.event == Event::Leader && leaderless => {
+                "`when leader` needs a target that reports its leader".to_owned()
+            }
+            Some(trigger) if trigger.at_start_up && self.fault.family() != "kill" => {
+                "only `kill` can happen at start-up".to_owned()
+            }
+            Some(trigger) if trigger.for_ms > FOR_MS_MAX => {
+                format!("a fault with a trigger can last at most {FOR_MS_MAX} ms")
+            }
+            Some(trigger) => match trigger.check() {
+                Ok(()) => return Ok(()),
+                Err(problem) => problem,
+            },
+        };
+        Err(format!("fault {} ({self}): {problem}", self.id))
+    }
+}
+
+impl fmt::Display for PlannedFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.fault)?;
+        self.when.iter().try_for_each(|when| write!(f, " {when}"))
+    }
 }
 
 /// Timing parameters of a generated schedule.
@@ -40,6 +104,9 @@ pub struct FaultTiming {
     /// be scheduled, for example because other faults stop too many nodes.
     pub mixed: bool,
 }
+
+/// A fault with a trigger does not end with the load, so it has a limit of its own.
+const FOR_MS_MAX: u64 = 3_600_000;
 
 /// Maximum deviation of a generated duration from its mean.
 const SPREAD_PERCENT: u64 = 40;
@@ -142,6 +209,7 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
             end_ms,
             kind: Some((*request).clone()),
             fault,
+            when: None,
         })
     }
 }
@@ -179,8 +247,6 @@ fn spread(mean: Duration, rng: &mut ChaCha8Rng) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::selector::NodeSelector;
-    use crate::topology::node::NodeId;
 
     const RHYTHM: FaultTiming = FaultTiming {
         fault: Duration::from_secs(3),

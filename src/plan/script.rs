@@ -2,10 +2,13 @@
 //!
 //! ```text
 //! partition:halves 5s every 10s; clock:jump=30s on leader at 12s; kill:minority at 20s for 3s
+//! power on n1 when sync:*.wal #30 hold 5ms at 2s within 4s
 //! ```
 //!
 //! Each entry is a fault in `--nemesis` syntax, followed by its start time (`at`), its period
-//! (`every`) and its duration (`for`).
+//! (`every`) and its duration (`for`). With `when`, the fault waits for an event from that time on.
+
+mod entry;
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -14,10 +17,7 @@ use super::schedule::PlannedFault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
 use crate::seed::Seed;
-use crate::text::duration;
-use crate::text::names::same;
-
-const DEFAULT_DURATION: Duration = Duration::from_secs(3);
+use entry::Entry;
 
 /// Guards against mistakes such as `every 1ms`.
 const FAULTS_MAX: usize = 10_000;
@@ -25,16 +25,6 @@ const FAULTS_MAX: usize = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script {
     entries: Vec<Entry>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Entry {
-    request: Request,
-    /// The first start time, relative to the start of the load.
-    at: Duration,
-    /// The time between starts; `None` for a single fault.
-    every: Option<Duration>,
-    lasts: Duration,
 }
 
 impl Script {
@@ -72,20 +62,29 @@ impl Script {
         let mut in_place = InPlace::nothing(members.nodes);
         let mut faults = Vec::new();
         for (id, (at, n)) in (1..).zip(due) {
-            let Entry { request, lasts, .. } = &self.entries[n];
+            let Entry {
+                request,
+                lasts,
+                when,
+                ..
+            } = &self.entries[n];
             let start_ms = at.as_millis() as u64;
-            let end_ms = (at + *lasts).min(load).as_millis() as u64;
+            let end_ms = at.saturating_add(*lasts).min(load).as_millis() as u64;
             in_place.lift_until(start_ms);
             let fault = sources[n](&in_place).ok_or_else(|| {
                 format!("{request} at {at:?} cannot happen while the earlier faults are active")
             })?;
-            in_place.put(fault.clone(), end_ms);
+            // The time of a fault with a trigger is unknown.
+            if when.is_none() {
+                in_place.put(fault.clone(), end_ms);
+            }
             faults.push(PlannedFault {
                 id,
                 start_ms,
                 end_ms,
                 kind: Some(request.clone()),
                 fault,
+                when: when.clone(),
             });
         }
         Ok(faults)
@@ -113,9 +112,8 @@ impl FromStr for Script {
 impl Script {
     /// Parses a schedule that may use the `custom` faults.
     pub fn parse(text: &str, custom: &[Request]) -> Result<Script, String> {
-        let entries = text.split(';').map(str::trim);
-        let entries = entries.filter(|entry| !entry.is_empty());
-        let entries: Vec<Entry> = entries
+        let entries: Vec<Entry> = entry::split(text, |c| c == ';')?
+            .into_iter()
             .map(|entry| Entry::parse(entry, custom))
             .collect::<Result<_, _>>()?;
         if entries.is_empty() {
@@ -123,56 +121,6 @@ impl Script {
         } else {
             Ok(Script { entries })
         }
-    }
-}
-
-impl Entry {
-    fn parse(text: &str, custom: &[Request]) -> Result<Entry, String> {
-        let text = text.replace(',', " ");
-        let mut words = text.split_whitespace().peekable();
-        let mut request = words.next().unwrap_or_default().to_owned();
-        if words.next_if(|word| same(word, "on")).is_some() {
-            let whom = words
-                .next()
-                .ok_or_else(|| format!("{text:?} needs nodes after `on`"))?;
-            request += &format!(":{whom}");
-        }
-        let (mut at, mut every, mut lasts) = (None, None, None);
-        while let Some(word) = words.next() {
-            let (place, time) = match &*word.to_lowercase() {
-                "at" => (&mut at, words.next()),
-                "every" => (&mut every, words.next()),
-                "for" => (&mut lasts, words.next()),
-                _ => (&mut lasts, Some(word)),
-            };
-            let mut time = time
-                .ok_or_else(|| format!("{text:?} needs a time after `{word}`"))?
-                .to_owned();
-            // Allow a space before the unit.
-            let with = |unit: &str| format!("{time}{unit}");
-            let is_bare = time.parse::<f64>().is_ok();
-            if let Some(unit) =
-                words.next_if(|word| is_bare && duration::parse(&with(word)).is_ok())
-            {
-                time = with(unit);
-            }
-            let time = duration::parse(&time).map_err(|error| {
-                format!(
-                    "invalid time {time:?} in {text:?} ({error}); expected `at`, `for` or `every` \
-                     followed by a time"
-                )
-            })?;
-            if place.replace(time).is_some() {
-                return Err(format!("{text:?} sets its start, period or duration twice"));
-            }
-        }
-        let request = Request::parse(&request, custom)?;
-        Ok(Entry {
-            at: at.or(every).unwrap_or_default(),
-            every,
-            lasts: lasts.or(request.duration).unwrap_or(DEFAULT_DURATION),
-            request,
-        })
     }
 }
 
@@ -214,6 +162,39 @@ mod tests {
     }
 
     #[test]
+    fn a_trigger_is_armed_from_its_start() {
+        let faults = faults(
+            "power on n1 when sync:*.wal #30 hold 5ms; \
+             kill on same when log:'became; leader, now' after 2s for 1s within 4s; \
+             pause:n2 when after rename:db of n3+n4 every 20s; kill:one when create:* at start-up",
+        )
+        .unwrap();
+        let shown = faults.iter().map(|planned| {
+            let when = planned.when.as_ref().unwrap();
+            format!(
+                "{}-{} {when} for {}",
+                planned.start_ms, planned.end_ms, when.for_ms
+            )
+        });
+        assert_eq!(
+            Vec::from_iter(shown),
+            [
+                "0-30000 when before sync:*.wal #30 hold 5ms for 3000",
+                "0-0 when before create:* at start-up for 3000",
+                "2000-6000 when log:'became; leader, now' for 1000",
+                "20000-30000 when after rename:db of n3+n4 for 3000",
+            ]
+        );
+        for planned in faults {
+            let stored = serde_json::to_string(&planned).unwrap();
+            assert_eq!(
+                serde_json::from_str::<PlannedFault>(&stored).unwrap(),
+                planned
+            );
+        }
+    }
+
+    #[test]
     fn invalid_schedules_are_rejected() {
         for (text, expected) in [
             ("", "at least one"),
@@ -225,6 +206,13 @@ mod tests {
             ("kill:all at 5s; pause:one at 6s", "cannot happen"),
             ("pause 1ms every 1ms", "at most"),
             ("kill on n9 at 1s", "n5"),
+            ("kill when", "needs an event"),
+            ("kill when log:'open", "never closed"),
+            ("kill when sync:* #x", "#30"),
+            ("kill when leader when leader", "twice"),
+            ("kill at 1s hold 5ms", "needs `when`"),
+            ("kill at start-up", "needs `when`"),
+            ("kill when sync:* at start-up every 1s", "start-up"),
         ] {
             let refused = faults(text).unwrap_err();
             assert!(refused.contains(expected), "{text}: {refused}");

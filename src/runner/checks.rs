@@ -63,7 +63,9 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
 /// until the recovery deadline. Returns an error message for each broken check.
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let within = context.plan.setting.recovery_deadline();
-    let checks = context.system.checks();
+    let mut checks = context.system.checks();
+    let is_alone = context.topology.size() == 1;
+    checks.retain(|check| !(is_alone && check.agree && check.may_have_peers));
     let wanted = &[CommandResult::Passed, CommandResult::Violated];
     let last = |check| until(context, check, within, wanted);
     let results = join_all(checks.iter().map(last)).await.into_iter();

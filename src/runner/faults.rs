@@ -2,21 +2,29 @@
 //!
 //! Injection can fail, for example if there is no leader yet or another fault has stopped the
 //! nodes. The runner then retries until the fault's planned end time.
+//!
+//! A fault with a trigger waits for its event until that time, and is skipped if none comes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_checkers::{Process, Value};
+use futures_util::FutureExt;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use crate::faults::evidence::{Evidence, Injected};
+use crate::faults::past::Past;
 use crate::faults::selector::{SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
+use crate::faults::trigger::{Armed, Event, Fired, Trigger};
+use crate::faults::{Fault, Outage};
 use crate::plan::schedule::PlannedFault;
-use crate::text::names::Name;
+use crate::text::names::{Name, joined};
 use crate::topology::node::{NodeId, names};
 
 /// One fault as it happened.
@@ -36,31 +44,65 @@ pub struct FaultRecord {
     /// Nanoseconds since the start of the run; `None` if never injected.
     pub begin_ns: Option<i64>,
     pub end_ns: Option<i64>,
+    /// The nodes that the fault was aimed at.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
     /// Nodes that were cut off from a majority after injection.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub minority_side: Vec<NodeId>,
     /// Nodes that the fault stopped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<NodeId>,
+    /// The trigger that the fault waited for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<String>,
     pub evidence: Evidence,
 }
 
 impl FaultRecord {
+    /// The record of a fault that has not been injected.
+    pub(super) fn skipped(planned: &PlannedFault, reason: String) -> FaultRecord {
+        FaultRecord {
+            id: planned.id,
+            family: planned.fault.family(),
+            kind: match &planned.kind {
+                Some(request) => request.to_string(),
+                None => planned.fault.family().to_owned(),
+            },
+            plan: planned.to_string(),
+            what: planned.to_string(),
+            begin_ns: None,
+            end_ns: None,
+            nodes: Vec::new(),
+            minority_side: Vec::new(),
+            stopped: Vec::new(),
+            when: planned.when.as_ref().map(Trigger::to_string),
+            evidence: Evidence::Skipped { reason },
+        }
+    }
+
+    pub fn was_injected(&self) -> bool {
+        !matches!(self.evidence, Evidence::Skipped { .. })
+    }
+
     pub fn observed(&self) -> bool {
         matches!(self.evidence, Evidence::Installed { .. })
     }
 }
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const CLASSES_SHOWN_MAX: usize = 8;
 
 /// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
 /// result omits the faults that were scheduled for later.
 pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
+    let past = Arc::<Mutex<Past>>::default();
     for n in 0..context.plan.faults.len() {
-        let context = Arc::clone(context);
-        running
-            .spawn(async move { run_fault(&context, &context.plan.faults[n], load_start).await });
+        let (context, past) = (Arc::clone(context), Arc::clone(&past));
+        running.spawn(async move {
+            run_fault(&context, &context.plan.faults[n], load_start, &past).await
+        });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
     records.sort_by_key(|record| record.id);
@@ -71,36 +113,47 @@ async fn run_fault(
     context: &RunContext,
     planned: &PlannedFault,
     load_start: Instant,
+    past: &Mutex<Past>,
 ) -> Option<FaultRecord> {
     let testbed = context.testbed.as_ref()?;
     let start = load_start + Duration::from_millis(planned.start_ms);
     let end = load_start + Duration::from_millis(planned.end_ms);
-    if !context.stop.sleep_until(start).await {
+    if planned.is_at_start_up() || !context.stop.sleep_until(start).await {
         return None;
     }
-    let mut record = FaultRecord {
-        id: planned.id,
-        family: planned.fault.family(),
-        kind: match &planned.kind {
-            Some(request) => request.to_string(),
-            None => planned.fault.family().to_owned(),
-        },
-        plan: planned.fault.to_string(),
-        what: planned.fault.to_string(),
-        begin_ns: None,
-        end_ns: None,
-        minority_side: Vec::new(),
-        stopped: Vec::new(),
-        evidence: Evidence::Skipped {
-            reason: String::new(),
-        },
+    let mut record = FaultRecord::skipped(planned, String::new());
+    let injection = match &planned.when {
+        None => inject_by(context, testbed, planned, end, past).await,
+        Some(trigger) => {
+            let over = context.stop.sleep_until(end).map(drop);
+            match trigger.arm(&**testbed, &planned.fault.nodes()) {
+                Ok(armed) => inject_at_event(testbed, planned, trigger, armed, over, past).await,
+                Err(reason) => Err(reason),
+            }
+        }
     };
-    context.answers.note_fault();
-    match inject_by(context, testbed, planned, end).await {
-        Ok((selected, injected)) => {
-            record.what = injected.what();
+    match injection {
+        Ok(Active {
+            selected,
+            injected,
+            what,
+        }) => {
+            context.answers.note_fault();
+            let lasts = |trigger: &Trigger| Instant::now() + Duration::from_millis(trigger.for_ms);
+            let end = planned.when.as_ref().map_or(end, lasts);
+            record.what = what;
+            record.nodes.clone_from(&selected.nodes);
             record.minority_side = minority_side(testbed.as_ref());
             record.stopped = injected.silenced();
+            let away = match planned.fault.action.outage() {
+                Outage::Nothing => Vec::new(),
+                Outage::Nodes => selected.nodes.clone(),
+                Outage::Links => record.minority_side.clone(),
+            };
+            past.lock().note_begin(&away);
+            if let Ok(events) = testbed.events() {
+                events.begin_activity(&selected.nodes, record.family);
+            }
             let begin = note(context, &record, "begin");
             record.begin_ns = Some(begin);
             let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
@@ -113,6 +166,10 @@ async fn run_fault(
             };
             silenced.retain(|node| context.answers.any_since(*node, begin));
             record.evidence = injected.heal().await;
+            past.lock().note_end(&away);
+            if let Ok(events) = testbed.events() {
+                events.end_activity(&selected.nodes, record.family, !away.is_empty());
+            }
             if !silenced.is_empty() {
                 record.evidence = contradicted(&silenced, &record.evidence);
             }
@@ -145,15 +202,43 @@ fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
     ))
 }
 
+/// A fault that has been injected.
+pub(super) struct Active {
+    pub selected: SelectedNodes,
+    pub injected: Box<dyn Injected>,
+    pub what: String,
+}
+
+/// Makes one attempt. `same` is the node at which the fault's trigger has fired.
+async fn inject(
+    testbed: &Arc<dyn Testbed>,
+    planned: &PlannedFault,
+    same: Option<NodeId>,
+    past: &Mutex<Past>,
+) -> Result<Active, String> {
+    let on = past
+        .lock()
+        .apply(&planned.fault.on, same, &testbed.topology())?;
+    let action = Arc::clone(&planned.fault.action);
+    let (selected, injected) = Fault { action, on }.inject(testbed).await?;
+    Ok(Active {
+        what: injected.what(),
+        selected,
+        injected,
+    })
+}
+
 async fn inject_by(
     context: &RunContext,
     testbed: &Arc<dyn Testbed>,
     planned: &PlannedFault,
     end: Instant,
-) -> Result<(SelectedNodes, Box<dyn Injected>), String> {
+    past: &Mutex<Past>,
+) -> Result<Active, String> {
+    context.answers.note_fault();
     loop {
-        match planned.fault.inject(testbed).await {
-            Ok(injected) => return Ok(injected),
+        match inject(testbed, planned, None, past).await {
+            Ok(active) => return Ok(active),
             Err(reason) => {
                 let next = Instant::now() + RETRY_PAUSE;
                 if next >= end || !context.stop.sleep_until(next).await {
@@ -162,6 +247,51 @@ async fn inject_by(
             }
         }
     }
+}
+
+/// Waits for the event until the time is `over`. Makes one attempt, since a later one would not
+/// come at the event.
+pub(super) async fn inject_at_event(
+    testbed: &Arc<dyn Testbed>,
+    planned: &PlannedFault,
+    trigger: &Trigger,
+    armed: Armed<'_>,
+    over: impl Future<Output = ()>,
+    past: &Mutex<Past>,
+) -> Result<Active, String> {
+    let Fired { node, event, held } = tokio::select! {
+        biased;
+        fired = armed => fired,
+        () = over => return Err(never_came(&**testbed, trigger)),
+    };
+    if trigger.hold_ms > 0 {
+        sleep(Duration::from_millis(trigger.hold_ms)).await;
+    }
+    let mut active = inject(testbed, planned, Some(node), past).await?;
+    drop(held);
+    let place = if active.selected.nodes == [node] {
+        String::new()
+    } else {
+        format!(" on {node}")
+    };
+    active.what += &format!(", {event}{place}");
+    Ok(active)
+}
+
+/// Says that a trigger did not fire, and which files it could have named.
+fn never_came(testbed: &dyn Testbed, trigger: &Trigger) -> String {
+    let (Event::File(event), Ok(events)) = (&trigger.event, testbed.events()) else {
+        return "the event did not happen in time".to_owned();
+    };
+    let counts = events.file_counts().into_iter();
+    let counts = counts.filter(|count| count.operation == event.operation);
+    let classes = BTreeSet::from_iter(counts.map(|count| count.files));
+    let classes = Vec::from_iter(classes.iter().take(CLASSES_SHOWN_MAX).map(String::as_str));
+    format!(
+        "the event did not happen in time; so far, `{}` was seen for {}",
+        event.operation,
+        joined(&classes).unwrap_or("no file".to_owned())
+    )
 }
 
 /// Reports a fault event in the history, log and progress output. Returns the event's time.

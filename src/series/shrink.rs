@@ -182,6 +182,9 @@ impl Search<'_> {
         for n in 0..self.best.faults.len() {
             self.repeat_while_failing(|plan| edit::with_shorter_fault(plan, n))?;
             self.repeat_while_failing(|plan| edit::with_milder_fault(plan, n))?;
+            for which in 0..2 {
+                self.repeat_while_failing(|plan| edit::with_simpler_trigger(plan, n, which))?;
+            }
         }
         Some(())
     }

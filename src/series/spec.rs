@@ -166,7 +166,12 @@ impl RunSpec {
         }
         let excluded = if target.has_hosts() { &target.forbidden() } else { &self.excluded };
         let mut in_all = custom.clone();
-        in_all.retain(|request| target.fault[request.family()].in_all);
+        in_all.retain(|request| {
+            target
+                .fault
+                .get(request.family())
+                .is_some_and(|it| it.in_all)
+        });
         let mut requests = Vec::new();
         for entry in &self.nemesis {
             if same(entry, ALL) {

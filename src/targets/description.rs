@@ -8,7 +8,9 @@ mod custom;
 mod hosts;
 pub mod http;
 mod lists;
+mod log;
 mod nodes;
+mod options;
 mod process;
 mod security;
 
@@ -33,10 +35,12 @@ use crate::text::names;
 use crate::text::typed;
 pub use caveat::Caveat;
 pub use client::{ClientKind, ClientPlacement, Database};
-pub use custom::{CustomCheck, CustomFault};
+pub use custom::{CANNOT_TELL, CustomCheck, CustomFault, Maintenance};
 pub use hosts::check_supported_on_hosts;
 pub use lists::NodeList;
+pub use log::LogPatterns;
 pub use nodes::Nodes;
+pub use options::Choices;
 pub use process::{On, Probe, ProcessKind, Start};
 pub use security::{LoginSettings, TlsSettings};
 
@@ -146,6 +150,15 @@ pub struct Description {
     pub hook: Vec<Hook>,
     #[serde(default)]
     pub fault: BTreeMap<String, CustomFault>,
+    /// Routine work that the store must tolerate at any time. It is scheduled like a fault.
+    #[serde(default)]
+    pub maintenance: BTreeMap<String, Maintenance>,
+    /// The faults that the store promises to survive although they lose data, such as `power`.
+    #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub survives: Vec<String>,
+    #[serde(default)]
+    pub log: LogPatterns,
     #[serde(default)]
     pub check: Vec<CustomCheck>,
     #[serde(default)]
@@ -157,21 +170,6 @@ pub struct Description {
 
 /// A program and its arguments. An empty list means no command.
 pub type Argv = Vec<Template>;
-
-#[derive(Debug, Clone, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct Choices {
-    pub default: String,
-    /// The allowed values. An empty list allows any value.
-    #[serde(default)]
-    pub choices: Vec<String>,
-    /// The placeholder's expansion for each value. Unlisted values expand to themselves.
-    #[serde(default)]
-    pub means: BTreeMap<String, Template>,
-    #[serde(default)]
-    pub about: String,
-}
 
 /// A command that runs when a fault starts or ends, for example to promote a standby.
 #[derive(Debug, Clone, Deserialize)]
@@ -283,6 +281,7 @@ impl Description {
         self.check_security()?;
         self.check_promises()?;
         self.check_caveats()?;
+        self.log.check()?;
         self.check_unsupported()?;
         self.check_options()?;
         let mut known: Vec<&str> = self.options.keys().map(String::as_str).collect();
@@ -314,35 +313,6 @@ impl Description {
         }
         if self.clients == ClientPlacement::Beside && matches!(self.client, ClientKind::Mysql(_)) {
             return Err("MySQL clients cannot run `beside` a node; remove `clients`".into());
-        }
-        Ok(())
-    }
-
-    fn check_options(&self) -> Result<(), String> {
-        for (name, option) in &self.options {
-            let is_choice = |choice: &String| option.choices.contains(choice);
-            if !option.choices.is_empty() && !is_choice(&option.default) {
-                let default = &option.default;
-                return Err(format!(
-                    "option {name}: the default {default:?} is not in `choices`"
-                ));
-            }
-            for (choice, meaning) in &option.means {
-                if !is_choice(choice) {
-                    return Err(format!(
-                        "option {name}: {choice:?} is in `means` but not in `choices`"
-                    ));
-                }
-                // Prevent a cycle: `{peers}` and `{others}` expand the `peers` template, which may
-                // use this option.
-                if meaning.names(&["peers", "others"]) {
-                    return Err(format!(
-                        "option {name}: the `means` entry for {choice:?} cannot use {{peers}} or \
-                         {{others}}"
-                    ));
-                }
-                meaning.check(&[])?;
-            }
         }
         Ok(())
     }

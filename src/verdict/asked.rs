@@ -112,8 +112,11 @@ pub fn faults(part: &mut Part, setting: Option<&Setting>, facts: &RunFacts) {
     if setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
         return;
     }
+    // A fault at another time or event does not stand in for one with a trigger.
+    let observed = facts.faults.iter().filter(|fault| fault.observed());
+    let seen = BTreeSet::from_iter(observed.map(|fault| (&fault.kind, &fault.when)));
     let unseen = facts.faults.iter();
-    let unseen = unseen.filter(|fault| !kinds.contains(fault.kind.as_str()));
+    let unseen = unseen.filter(|fault| !seen.contains(&(&fault.kind, &fault.when)));
     let unseen = unseen.map(|fault| {
         let (id, plan, reason) = (fault.id, &fault.plan, fault.evidence.reason());
         format!("fault {id} ({plan}) was not observed: {reason}")

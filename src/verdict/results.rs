@@ -13,6 +13,7 @@ use faultbench_checkers::statistics::Statistics;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
+use crate::faults::trigger::FileCount;
 use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
@@ -49,6 +50,9 @@ pub struct Results {
     pub messages: Option<Messages>,
     pub warnings: Vec<String>,
     pub faults: Vec<FaultRecord>,
+    /// What the nodes did with their files. Empty unless a fault waited for a file operation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub file_operations: Vec<FileCount>,
     /// Whether the load phase was stopped early.
     pub interrupted: bool,
     /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback`, `simulated` or

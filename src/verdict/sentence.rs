@@ -106,8 +106,8 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
 /// A note for a failed run in which most nodes lost their disks, which few stores can survive.
 pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
-    let losses = begun.filter_map(|fault| fault.what.strip_prefix("lose-disk "));
-    let erased: BTreeSet<&str> = losses.flat_map(str::split_whitespace).collect();
+    let losses = begun.filter(|fault| fault.family == "lose-disk");
+    let erased = BTreeSet::from_iter(losses.flat_map(|fault| &fault.nodes));
     (2 * erased.len() > setting.nodes).then(|| {
         format!(
             "{} of {} lost their disks. Data survives that only if each node catches up before \

@@ -84,6 +84,7 @@ impl Cluster {
         }
         self.all()
             .try_for_each(|node| self.disks.sync_start(node))?;
+        *self.started_in.lock() = start.elapsed();
         Ok(start.elapsed())
     }
 

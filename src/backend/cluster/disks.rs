@@ -3,13 +3,14 @@
 use std::fs;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use super::Cluster;
 use super::member::Member;
 use crate::faults::Needs;
 use crate::faults::disk_fault::DiskFault;
 use crate::faults::testbed::{Contents, PowerCut};
-use crate::host::disk::{Disk, Forgotten};
+use crate::host::disk::{Disk, Forgotten, Tripwires};
 use crate::topology::node::NodeId;
 
 /// One virtual disk per node, or an error that explains why the run has no virtual disks.
@@ -73,6 +74,15 @@ impl Disks {
         Ok(health.met())
     }
 
+    /// Fails unless the nodes have virtual disks.
+    pub fn check_virtual(&self) -> Result<(), String> {
+        self.0.as_ref().map(drop).map_err(String::clone)
+    }
+
+    pub fn tripwires(&self, node: NodeId) -> Option<&Arc<Tripwires>> {
+        Some(self.0.as_ref().ok()?[node.0].tripwires())
+    }
+
     /// Whether a fault makes file operations fail.
     pub fn is_failing(&self, node: NodeId) -> bool {
         let disks = self.0.as_ref();
@@ -111,7 +121,7 @@ impl Cluster {
         tear: Option<u64>,
     ) -> Result<Option<PowerCut>, String> {
         let disks = self.disks.0.as_ref().map_err(String::clone)?;
-        let Some(killed) = self.members[node.0].lock().kill(node)? else {
+        let Some(killed) = self.kill_node(node)? else {
             return Ok(None);
         };
         // The target's commands run on the node too, and would keep its disk in use.

@@ -1,4 +1,5 @@
-//! Notices processes that end by themselves, and decides whether they were allowed to.
+//! Notices processes that end by themselves, and decides whether they were allowed to. Also finds
+//! the failures that a process reported without ending.
 
 use std::os::unix::process::ExitStatusExt;
 
@@ -49,6 +50,35 @@ impl Cluster {
         let by_signal = exit.status.as_ref().is_ok_and(|it| it.signal().is_some());
         let may_exit = self.disks.is_failing(node) || !self.is_member(node);
         self.members[node.0].lock().starved || may_exit && !has_panicked && !by_signal
+    }
+
+    /// The first panic, failed assertion or sanitizer report of each process, unless one of the
+    /// known `crashes` quotes it.
+    pub(super) fn logged_failures(&self, crashes: &[String]) -> Vec<String> {
+        let description = &self.target.description;
+        let mut failures = Vec::new();
+        for node in self
+            .all()
+            .filter(|node| !self.members[node.0].lock().was_starved)
+        {
+            for process in 0..description.process.len() {
+                let is_failure =
+                    |line: &str| description.log.is_failure(line, log::is_failure(line));
+                let found = self.logs(node, process).into_iter().find_map(|file| {
+                    let line = log::lines(&file).find(|line| is_failure(line))?;
+                    Some((log::quoted([line.as_str()].into_iter()), file))
+                });
+                let is_new = |line: &String| !crashes.iter().any(|crash| crash.contains(line));
+                failures.extend(found.filter(|(line, _)| is_new(line)).map(|(line, file)| {
+                    let name = self.name(node, process);
+                    format!(
+                        "{name} reported a failure in its log; see {}{line}",
+                        file.display()
+                    )
+                }));
+            }
+        }
+        failures
     }
 
     pub fn crashes(&self) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Extracts the log lines that explain why a process failed.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 const SHOWN_LINES: usize = 6;
@@ -37,7 +37,7 @@ pub fn excerpt(texts: &[String]) -> String {
     quoted(shown.into_iter().rev())
 }
 
-fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+pub fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     lines
         .map(|line| line.chars().take(SHOWN_LINE_CHARS).collect::<String>())
         .map(|line| format!("\n    | {line}"))
@@ -53,6 +53,25 @@ const PANIC_BYTES: u64 = 1 << 20;
 pub fn is_panic(line: &str) -> bool {
     let (first, anywhere) = PANIC_MARKS.split_at(2);
     first.iter().any(|mark| line.starts_with(mark)) || anywhere.iter().any(|it| line.contains(it))
+}
+
+/// How sanitizers, Go's race detector and the JVM report a bug in a program that may go on.
+const REPORT_MARKS: [&str; 3] = [
+    "Sanitizer: ",
+    "WARNING: DATA RACE",
+    "java.lang.AssertionError",
+];
+
+/// Whether the line reports a bug in the program that wrote it.
+pub fn is_failure(line: &str) -> bool {
+    is_panic(line) || REPORT_MARKS.iter().any(|mark| line.contains(mark))
+}
+
+/// The lines of a log; none if it cannot be read.
+pub fn lines(log: &Path) -> impl Iterator<Item = String> + use<> {
+    let lines = File::open(log).map(|file| BufReader::new(file).split(b'\n'));
+    let lines = lines.into_iter().flatten().map_while(Result::ok);
+    lines.map(|line| String::from_utf8_lossy(&line).into_owned())
 }
 
 /// Formats the first lines of a panic, if a log has one after its position in `starts`.

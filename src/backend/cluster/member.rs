@@ -50,6 +50,8 @@ pub struct State {
     ending: bool,
     /// A memory fault is active.
     pub starved: bool,
+    /// A memory fault has been active.
+    pub was_starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: HashSet<usize>,
     pub mode: StartMode,
@@ -260,6 +262,7 @@ impl State {
         let refused = refused.sum::<Result<u64, _>>();
         // An exit during a memory fault does not count as a crash.
         self.starved = refuse;
+        self.was_starved = true;
         refused.map_err(|error| format!("cannot limit the memory of {node}: {error}"))
     }
 

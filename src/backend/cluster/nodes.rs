@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use super::command::COMMAND_TIMEOUT;
 use crate::faults::testbed::Testbed;
 use crate::faults::testbed::{FaultStep, Moment};
+use crate::targets::description::CANNOT_TELL;
 use crate::targets::location::ClientLocation;
 use crate::targets::template::Template;
 use crate::targets::{NodeStatus, Target, newest_leader, one_leads};
@@ -60,6 +61,19 @@ pub(super) trait Nodes: Testbed {
         step: FaultStep,
         node: NodeId,
     ) -> Result<String, String> {
+        if let Some(work) = self.target().description.maintenance.get(name) {
+            let within = work.timeout.unwrap_or(COMMAND_TIMEOUT);
+            if !work.command.is_empty() {
+                return self
+                    .output(node, &work.command, within)
+                    .await?
+                    .success(node);
+            }
+            let location = self.monitor(node);
+            let done = timeout(within, self.target().maintain(&location, name)).await;
+            let done = done.unwrap_or_else(|_| Err(format!("no answer within {within:?}")));
+            return done.map_err(|why| format!("failed on {node}: {why}"));
+        }
         let faults = &self.target().description.fault;
         let fault = faults.get(name).ok_or("is not in the target file")?;
         let within = fault.timeout.unwrap_or(COMMAND_TIMEOUT);
@@ -75,7 +89,20 @@ pub(super) trait Nodes: Testbed {
             .find(|check| check.name == name)
             .ok_or("is not in the target file")?;
         let within = check.timeout.unwrap_or(COMMAND_TIMEOUT);
-        self.output(node, &check.command, within).await
+        if !check.command.is_empty() {
+            return self.output(node, &check.command, within).await;
+        }
+        let location = self.monitor(node);
+        let (status, stdout) = match timeout(within, self.target().digest(&location)).await {
+            Ok(Ok(digest)) => (0, digest),
+            Ok(Err(why)) => (CANNOT_TELL, why),
+            Err(_) => (Output::KILLED, String::new()),
+        };
+        Ok(Output {
+            status,
+            stdout,
+            stderr: String::new(),
+        })
     }
 
     /// Finds the leader with the target's `leader` command. If the target has no such command, asks

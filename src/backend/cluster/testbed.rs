@@ -16,8 +16,8 @@ use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
 use crate::faults::testbed::{
-    ClockSeen, Clocks, Contents, CustomFaults, Disks, FaultStep, Files, Leaders, Links, Membership,
-    Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode, Testbed,
+    ClockSeen, Clocks, Contents, CustomFaults, Disks, Events, FaultStep, Files, Leaders, Links,
+    Membership, Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode, Testbed,
 };
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -89,6 +89,10 @@ impl Testbed for Cluster {
         Ok(self)
     }
 
+    fn events(&self) -> Result<&dyn Events, String> {
+        Ok(self)
+    }
+
     fn custom_faults(&self) -> Result<&dyn CustomFaults, String> {
         Ok(self)
     }
@@ -97,7 +101,7 @@ impl Testbed for Cluster {
 impl Processes for Cluster {
     fn kill(&self, node: NodeId) -> Result<Option<String>, String> {
         self.watch();
-        self.members[node.0].lock().kill(node)
+        self.kill_node(node)
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
@@ -158,6 +162,9 @@ impl Leaders for Cluster {
 impl Restarts for Cluster {
     fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
         self.watch();
+        if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
+            tripwires.release(true);
+        }
         self.members[node.0].stop(node, STOP_TIMEOUT)
     }
 
@@ -256,6 +263,10 @@ impl CustomFaults for Cluster {
         node: NodeId,
     ) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(self.fault_step(fault, step, node))
+    }
+
+    fn is_maintenance(&self, fault: &str) -> bool {
+        self.target.description.maintenance.contains_key(fault)
     }
 
     fn shows_its_end(&self, fault: &str) -> bool {

@@ -21,14 +21,19 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::health::{FileOp, Health};
 use super::names::Names;
+use super::tripwires::Tripwires;
 use super::unsynced::Unsynced;
+use crate::faults::trigger::{Operation, Side};
 
 /// A passthrough file system over a host directory.
+#[derive(Clone)]
 pub struct Files {
-    names: Mutex<Names>,
-    open: Mutex<Open>,
+    root: Arc<Path>,
+    names: Arc<Mutex<Names>>,
+    open: Arc<Mutex<Open>>,
     unsynced: Arc<Mutex<Unsynced>>,
     health: Arc<Health>,
+    tripwires: Arc<Tripwires>,
 }
 
 /// Open files by FUSE handle.
@@ -39,13 +44,51 @@ struct Open {
 }
 
 impl Files {
-    pub fn new(root: &Path, unsynced: Arc<Mutex<Unsynced>>, health: Arc<Health>) -> Files {
+    pub fn new(
+        root: &Path,
+        unsynced: Arc<Mutex<Unsynced>>,
+        health: Arc<Health>,
+        tripwires: Arc<Tripwires>,
+    ) -> Files {
         Files {
-            names: Mutex::new(Names::new(root)),
-            open: Mutex::default(),
+            root: root.into(),
+            names: Arc::new(Mutex::new(Names::new(root))),
+            open: Arc::default(),
             unsynced,
             health,
+            tripwires,
         }
+    }
+
+    /// Does an operation and replies. A trigger may hold it before or after the `work`, in which
+    /// case this returns early and the rest happens on another thread.
+    fn watched<T: Send + 'static>(
+        &self,
+        operation: Operation,
+        paths: impl IntoIterator<Item = io::Result<PathBuf>>,
+        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
+        reply: impl FnOnce(io::Result<T>) + Send + 'static,
+    ) {
+        let relative = |path: PathBuf| {
+            let below = path.strip_prefix(&self.root).ok()?.to_string_lossy();
+            Some(if below.is_empty() { ".".to_owned() } else { below.into_owned() })
+        };
+        let paths: Arc<[String]> = paths.into_iter().flatten().filter_map(relative).collect();
+        let failed = || Err(io::Error::from_raw_os_error(libc::EIO));
+        let (files, later) = (self.clone(), Arc::clone(&paths));
+        self.tripwires
+            .pass((Side::Before, operation), &paths, move |goes_on| {
+                match if goes_on { work(&files) } else { failed() } {
+                    Err(error) => reply(Err(error)),
+                    done => {
+                        files
+                            .tripwires
+                            .pass((Side::After, operation), &later, move |goes_on| {
+                                reply(if goes_on { done } else { failed() });
+                            })
+                    }
+                }
+            });
     }
 
     fn names(&self) -> MutexGuard<'_, Names> {

@@ -17,6 +17,8 @@ pub struct CheckRules {
     pub every: Option<Duration>,
     /// All nodes must print the same output.
     pub agree: bool,
+    /// The target can also have several nodes, so `agree` is no mistake in a run with one.
+    pub may_have_peers: bool,
     /// The exit codes that report a violation.
     pub violated: Vec<i32>,
     /// The exit codes that mean "inconclusive". Any other nonzero code means the check is broken.

@@ -91,6 +91,10 @@ impl Recorded {
                 let lifted = window.end.unwrap_or_else(|| recorded.time(fault.end_ms));
                 recorded.in_place.push(window.begin..lifted);
                 recorded.plan.faults.push(fault);
+            } else if fault.is_at_start_up() {
+                // Its effect can show at any time.
+                recorded.in_place.push(load_begin..i64::MAX);
+                recorded.plan.faults.push(fault);
             }
         }
         recorded.plan.setting.asked.clear();

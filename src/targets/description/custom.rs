@@ -1,4 +1,5 @@
-//! The faults, checks and workloads that a target file defines. See `docs/guide/extending.md`.
+//! The faults, maintenance, checks and workloads that a target file defines. See
+//! `docs/guide/extending.md`.
 
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use super::{Argv, ClientKind, Description};
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
 use crate::faults::testbed::FaultStep;
+use crate::faults::trigger::{LOAD, START_UP};
 use crate::runner::checks::{CheckNodes, CheckRules};
 use crate::text::{duration, names, typed};
 
@@ -51,12 +53,38 @@ impl CustomFault {
     }
 }
 
+/// A `[maintenance.NAME]` table.
+#[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Maintenance {
+    /// Returns when the work is done. Without a command, the built-in client does the work.
+    #[serde(default)]
+    pub command: Argv,
+    /// The default nodes, in `--nemesis` syntax.
+    pub on: Option<String>,
+    #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
+    pub timeout: Option<Duration>,
+    /// The workloads with which a campaign combines it. An empty list means all workloads.
+    #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub workloads: Vec<String>,
+}
+
+/// The default exit code of a check without a result.
+pub const CANNOT_TELL: i32 = 2;
+/// The time that a schedule gives to maintenance. Work that takes longer is still finished.
+const MAINTENANCE_LASTS: Duration = Duration::from_millis(500);
+
 /// A `[[check]]` table. [`CheckRules`] describes the fields.
 #[derive(Debug, Clone, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CustomCheck {
     pub name: String,
+    /// With `agree` and no command, the built-in client describes each node's data.
+    #[serde(default)]
     pub command: Argv,
     #[serde(default)]
     on: CheckNodes,
@@ -77,7 +105,7 @@ pub struct CustomCheck {
 }
 
 impl CustomCheck {
-    fn rules(&self) -> CheckRules {
+    fn rules(&self, target: &Description) -> CheckRules {
         let given = [&self.violated, &self.unknown]
             .into_iter()
             .flatten()
@@ -89,25 +117,25 @@ impl CustomCheck {
             on: self.on,
             every: self.every,
             agree: self.agree,
+            may_have_peers: target.nodes.max > 1,
             violated: self.violated.clone().unwrap_or_else(|| default(1)),
-            unknown: self.unknown.clone().unwrap_or_else(|| default(2)),
+            unknown: self.unknown.clone().unwrap_or_else(|| default(CANNOT_TELL)),
         }
     }
 
     fn problem(&self, target: &Description) -> Option<String> {
-        let known = &target.workloads;
-        if let Some(name) = self.workloads.iter().find(|name| !known.contains(name)) {
-            return Some(names::missing(
-                "workload",
-                name,
-                known.iter().map(String::as_str),
-            ));
+        if let Err(problem) = target.check_workloads_named(&self.workloads) {
+            return Some(problem);
         }
-        let rules = self.rules();
+        let has_driver = matches!(target.client, ClientKind::Embedded | ClientKind::BuiltIn(_));
+        let rules = self.rules(target);
         let twins = target.check.iter().filter(|other| other.name == self.name);
         let is_everywhere = self.on == CheckNodes::Every;
         let problems = [
-            (self.command.is_empty(), "`command` is empty"),
+            (
+                self.command.is_empty() && !(self.agree && has_driver),
+                "`command` is empty",
+            ),
             (twins.count() > 1, "another check has the same name"),
             (
                 self.agree && !is_everywhere,
@@ -149,13 +177,50 @@ impl Description {
             Request::custom(name, fault.on.as_deref(), fault.duration)
                 .map_err(|problem| format!("[fault.{name}]: {problem}"))
         };
-        self.fault.iter().map(request).collect()
+        let work = |(name, work): (&String, &Maintenance)| {
+            Request::custom(name, work.on.as_deref(), Some(MAINTENANCE_LASTS))
+                .map_err(|problem| format!("[maintenance.{name}]: {problem}"))
+        };
+        let faults = self.fault.iter().map(request);
+        faults.chain(self.maintenance.iter().map(work)).collect()
+    }
+
+    /// The parsed form of the `survives` field.
+    pub fn survived(&self) -> Result<Vec<Request>, String> {
+        let requests = self.survives.iter().map(|text| text.parse());
+        let requests: Result<_, String> = requests.collect();
+        requests.map_err(|problem| format!("`survives`: {problem}"))
+    }
+
+    /// Fails if maintenance has no command and is not among the names that the client offers.
+    pub(in crate::targets) fn check_offered(&self, offered: &[&str]) -> Result<(), String> {
+        let mut built_in = self
+            .maintenance
+            .iter()
+            .filter(|(_, it)| it.command.is_empty());
+        let Some((name, _)) = built_in.find(|(name, _)| !offered.contains(&name.as_str())) else {
+            return Ok(());
+        };
+        let missing = names::missing("built-in maintenance", name, offered.iter().copied());
+        Err(format!("[maintenance.{name}] needs a `command`: {missing}"))
+    }
+
+    pub(super) fn check_workloads_named(&self, named: &[String]) -> Result<(), String> {
+        let known = self.workloads.iter().map(String::as_str);
+        let unknown = named.iter().find(|name| !self.workloads.contains(name));
+        unknown.map_or(Ok(()), |name| Err(names::missing("workload", name, known)))
+    }
+
+    /// Whether the target file defines a fault or maintenance of this name.
+    pub fn defines(&self, family: &str) -> bool {
+        self.fault.contains_key(family) || self.maintenance.contains_key(family)
     }
 
     /// The names of the built-in and custom fault families.
     pub fn families(&self) -> impl Iterator<Item = &str> {
         let built_in = FAMILIES.iter().map(|family| family.name);
-        built_in.chain(self.fault.keys().map(String::as_str))
+        let own = self.fault.keys().chain(self.maintenance.keys());
+        built_in.chain(own.map(String::as_str))
     }
 
     pub fn checks(&self, workload: &str) -> Vec<CheckRules> {
@@ -165,7 +230,7 @@ impl Description {
         self.check
             .iter()
             .filter(applies)
-            .map(CustomCheck::rules)
+            .map(|check| check.rules(self))
             .collect()
     }
 
@@ -174,7 +239,10 @@ impl Description {
             .fault
             .values()
             .flat_map(|fault| [&fault.begin, &fault.evidence, &fault.end]);
-        faults.chain(self.check.iter().map(|check| &check.command))
+        let checks = self.check.iter().map(|check| &check.command);
+        faults
+            .chain(checks)
+            .chain(self.maintenance.values().map(|work| &work.command))
     }
 
     /// Adds the custom workloads to `workloads`, and makes the paths of their programs absolute.
@@ -221,7 +289,19 @@ impl Description {
                 ));
             }
         }
+        for (name, work) in &self.maintenance {
+            let twins = self.families().filter(|family| family == name).count();
+            if twins > 1 || ["all", START_UP, LOAD].contains(&name.as_str()) {
+                return Err(format!(
+                    "[maintenance.{name}]: this name is taken; choose another"
+                ));
+            }
+            check_name("maintenance", name, false)?;
+            let named = self.check_workloads_named(&work.workloads);
+            named.map_err(|problem| format!("[maintenance.{name}]: {problem}"))?;
+        }
         self.custom_faults()?;
+        self.survived()?;
         for check in &self.check {
             check.problem(self).map_or(Ok(()), |problem| {
                 Err(format!("check {:?}: {problem}", check.name))
@@ -291,6 +371,20 @@ mod tests {
             ),
             ("agree = true", "violated = [0]", "exit codes"),
             ("agree = true", "workloads = 'bank'", "no workload \"bank\""),
+            ("command = ['c'], ", "", "`command` is empty"),
+            ("nodes = 3", "nodes = 3\nmaintenance.split = {}", "is taken"),
+            (
+                "nodes = 3",
+                "nodes = 3\nmaintenance.gc.workloads = 'x'",
+                "no workload",
+            ),
+            ("nodes = 3", "nodes = 3\nsurvives = 'powr'", "\"power\""),
+            ("nodes = 3", "nodes = 3\nlog.failures = ['*']", "every line"),
+            (
+                "nodes = 3",
+                "nodes = 3\noptions.a = { default = '1', weak = ['2'], stress = ['2'] }",
+                "both",
+            ),
             ("check = ", "# ", "nothing checks"),
             ("workload.mine", "workload.'../up'", "lowercase"),
             ("ops =", "model = 'regster', ops =", "register"),

@@ -2,6 +2,7 @@
 
 use super::{Argv, ClientPlacement, Description, ProcessKind};
 use crate::faults::{FAMILIES, Scope};
+use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
 use crate::text::names;
@@ -90,6 +91,12 @@ impl Description {
     /// Fails if the plan has a forbidden fault. An edited plan may have faults that its setting
     /// does not request.
     pub fn check_plan(&self, plan: &Plan) -> Result<(), String> {
+        if self.process.len() > 1 && plan.faults.iter().any(PlannedFault::is_at_start_up) {
+            return Err(format!(
+                "target {} has several processes on a node, so it takes no faults at start-up",
+                self.name
+            ));
+        }
         plan.faults
             .iter()
             .try_for_each(|planned| self.check_allowed(planned.fault.family()))
@@ -102,7 +109,7 @@ impl Description {
         if self.allows(family) {
             return Ok(());
         }
-        if !self.fault.contains_key(family) {
+        if !self.defines(family) {
             check_supported_on_hosts(family)?;
         }
         Err(format!(
@@ -137,7 +144,7 @@ impl Description {
         }
         self.allow
             .iter()
-            .filter(|family| !self.fault.contains_key(*family))
+            .filter(|family| !self.defines(family))
             .try_for_each(|family| check_supported_on_hosts(family))?;
         require(
             self.port != 0,

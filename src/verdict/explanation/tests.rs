@@ -44,6 +44,8 @@ fn explained_with(begin_s: i64, end_s: i64, minority: usize, details: Json) -> E
         end: Some(end_s * SECOND),
     });
     let record = FaultRecord {
+        when: None,
+        nodes: Vec::new(),
         id: 1,
         family: "partition",
         kind: String::new(),

@@ -165,6 +165,10 @@ impl CustomFaults for Hosts {
         Box::pin(self.guarded_fault_step(fault, step, node))
     }
 
+    fn is_maintenance(&self, fault: &str) -> bool {
+        self.target.description.maintenance.contains_key(fault)
+    }
+
     fn shows_its_end(&self, fault: &str) -> bool {
         self.target.description.shows_end_of(fault)
     }

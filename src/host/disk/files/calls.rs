@@ -19,6 +19,7 @@ use nix::sys::statvfs::statvfs;
 use nix::sys::time::TimeSpec;
 
 use super::{FileOp, Files, attributes, open_for_writing, own};
+use crate::faults::trigger::Operation;
 
 /// How long the kernel may cache replies. Caching is safe because only we modify the files.
 const TTL: Duration = Duration::from_secs(3600);
@@ -43,6 +44,14 @@ macro_rules! answer {
             Err(error) => $reply.error(Errno::from(error)),
         }
     };
+}
+
+fn empty(reply: ReplyEmpty) -> impl FnOnce(io::Result<()>) {
+    |done| answer!(reply, done, |()| reply.ok())
+}
+
+fn entry(reply: ReplyEntry) -> impl FnOnce(io::Result<FileAttr>) {
+    |made| answer!(reply, made, |attr| reply.entry(&TTL, &attr, GENERATION))
 }
 
 impl Filesystem for Files {
@@ -85,13 +94,13 @@ impl Filesystem for Files {
         _: bool,
         reply: ReplyAttr,
     ) {
-        let set = || {
+        let set = move |files: &Files| {
             if let Some(bytes) = size {
-                self.resize(ino, handle, bytes)?;
+                files.resize(ino, handle, bytes)?;
             }
-            let Ok(path) = self.path(ino) else {
+            let Ok(path) = files.path(ino) else {
                 // The file was unlinked while open, so its mode and times do not matter.
-                return self.attributes(ino);
+                return files.attributes(ino);
             };
             if let Some(mode) = mode {
                 fs::set_permissions(&path, fs::Permissions::from_mode(mode))?;
@@ -103,8 +112,15 @@ impl Filesystem for Files {
             }
             attributes(&fs::symlink_metadata(&path)?)
         };
-        answer!(reply, set(), |attr| reply
-            .attr(&TTL, &FileAttr { ino, ..attr }));
+        self.watched(
+            Operation::Truncate,
+            size.map(|_| self.path(ino)),
+            set,
+            move |set| {
+                answer!(reply, set, |attr| reply
+                    .attr(&TTL, &FileAttr { ino, ..attr }));
+            },
+        );
     }
 
     fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
@@ -143,27 +159,33 @@ impl Filesystem for Files {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let make = || {
-            let path = self.change(FileOp::Name, parent, name)?;
+        let (paths, name) = ([self.child(parent, name)], name.to_owned());
+        let make = move |files: &Files| {
+            let path = files.change(FileOp::Name, parent, &name)?;
             fs::DirBuilder::new().mode(mode).create(&path)?;
-            self.made(path, owner)
+            files.made(path, owner)
         };
-        answer!(reply, make(), |attr| reply.entry(&TTL, &attr, GENERATION));
+        self.watched(Operation::Create, paths, make, entry(reply));
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let removed = self.change(FileOp::Remove, parent, name).and_then(|path| {
-            self.unsynced().remove(&path)?;
-            self.names().removed(&path);
+        let (paths, name) = ([self.child(parent, name)], name.to_owned());
+        let remove = move |files: &Files| {
+            let path = files.change(FileOp::Remove, parent, &name)?;
+            files.unsynced().remove(&path)?;
+            files.names().removed(&path);
             Ok(())
-        });
-        answer!(reply, removed, |()| reply.ok());
+        };
+        self.watched(Operation::Remove, paths, remove, empty(reply));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let path = self.change(FileOp::Remove, parent, name);
-        let removed = path.and_then(|path| self.unsynced().remove_dir(&path));
-        answer!(reply, removed, |()| reply.ok());
+        let (paths, name) = ([self.child(parent, name)], name.to_owned());
+        let remove = move |files: &Files| {
+            let path = files.change(FileOp::Remove, parent, &name)?;
+            files.unsynced().remove_dir(&path)
+        };
+        self.watched(Operation::Remove, paths, remove, empty(reply));
     }
 
     fn symlink(
@@ -194,9 +216,11 @@ impl Filesystem for Files {
         _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
-        let rename = || {
-            let from = self.change(FileOp::Name, parent, name)?;
-            let to = self.change(FileOp::Name, new_parent, new_name)?;
+        let paths = [self.child(parent, name), self.child(new_parent, new_name)];
+        let (name, new_name) = (name.to_owned(), new_name.to_owned());
+        let rename = move |files: &Files| {
+            let from = files.change(FileOp::Name, parent, &name)?;
+            let to = files.change(FileOp::Name, new_parent, &new_name)?;
             let exists = fs::symlink_metadata(&to).is_ok();
             if flags.contains(RenameFlags::RENAME_NOREPLACE) && exists {
                 return Err(io::ErrorKind::AlreadyExists.into());
@@ -204,11 +228,11 @@ impl Filesystem for Files {
             if !(flags - RenameFlags::RENAME_NOREPLACE).is_empty() {
                 return Err(io::Error::from_raw_os_error(libc::EINVAL));
             }
-            self.unsynced().rename(&from, &to)?;
-            self.names().moved(&from, &to);
+            files.unsynced().rename(&from, &to)?;
+            files.names().moved(&from, &to);
             Ok(())
         };
-        answer!(reply, rename(), |()| reply.ok());
+        self.watched(Operation::Rename, paths, rename, empty(reply));
     }
 
     fn link(
@@ -219,13 +243,14 @@ impl Filesystem for Files {
         new_name: &OsStr,
         reply: ReplyEntry,
     ) {
-        let link = || {
-            let path = self.change(FileOp::Name, new_parent, new_name)?;
-            fs::hard_link(self.path(ino)?, &path)?;
-            self.unsynced().made(&path);
-            self.entry(path)
+        let (paths, new_name) = ([self.child(new_parent, new_name)], new_name.to_owned());
+        let link = move |files: &Files| {
+            let path = files.change(FileOp::Name, new_parent, &new_name)?;
+            fs::hard_link(files.path(ino)?, &path)?;
+            files.unsynced().made(&path);
+            files.entry(path)
         };
-        answer!(reply, link(), |attr| reply.entry(&TTL, &attr, GENERATION));
+        self.watched(Operation::Create, paths, link, entry(reply));
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
@@ -250,16 +275,20 @@ impl Filesystem for Files {
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        let create = || {
-            let path = self.change(FileOp::Name, parent, name)?;
+        let (paths, name) = ([self.child(parent, name)], name.to_owned());
+        let create = move |files: &Files| {
+            let path = files.change(FileOp::Name, parent, &name)?;
             let mut options = OpenOptions::new();
             options.read(true).write(true).create_new(true).mode(mode);
             let file = options.open(&path)?;
-            Ok::<_, io::Error>((self.made(path, owner)?, file))
+            Ok((files.made(path, owner)?, file))
         };
-        answer!(reply, create(), |(attr, file)| {
-            let handle = self.keep_open(file);
-            reply.created(&TTL, &attr, GENERATION, handle, FopenFlags::empty())
+        let files = self.clone();
+        self.watched(Operation::Create, paths, create, move |created| {
+            answer!(reply, created, |(attr, file)| {
+                let handle = files.keep_open(file);
+                reply.created(&TTL, &attr, GENERATION, handle, FopenFlags::empty())
+            });
         });
     }
 
@@ -292,7 +321,7 @@ impl Filesystem for Files {
     fn write(
         &self,
         _: &Request,
-        _: INodeNo,
+        ino: INodeNo,
         handle: FileHandle,
         offset: u64,
         data: &[u8],
@@ -301,37 +330,46 @@ impl Filesystem for Files {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let written = self.file(handle).and_then(|file| {
-            self.health.pass(FileOp::Write)?;
-            let bytes = data.len() as u64;
-            self.unsynced().before_write(&file, offset, bytes)?;
-            file.write_all_at(data, offset)
+        let (data, bytes) = (data.to_vec(), data.len() as u32);
+        let write = move |files: &Files| {
+            let file = files.file(handle)?;
+            files.health.pass(FileOp::Write)?;
+            files.unsynced().before_write(&file, offset, bytes.into())?;
+            file.write_all_at(&data, offset)
+        };
+        self.watched(Operation::Write, [self.path(ino)], write, move |written| {
+            answer!(reply, written, |()| reply.written(bytes));
         });
-        answer!(reply, written, |()| reply.written(data.len() as u32));
     }
 
     fn fallocate(
         &self,
         _: &Request,
-        _: INodeNo,
+        ino: INodeNo,
         handle: FileHandle,
         offset: u64,
         length: u64,
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let allocated = self.file(handle).and_then(|file| {
-            self.health.pass(FileOp::Write)?;
+        let allocate = move |files: &Files| {
+            let file = files.file(handle)?;
+            files.health.pass(FileOp::Write)?;
             let flags = FallocateFlags::from_bits_retain(mode);
             let end = offset.saturating_add(length);
             if !flags.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE) && end > file.metadata()?.len()
             {
-                self.unsynced().before_resize(&file, end)?;
+                files.unsynced().before_resize(&file, end)?;
             }
-            self.unsynced().before_write(&file, offset, length)?;
+            files.unsynced().before_write(&file, offset, length)?;
             Ok(fallocate(&*file, flags, offset as i64, length as i64)?)
-        });
-        answer!(reply, allocated, |()| reply.ok());
+        };
+        self.watched(
+            Operation::Truncate,
+            [self.path(ino)],
+            allocate,
+            empty(reply),
+        );
     }
 
     fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
@@ -352,19 +390,20 @@ impl Filesystem for Files {
         answer!(reply, closed, |()| reply.ok());
     }
 
-    fn fsync(&self, _: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
-        answer!(reply, self.synced(handle), |()| reply.ok());
+    fn fsync(&self, _: &Request, ino: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
+        let sync = move |files: &Files| files.synced(handle);
+        self.watched(Operation::Sync, [self.path(ino)], sync, empty(reply));
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        let dir = self.path(ino);
-        let synced = dir.and_then(|dir| Ok((self.health.pass(FileOp::Sync)?, dir)));
-        answer!(reply, synced, |(lasts, dir)| {
-            if lasts {
-                self.unsynced().dir_synced(&dir);
+        let sync = move |files: &Files| {
+            let dir = files.path(ino)?;
+            if files.health.pass(FileOp::Sync)? {
+                files.unsynced().dir_synced(&dir);
             }
-            reply.ok();
-        });
+            Ok(())
+        };
+        self.watched(Operation::Sync, [self.path(ino)], sync, empty(reply));
     }
 
     fn readdir(

@@ -1,0 +1,312 @@
+//! Triggers: a fault that waits for an event in the cluster instead of a time.
+//!
+//! ```text
+//! before sync:*.wal     after rename:snap/db     log:'became leader'     leader
+//! ```
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use super::testbed::Testbed;
+use crate::text::names::{self, same};
+use crate::topology::node::{NodeId, names};
+
+/// A longer hold is a stalled disk, which `disk:slow` and `pause` cover.
+pub const HOLD_MS_MAX: u64 = 10_000;
+const LEADER_POLL: Duration = Duration::from_millis(20);
+
+/// What a fault waits for, and how long it lasts after that.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trigger {
+    pub event: Event,
+    /// The nodes to watch. If empty, the nodes that the fault names, or else all nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub of: Vec<NodeId>,
+    /// Which of a node's matching events to wait for, from 1.
+    pub nth: u32,
+    /// The delay between the event and the fault. A file operation is held for that time.
+    pub hold_ms: u64,
+    pub for_ms: u64,
+    /// The trigger is armed while the cluster starts, and not during the load.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub at_start_up: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub enum Event {
+    File(FileEvent),
+    /// A log line that contains this pattern.
+    Log(String),
+    /// A node becomes the leader.
+    Leader,
+}
+
+/// The start or the end of an operation on a file in a node's data directory.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FileEvent {
+    pub side: Side,
+    pub operation: Operation,
+    pub pattern: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
+    /// The operation has not taken effect.
+    Before,
+    /// The operation has taken effect, but the node does not know yet.
+    After,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Operation {
+    Create,
+    Write,
+    Truncate,
+    Sync,
+    Rename,
+    Remove,
+}
+
+const OPERATIONS: [(Operation, &str); 6] = [
+    (Operation::Create, "create"),
+    (Operation::Write, "write"),
+    (Operation::Truncate, "truncate"),
+    (Operation::Sync, "sync"),
+    (Operation::Rename, "rename"),
+    (Operation::Remove, "remove"),
+];
+
+/// The activities of a node outside faults. During a fault and the recovery from it, a node's
+/// activity is the fault's family.
+pub const START_UP: &str = "start-up";
+pub const LOAD: &str = "load";
+
+/// How often a node did one operation on one class of files.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FileCount {
+    /// `start-up`, `load`, or the family of the fault that the node was in or recovering from.
+    pub during: String,
+    pub operation: Operation,
+    /// A pattern for the files, relative to the data directory.
+    pub files: String,
+    /// The highest count on one node in one stretch of this activity.
+    pub count: u32,
+}
+
+/// An event that a trigger was waiting for.
+pub struct Fired {
+    pub node: NodeId,
+    /// For example, `before sync of wal/7.wal`.
+    pub event: String,
+    /// Dropping this lets a held file operation continue.
+    pub held: Option<Box<dyn Send>>,
+}
+
+/// Resolves at the event. Dropping it disarms the trigger.
+pub type Armed<'a> = BoxFuture<'a, Fired>;
+
+impl Trigger {
+    /// Starts to watch the nodes. `named` are the nodes of the fault.
+    pub fn arm<'a>(&self, testbed: &'a dyn Testbed, named: &[NodeId]) -> Result<Armed<'a>, String> {
+        let nodes = match (&self.of[..], named) {
+            ([], []) => testbed.topology().nodes().collect(),
+            ([], nodes) | (nodes, _) => nodes.to_vec(),
+        };
+        match &self.event {
+            Event::File(event) => testbed.events()?.on_file(&nodes, event, self.nth),
+            Event::Log(pattern) => Ok(testbed.events()?.on_log(&nodes, pattern, self.nth)),
+            // A fault on one node is usually meant to follow any election.
+            Event::Leader => Ok(Box::pin(new_leader(testbed, self.of.clone(), self.nth))),
+        }
+    }
+
+    /// Fails if the trigger could never fire.
+    pub fn check(&self) -> Result<(), String> {
+        if self.nth == 0 {
+            return Err("events are counted from #1".to_owned());
+        }
+        if self.hold_ms > HOLD_MS_MAX {
+            return Err(format!("`hold` can be at most {HOLD_MS_MAX} ms"));
+        }
+        Ok(())
+    }
+
+    /// The trigger at an earlier event, and the trigger with a shorter hold.
+    pub fn simpler(&self) -> [Option<Trigger>; 2] {
+        let (mut earlier, mut shorter) = (self.clone(), self.clone());
+        (earlier.nth, shorter.hold_ms) = (self.nth / 2, self.hold_ms / 2);
+        [
+            (self.nth > 1).then_some(earlier),
+            (self.hold_ms > 0).then_some(shorter),
+        ]
+    }
+}
+
+/// Waits until the leadership has gone to one of the nodes `nth` times. No nodes means any node.
+async fn new_leader(testbed: &dyn Testbed, nodes: Vec<NodeId>, mut nth: u32) -> Fired {
+    let mut last = testbed.leader().await;
+    loop {
+        tokio::time::sleep(LEADER_POLL).await;
+        let Some(node) = testbed.leader().await.filter(|now| last != Some(*now)) else {
+            continue;
+        };
+        last = Some(node);
+        nth -= u32::from(nodes.is_empty() || nodes.contains(&node));
+        if nth == 0 {
+            let (event, held) = ("after its election".to_owned(), None);
+            return Fired { node, event, held };
+        }
+    }
+}
+
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "when {}", self.event)?;
+        if !self.of.is_empty() {
+            write!(f, " of {}", names(&self.of).replace(' ', "+"))?;
+        }
+        if self.nth > 1 {
+            write!(f, " #{}", self.nth)?;
+        }
+        if self.hold_ms > 0 {
+            write!(f, " hold {}ms", self.hold_ms)?;
+        }
+        if self.at_start_up {
+            write!(f, " at {START_UP}")?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(OPERATIONS[*self as usize].1)
+    }
+}
+
+impl fmt::Display for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Side::Before { "before" } else { "after" })
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pattern = match self {
+            Event::Leader => return f.write_str("leader"),
+            Event::Log(pattern) => write!(f, "log:").map(|()| pattern),
+            Event::File(it) => write!(f, "{} {}:", it.side, it.operation).map(|()| &it.pattern),
+        }?;
+        let needs_quotes = pattern.contains(|c: char| c.is_whitespace() || "'\";,".contains(c));
+        let quote = match (needs_quotes, pattern.contains('\'')) {
+            (false, _) => "",
+            (true, false) => "'",
+            (true, true) => "\"",
+        };
+        write!(f, "{quote}{pattern}{quote}")
+    }
+}
+
+impl FromStr for Event {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Event, String> {
+        let (side, event) = match text.split_once(' ') {
+            Some((word, event)) if same(word, "before") => (Some(Side::Before), event),
+            Some((word, event)) if same(word, "after") => (Some(Side::After), event),
+            _ => (None, text),
+        };
+        let (name, pattern) = event.split_once(':').unwrap_or((event, ""));
+        let unquoted = |quote| pattern.strip_prefix(quote)?.strip_suffix(quote);
+        let pattern = unquoted('\'')
+            .or(unquoted('"'))
+            .unwrap_or(pattern)
+            .to_owned();
+        let operation = OPERATIONS.iter().find(|(_, known)| same(name, known));
+        let known = OPERATIONS
+            .iter()
+            .map(|(_, name)| *name)
+            .chain(["log", "leader"]);
+        let name =
+            names::find(name, known.clone()).ok_or_else(|| names::missing("event", name, known))?;
+        match operation {
+            None if side == Some(Side::Before) => Err(format!(
+                "only a file operation can be caught `before`; remove it from {text:?}"
+            )),
+            None if name == "leader" && pattern.is_empty() => Ok(Event::Leader),
+            None if name == "leader" => {
+                Err("`leader` takes no pattern; write `leader of n1`".into())
+            }
+            _ if pattern.is_empty() => Err(format!("`{name}` needs a pattern, as in {name}:*")),
+            None => Ok(Event::Log(pattern)),
+            Some(_) if pattern.starts_with('/') => Err(format!(
+                "{pattern} is an absolute path; files are named relative to the data directory"
+            )),
+            Some(&(operation, _)) => Ok(Event::File(FileEvent {
+                side: side.unwrap_or(Side::Before),
+                operation,
+                pattern,
+            })),
+        }
+    }
+}
+
+impl From<Event> for String {
+    fn from(event: Event) -> String {
+        event.to_string()
+    }
+}
+
+impl TryFrom<String> for Event {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Event, String> {
+        text.parse()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_are_read_back_as_written() {
+        for (typed, written) in [
+            ("sync:*.wal", "before sync:*.wal"),
+            ("After Rename:\"my dir/*\"", "after rename:'my dir/*'"),
+            ("log:\"can't; go: on\"", "log:\"can't; go: on\""),
+            ("after leader", "leader"),
+        ] {
+            let event: Event = typed.parse().unwrap();
+            assert_eq!(event.to_string(), written);
+            assert_eq!(written.parse(), Ok(event));
+        }
+        for (operation, name) in OPERATIONS {
+            assert_eq!(operation.to_string(), name);
+        }
+    }
+
+    #[test]
+    fn events_that_cannot_happen_are_refused() {
+        for (typed, expected) in [
+            ("fsync:*", "did you mean \"sync\""),
+            ("sync", "needs a pattern"),
+            ("log:''", "needs a pattern"),
+            ("before log:x", "only a file operation"),
+            ("leader:n1", "leader of n1"),
+            ("write:/var/x", "relative to the data directory"),
+        ] {
+            let problem = typed.parse::<Event>().unwrap_err();
+            assert!(problem.contains(expected), "{typed}: {problem}");
+        }
+    }
+}

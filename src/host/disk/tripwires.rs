@@ -1,0 +1,298 @@
+//! Counts a node's file operations, and holds the one that a trigger waits for.
+//!
+//! A held operation is put aside unanswered. The file system goes on with other requests, so the
+//! node's other threads keep running.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::faults::trigger::{FileCount, FileEvent, LOAD, Operation, START_UP, Side};
+use crate::text::names::Name;
+use crate::text::pattern::{file_class, matches_path};
+
+/// The most kinds of file operation that are counted in one activity. A store that names its files
+/// after keys has any number of them.
+const CLASSES_MAX: usize = 256;
+
+/// The rest of an operation. It fails if it is called with `false`.
+type Rest = Box<dyn FnOnce(bool) + Send>;
+
+#[derive(Default)]
+pub struct Tripwires(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// While the node is down, operations come from faultbench or from an `init` command.
+    is_running: bool,
+    wires: BTreeMap<u64, Wire>,
+    armed: u64,
+    stretch: Stretch,
+    /// The highest counts of the earlier stretches, by activity.
+    counts: BTreeMap<Name, Counts>,
+}
+
+type Counts = BTreeMap<(Operation, String), u32>;
+
+/// A stretch of time with one activity.
+struct Stretch {
+    activity: Name,
+    until: Option<Instant>,
+    counts: Counts,
+}
+
+impl Default for Stretch {
+    fn default() -> Stretch {
+        Stretch {
+            activity: START_UP,
+            until: None,
+            counts: Counts::new(),
+        }
+    }
+}
+
+struct Wire {
+    event: FileEvent,
+    /// The number of matching events until the wire trips.
+    left: u32,
+    tripped: Option<oneshot::Sender<String>>,
+    held: Option<Rest>,
+}
+
+/// Dropping this removes the wire, and continues the operation that it holds.
+pub struct WireGuard(Arc<Tripwires>, u64);
+
+impl Drop for WireGuard {
+    fn drop(&mut self) {
+        let wire = self.0.0.lock().wires.remove(&self.1);
+        if let Some(rest) = wire.and_then(|wire| wire.held) {
+            rest(true);
+        }
+    }
+}
+
+impl Tripwires {
+    /// The receiver gets the path of the file at the `nth` such event.
+    pub fn arm(
+        self: &Arc<Self>,
+        event: FileEvent,
+        nth: u32,
+    ) -> (WireGuard, oneshot::Receiver<String>) {
+        let (tripped, receiver) = oneshot::channel();
+        let wire = Wire {
+            event,
+            left: nth,
+            tripped: Some(tripped),
+            held: None,
+        };
+        let mut state = self.0.lock();
+        state.armed += 1;
+        let number = state.armed;
+        state.wires.insert(number, wire);
+        (WireGuard(Arc::clone(self), number), receiver)
+    }
+
+    /// Calls `rest` now, unless this event trips a wire. A rename has two paths.
+    pub(super) fn pass(
+        &self,
+        (side, operation): (Side, Operation),
+        paths: &[String],
+        rest: impl FnOnce(bool) + Send + 'static,
+    ) {
+        let mut state = self.0.lock();
+        if let Some(path) = paths.first().filter(|_| state.is_running) {
+            if side == Side::After {
+                state.count(operation, path);
+            }
+            for wire in state.wires.values_mut() {
+                let event = &wire.event;
+                let is_named = |path: &String| matches_path(&event.pattern, path);
+                if (event.side, event.operation) != (side, operation) || !paths.iter().any(is_named)
+                {
+                    continue;
+                }
+                wire.left = wire.left.saturating_sub(1);
+                if let Some(tripped) = wire.tripped.take_if(|_| wire.left == 0) {
+                    wire.held = Some(Box::new(rest));
+                    // The guard continues the operation if nobody is waiting any more.
+                    let _ = tripped.send(paths.join(" to "));
+                    return;
+                }
+            }
+        }
+        drop(state);
+        rest(true);
+    }
+
+    pub fn start(&self) {
+        self.0.lock().is_running = true;
+    }
+
+    /// Holds no more operations until the node [starts](Self::start) again. Returns whether one is
+    /// held now. The kernel cannot end a process that waits for such an operation.
+    pub fn stop(&self) -> bool {
+        let mut state = self.0.lock();
+        state.is_running = false;
+        state.wires.values().any(|wire| wire.held.is_some())
+    }
+
+    /// Continues the held operations, or fails them without effect.
+    pub fn release(&self, goes_on: bool) {
+        let take = |wire: &mut Wire| wire.held.take();
+        let held = Vec::from_iter(self.0.lock().wires.values_mut().filter_map(take));
+        held.into_iter().for_each(|rest| rest(goes_on));
+    }
+
+    pub fn begin_activity(&self, activity: Name) {
+        self.0.lock().begin(activity);
+    }
+
+    /// Does nothing if another activity has begun since.
+    pub fn end_activity(&self, activity: Name, at: Instant) {
+        let stretch = &mut self.0.lock().stretch;
+        if stretch.activity == activity {
+            stretch.until = Some(at);
+        }
+    }
+
+    pub fn counts(&self) -> Vec<FileCount> {
+        let mut state = self.0.lock();
+        state.keep_highest();
+        let of = |(during, counts): (&Name, &Counts)| {
+            Vec::from_iter(counts.iter().map(|((operation, files), count)| FileCount {
+                during: (*during).to_owned(),
+                operation: *operation,
+                files: files.clone(),
+                count: *count,
+            }))
+        };
+        state.counts.iter().flat_map(of).collect()
+    }
+}
+
+impl State {
+    fn count(&mut self, operation: Operation, path: &str) {
+        if self
+            .stretch
+            .until
+            .is_some_and(|until| until <= Instant::now())
+        {
+            self.begin(LOAD);
+        }
+        let (counts, key) = (&mut self.stretch.counts, (operation, file_class(path)));
+        if counts.len() < CLASSES_MAX || counts.contains_key(&key) {
+            let count = counts.entry(key).or_default();
+            *count = count.saturating_add(1);
+        }
+    }
+
+    fn keep_highest(&mut self) {
+        let highest = self.counts.entry(self.stretch.activity).or_default();
+        for (key, count) in &self.stretch.counts {
+            if highest.len() < CLASSES_MAX || highest.contains_key(key) {
+                let known = highest.entry(key.clone()).or_default();
+                *known = (*known).max(*count);
+            }
+        }
+    }
+
+    fn begin(&mut self, activity: Name) {
+        self.keep_highest();
+        self.stretch = Stretch {
+            activity,
+            ..Stretch::default()
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    /// Passes a sync of each file, and returns the channel on which the operations end.
+    fn sync(wires: &Tripwires, side: Side, files: &[&str]) -> mpsc::Receiver<(String, bool)> {
+        let (sender, ended) = mpsc::channel();
+        for file in files {
+            let (sender, file) = (sender.clone(), (*file).to_owned());
+            let paths = [file.clone()];
+            let rest = move |goes_on| drop(sender.send((file, goes_on)));
+            wires.pass((side, Operation::Sync), &paths, rest);
+        }
+        ended
+    }
+
+    fn second_sync_of_a_log() -> (Arc<Tripwires>, WireGuard, oneshot::Receiver<String>) {
+        let wires = Arc::<Tripwires>::default();
+        let event = FileEvent {
+            side: Side::Before,
+            operation: Operation::Sync,
+            pattern: "*.log".into(),
+        };
+        let (guard, tripped) = wires.arm(event, 2);
+        (wires, guard, tripped)
+    }
+
+    #[test]
+    fn only_the_chosen_operation_is_held() {
+        let (wires, guard, mut tripped) = second_sync_of_a_log();
+        assert_eq!(
+            sync(&wires, Side::Before, &["a.log", "b.log"])
+                .try_iter()
+                .count(),
+            2
+        );
+        wires.start();
+        assert_eq!(
+            sync(&wires, Side::After, &["a.log", "b.log"])
+                .try_iter()
+                .count(),
+            2
+        );
+        let ended = sync(&wires, Side::Before, &["1.log", "db", "2.log", "3.log"]);
+        assert!(
+            ended
+                .try_iter()
+                .map(|(file, _)| file)
+                .eq(["1.log", "db", "3.log"])
+        );
+        assert_eq!(tripped.try_recv().unwrap(), "2.log");
+        drop(guard);
+        assert_eq!(ended.try_recv(), Ok(("2.log".to_owned(), true)));
+    }
+
+    #[test]
+    fn a_crash_fails_the_held_operation_once() {
+        let (wires, guard, _tripped) = second_sync_of_a_log();
+        wires.start();
+        let ended = sync(&wires, Side::Before, &["1.log", "2.log"]);
+        assert!(wires.stop());
+        wires.release(false);
+        drop(guard);
+        assert!(
+            ended
+                .try_iter()
+                .map(|(_, goes_on)| goes_on)
+                .eq([true, false])
+        );
+    }
+
+    #[test]
+    fn operations_are_counted_by_activity() {
+        let wires = Tripwires::default();
+        wires.start();
+        for files in [&["1.log", "2.log"][..], &["3.log"]] {
+            wires.begin_activity("kill");
+            sync(&wires, Side::After, files);
+        }
+        wires.end_activity("kill", Instant::now());
+        sync(&wires, Side::After, &["db"]);
+        let counts = wires.counts().into_iter();
+        let counts = counts.map(|it| format!("{} {} {}", it.during, it.files, it.count));
+        assert!(counts.eq(["kill ./*.log 2", "load ./db 1"]));
+    }
+}
