@@ -84,7 +84,7 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "Conditions::are_none")]
     pub network: Conditions,
     pub nemesis: Vec<Request>,
-    /// True if the faults were picked at random rather than requested by name.
+    /// True if the faults were picked at random, so that a run need not show each of them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mixed: bool,
     /// The number of concurrent clients, spread over the nodes.

@@ -1,21 +1,25 @@
 //! `faultbench campaign`: tests a target for a fixed time and writes one report.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
+use serde::Deserialize;
 
+use super::options::PlanSource;
 use super::series::OutputOptions;
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
+use crate::backend::{self, Backend, Options, Parallelism};
+use crate::host::machine::Headroom;
 use crate::report::{campaign as report, progress};
-use crate::series::campaign::{Campaign, Exploration, Matrix};
+use crate::series::campaign::{Campaign, Combination, Exploration, Matrix, Space, Strategy};
 use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::seeds::SeedList;
 use crate::series::journal::Records;
-use crate::series::{Ending, Series};
+use crate::series::spec::RunSpec;
+use crate::series::{Ending, JOBS_MAX, Series};
 use crate::targets::{self, description::ClientKind};
 use crate::text::names;
 use crate::verdict::Exit;
@@ -25,21 +29,25 @@ const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const PAGE: &str = "report.html";
+/// What `--json` prints, from which a campaign is resumed.
+const RESULTS: &str = "report.json";
+const SEEDS: [u64; 3] = [1, 2, 3];
+/// Most runs wait most of the time.
+const RUNS_PER_CORE_MAX: usize = 5;
 
-/// Test a target under many workloads, faults and settings, and write one report
+/// Search a target for bugs, and write one report
 ///
-/// Runs the most promising combinations first, and shrinks the first finding of each kind. Once a
-/// non-default setting causes a violation, the remaining combinations with that setting are
-/// skipped.
+/// Runs single faults, random mixes of faults, maintenance and settings, and a crash at each kind
+/// of file operation. Goes on after a finding, groups the findings, and shrinks one of each kind.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench campaign etcd
   faultbench campaign consul --binary consul=./consul/bin/consul
-  faultbench campaign ./mystore.toml --list
+  faultbench campaign ./mystore.toml --only crash-points
   faultbench campaign patroni --with synchronous-mode=on --time-limit 1h --resume
 
-The worst run sets the exit code, as for `run`.")]
+The worst finding sets the exit code, as for `run`.")]
 pub struct CampaignArgs {
     /// The system under test: a name from `faultbench list targets`, or the path of a target file
     #[arg(value_name = "NAME|FILE", value_parser = targets::typed)]
@@ -53,10 +61,19 @@ pub struct CampaignArgs {
     #[arg(long, short, value_delimiter = ',')]
     workload: Vec<String>,
 
-    /// Faults, comma-separated [default: partitioning, pausing and killing the leader; killing all
-    /// nodes; and the target's custom faults]
+    /// Run only these faults, one in each run; comma-separated
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
+
+    /// Use only these strategies, comma-separated. Crash points alone end when each was tried
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_enum,
+        value_name = "STRATEGY",
+        conflicts_with = "nemesis"
+    )]
+    only: Vec<Only>,
 
     /// Pin a target option to one value instead of trying each of its values
     #[arg(long, value_name = "OPTION=VALUE")]
@@ -66,13 +83,14 @@ pub struct CampaignArgs {
     #[arg(long, value_name = "PROGRAM=PATH")]
     binary: Vec<String>,
 
-    /// Operations per second across all clients [default: at most 40]
+    /// Operations per second across all clients [default: from light to saturating]
     #[arg(long, short, value_name = "HZ")]
     rate: Option<u32>,
 
-    /// Run all combinations once with each of these seeds, as time allows
-    #[arg(long, default_value = "1-3", value_name = "SEEDS")]
-    seeds: SeedList,
+    /// Make one pass for each of these seeds, as time allows [default: go on until the time limit;
+    /// 1-3 with --nemesis]
+    #[arg(long, value_name = "SEEDS")]
+    seeds: Option<SeedList>,
 
     /// Do not shrink the findings
     #[arg(long)]
@@ -82,7 +100,7 @@ pub struct CampaignArgs {
     #[arg(long)]
     resume: bool,
 
-    /// List the combinations in order without running them
+    /// List the single faults in order without running them
     #[arg(long)]
     list: bool,
 
@@ -94,6 +112,23 @@ pub struct CampaignArgs {
     more: Vec<String>,
 }
 
+/// A value of `--only`.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Only {
+    /// One long fault in each run
+    Single,
+    /// Random mixes of faults, maintenance, settings and loads
+    Swarm,
+    /// A crash at each kind of file operation
+    CrashPoints,
+}
+
+/// The part of `RESULTS` that a campaign goes on from.
+#[derive(Deserialize)]
+struct Earlier {
+    combinations: Vec<Combination>,
+}
+
 pub fn main(args: &CampaignArgs) -> CommandResult {
     let (options, output) = (
         args.output.options(progress::bar_on_terminal),
@@ -102,12 +137,8 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     if args.time_limit > TIME_LIMIT_MAX {
         return Err(Failure::usage("--time-limit can be at most 365 days"));
     }
-    let mut campaign = args.campaign()?;
-    let cases: Vec<_> = campaign
-        .combinations
-        .iter()
-        .map(|one| one.case.clone())
-        .collect();
+    let (mut campaign, mut space) = args.campaign()?;
+    let cases = Vec::from_iter(campaign.combinations.iter().map(|one| one.case.clone()));
     if args.list {
         for case in &cases {
             outln!("{}: seeds {}", case.name, case.seeds);
@@ -115,29 +146,41 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         campaign.notes.iter().for_each(|note| outln!("{note}"));
         return Ok(Exit::Valid);
     }
-    let job = matrix::jobs(&cases, &options)?;
-    let mut series = output.start(&[matrix::check(&cases[0])?], options)?;
+    let like = matrix::check(&cases[0])?;
+    let backend = backend::of(&like.setting);
+    let strategies = args.strategies(backend, &options, &mut space, &mut campaign)?;
+    let is_paced = output.jobs.is_none() && backend.parallelism() != Parallelism::Never;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let jobs = output
+        .jobs
+        .or(is_paced.then_some(JOBS_MAX.min(RUNS_PER_CORE_MAX * cores)));
+    let mut series = output.start_with(&[like], options, jobs)?;
     let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
     let broken = |error| matrix::broken(&folder, error);
     let _held = folder.hold(false).map_err(broken)?;
     folder.prepare(&cases, None, args.resume).map_err(broken)?;
     let earlier = Reader::all(&folder).map_err(broken)?;
+    let drawn = if args.resume { drawn_earlier(&folder)? } else { Vec::new() };
     series.journal(folder.journal(None).map_err(broken)?, Records::default());
-    let page = folder.path().join(PAGE);
     let exploration = Exploration {
         campaign: &mut campaign,
-        job: &job,
+        space: &space,
+        strategies: &strategies,
+        seeds: args.seeds(),
+        is_endless: args.seeds.is_none() && args.only != [Only::CrashPoints],
+        spec: &|args| spec(args).map_err(|failure| failure.message),
         watch: &mut |campaign, run| {
             if !output.quiet {
-                errln!("{}", report::ended(run));
+                errln!("{}", report::ended(campaign, run));
             }
-            fs::write(&page, report::page(campaign)).map_err(|error| cannot_write(&page, &error))
+            save(campaign, &folder)
         },
+        headroom: is_paced.then(Headroom::default),
         started: series.options.started,
         time_limit: args.time_limit,
         shrinks: !args.no_shrink,
     };
-    let ending = exploration.carry_out(&mut series, &args.seeds.0, &earlier)?;
+    let ending = exploration.carry_out(&mut series, &earlier, drawn)?;
     if ending == Ending::Interrupted {
         campaign.is_interrupted = true;
         let note = "Stopped: interrupted. Continue with --resume.";
@@ -145,38 +188,101 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     } else if !args.no_shrink {
         args.shrink(&mut campaign, &series);
     }
-    if ending == Ending::TimeIsUp
-        && let Some(untested) = names::joined(&campaign.untested())
-    {
-        let note =
-            format!("Not tested: {untested}. Raise --time-limit, or continue with --resume.");
-        campaign.notes.insert(note);
+    if let Some(untested) = names::joined(&campaign.untested()) {
+        let advice = match ending {
+            Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
+            _ => "",
+        };
+        campaign
+            .notes
+            .insert(format!("Not tested: {untested}.{advice}"));
     }
-    fs::write(&page, report::page(&campaign)).map_err(broken)?;
+    save(&campaign, &folder).map_err(Failure::harness)?;
     super::print_either(&campaign, output.json, |campaign| {
-        report::text(campaign, &page)
+        report::text(campaign, &folder.path().join(PAGE))
     });
     Ok(campaign.exit())
 }
 
+fn spec(args: &[String]) -> Result<RunSpec, Failure> {
+    PlanSource::parse(args)?.spec()
+}
+
+/// Writes the page and the results. A campaign that is killed leaves the previous ones.
+fn save(campaign: &Campaign, folder: &Folder) -> Result<(), String> {
+    let json = serde_json::to_string(campaign).map_err(|error| error.to_string())?;
+    for (name, text) in [(PAGE, report::page(campaign)), (RESULTS, json)] {
+        let file = folder.path().join(name);
+        let new = file.with_extension("half");
+        let written = fs::write(&new, text).and_then(|()| fs::rename(&new, &file));
+        written.map_err(|error| cannot_write(&file, &error))?;
+    }
+    Ok(())
+}
+
+/// The combinations of the previous campaign. Older versions kept only a journal of single faults.
+fn drawn_earlier(folder: &Folder) -> Result<Vec<Combination>, Failure> {
+    let file = folder.path().join(RESULTS);
+    if !file.exists() {
+        return Ok(Vec::new());
+    }
+    let text = fs::read(&file).map_err(|error| matrix::broken(folder, error))?;
+    let earlier: Earlier = serde_json::from_slice(&text).map_err(|error| {
+        let file = file.display();
+        Failure::usage(format!(
+            "{file}: {error}; expected a campaign's results; omit --resume to start again"
+        ))
+    })?;
+    Ok(earlier.combinations)
+}
+
 impl CampaignArgs {
-    /// Plans the combinations that the target supports. Fails if there are none.
-    fn campaign(&self) -> Result<Campaign, Failure> {
-        let target = targets::describe(&self.target).map_err(Failure::usage)?;
-        let fixed: Vec<&str> = self
-            .with
-            .iter()
-            .filter_map(|pair| pair.split('=').next())
-            .map(str::trim)
-            .collect();
-        let mut all = Matrix::of(&target, &fixed);
-        all.rate_per_s = self.rate;
-        if !self.workload.is_empty() {
-            all.workloads.clone_from(&self.workload);
-        }
+    fn seeds(&self) -> &[u64] {
+        self.seeds.as_ref().map_or(&SEEDS, |seeds| &seeds.0)
+    }
+
+    /// The strategies that are asked for and possible. Needs a process with a single thread.
+    fn strategies(
+        &self,
+        backend: &dyn Backend,
+        options: &Options,
+        space: &mut Space,
+        campaign: &mut Campaign,
+    ) -> Result<Vec<Strategy>, Failure> {
         if !self.nemesis.is_empty() {
-            all.faults.clone_from(&self.nemesis);
+            return Ok(vec![Strategy::Single]);
         }
+        space.excluded = backend.left_out_of_mixes(options.fabric.as_ref());
+        space.excluded.extend(space.target.forbidden());
+        let has_disks = backend.has_events() && !space.excluded.contains(&"power");
+        if !has_disks {
+            space.excluded.push("strict-power");
+            let why = "crash points need virtual disks, and so a local cluster with namespaces and \
+                       /dev/fuse; see `faultbench doctor`";
+            if self.only.contains(&Only::CrashPoints) {
+                return Err(Failure::usage(why));
+            }
+            campaign.notes.insert(format!("Left out: {why}"));
+        }
+        let all = [
+            (Only::Single, Some(Strategy::Single)),
+            (Only::Swarm, Some(Strategy::Swarm)),
+            (
+                Only::CrashPoints,
+                has_disks.then_some(Strategy::CrashPoints),
+            ),
+        ];
+        let asked = all
+            .into_iter()
+            .filter(|(it, _)| self.only.is_empty() || self.only.contains(it));
+        let strategies = Vec::from_iter(asked.filter_map(|(_, strategy)| strategy));
+        campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
+        Ok(strategies)
+    }
+
+    /// Plans the single faults that the target supports. Fails if there are none.
+    fn campaign(&self) -> Result<(Campaign, Space), Failure> {
+        let target = targets::describe(&self.target).map_err(Failure::usage)?;
         let mut common = vec![format!("--target={}", self.target)];
         common.extend(self.with.iter().map(|pair| format!("--with={pair}")));
         common.extend(self.binary.iter().map(|pair| format!("--binary={pair}")));
@@ -185,15 +291,38 @@ impl CampaignArgs {
         if matches!(target.client, ClientKind::Command(_)) && !has_timeout {
             common.push(format!("--op-timeout={PROGRAM_OP_TIMEOUT}"));
         }
+        let given = spec(&common)?;
+        let fixed = Vec::from_iter(given.options.keys().map(String::as_str));
+        let mut all = Matrix::of(&target, &fixed);
+        all.rate_per_s = self.rate;
+        if !self.workload.is_empty() {
+            all.workloads.clone_from(&self.workload);
+        }
+        if !self.nemesis.is_empty() {
+            all.faults.clone_from(&self.nemesis);
+        }
+        let mut campaign = Campaign {
+            target: target.name.clone(),
+            asked: [&self.workload[..], &self.nemesis].concat(),
+            ..Campaign::default()
+        };
         let (mut combinations, mut rejected) = (Vec::new(), Vec::new());
-        for combination in all.combinations(&common, &self.seeds.0) {
-            let plan = matrix::check(&combination.case);
-            match plan.and_then(|plan| target.check_plan(&plan).map_err(Failure::usage)) {
+        let check = |combination: &Combination| {
+            let plan = matrix::check(&combination.case)?;
+            target.check_plan(&plan).map_err(Failure::usage)
+        };
+        // A control needs a fault that this cluster can have.
+        let possible = all
+            .combinations(&common, self.seeds())
+            .into_iter()
+            .find(|it| check(it).is_ok());
+        all.control_fault = possible.map(|combination| combination.fault);
+        for combination in all.combinations(&common, self.seeds()) {
+            match check(&combination) {
                 Ok(()) => combinations.push(combination),
                 Err(failure) => rejected.push((combination, failure)),
             }
         }
-        let mut notes = BTreeSet::new();
         for (one, failure) in rejected {
             // Fail if a workload or fault that the user requested has no valid combination.
             let has_workload = self.workload.is_empty()
@@ -205,28 +334,36 @@ impl CampaignArgs {
             if combinations.is_empty() || !has_workload || !has_fault {
                 return Err(failure);
             }
-            notes.insert(format!("Left out: {}", failure.message));
+            campaign
+                .notes
+                .insert(format!("Left out: {}", failure.message));
         }
         if combinations.is_empty() {
             return Err(Failure::usage("the target file needs `workloads`"));
         }
-        Ok(Campaign {
-            target: target.name,
-            combinations,
-            notes,
-            is_interrupted: false,
-            asked: [&self.workload[..], &self.nemesis].concat(),
-        })
+        all.workloads
+            .retain(|name| combinations.iter().any(|it| it.workload == *name));
+        campaign.combinations = combinations;
+        let space = Space {
+            target,
+            matrix: all,
+            common,
+            given,
+            excluded: Vec::new(),
+        };
+        Ok((campaign, space))
     }
 
     /// Divides the remaining time among the findings.
     fn shrink(&self, campaign: &mut Campaign, series: &Series) {
         let shrinking = Shrinking::after(series, &self.output.series);
-        let mut dirs: Vec<String> = campaign
-            .findings()
-            .iter()
-            .filter_map(|run| run.dir.clone())
-            .collect();
+        let best = campaign
+            .findings
+            .distinct()
+            .into_iter()
+            .map(|it| &it.runs[0]);
+        let best = best.filter(|run| run.is_main && run.has_load);
+        let mut dirs = Vec::from_iter(best.filter_map(|run| run.dir.clone()));
         dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
         for (done, dir) in dirs.iter().enumerate() {
             let left = self

@@ -32,11 +32,11 @@ const OPTIONS: [(&str, &str); 7] = [
     ),
     (
         "Faults",
-        "nemesis nemesis-interval schedule network overlap fault-duration fault-gap latency latency-dist",
+        "nemesis nemesis-interval schedule network overlap allow-skips fault-duration fault-gap latency latency-dist",
     ),
     (
         "Runs",
-        "time-limit seed runs seeds until-fails shrink no-shrink twice jobs shard resume list unjudged",
+        "time-limit seed runs seeds until-fails shrink no-shrink only twice jobs shard resume list unjudged",
     ),
     (
         "Where to run",

@@ -53,7 +53,8 @@ pub struct PlanOptions {
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
 
-    /// Inject faults at fixed times, such as "partition:halves 5s every 10s; kill on leader at 12s"
+    /// Inject faults at fixed times or on events, such as "partition:halves 5s every 10s; kill on
+    /// leader at 12s; power on n1 when sync:*.wal #30 hold 5ms"
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nemesis", "overlap"])]
     schedule: Option<String>,
 
@@ -70,6 +71,10 @@ pub struct PlanOptions {
     /// Let different kinds of fault overlap, instead of injecting them one at a time
     #[arg(long)]
     overlap: bool,
+
+    /// Let a run pass if only some of its faults took effect, as with `--nemesis all`
+    #[arg(long)]
+    allow_skips: bool,
 
     /// Mean duration of a fault [default: 3s, or twice the target's failure detection time]
     #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
@@ -252,6 +257,7 @@ impl PlanOptions {
             schedule: self.schedule.clone(),
             network: self.network,
             overlap: self.overlap,
+            allow_skips: self.allow_skips,
             fault_duration: self.fault_duration,
             fault_gap: self.fault_gap,
             time_limit: self.time_limit,

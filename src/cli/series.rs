@@ -26,7 +26,7 @@ pub struct SeriesOptions {
     budget: Duration,
 
     /// Number of runs at once [default: 1; one per core for simulations; two per core while
-    /// shrinking]
+    /// shrinking; in a campaign, as many as the machine has room for]
     #[arg(long, short, value_name = "N", value_parser = jobs())]
     pub jobs: Option<usize>,
 
@@ -107,7 +107,17 @@ impl SeriesOptions {
 
     /// Starts a series in which each run that is kept gets its page; see [`Series::start`].
     pub fn start(&self, like: &[Plan], options: Options) -> Result<Series, Failure> {
-        let mut series = Series::start(like, options, self.jobs)?;
+        self.start_with(like, options, self.jobs)
+    }
+
+    /// Like [`Self::start`], with another number of runs at once.
+    pub fn start_with(
+        &self,
+        like: &[Plan],
+        options: Options,
+        jobs: Option<usize>,
+    ) -> Result<Series, Failure> {
+        let mut series = Series::start(like, options, jobs)?;
         series.publish =
             |dir, results| html::write_run_page(dir, results).map_err(|error| error.to_string());
         Ok(series)

@@ -1,4 +1,6 @@
-//! Describes the machine, so that users can compare runs.
+//! Describes the machine, so that users can compare runs, and says whether it has room for more.
+
+use std::time::{Duration, Instant};
 
 use nix::sys::utsname::uname;
 
@@ -14,16 +16,73 @@ pub fn describe() -> String {
     let cores = std::thread::available_parallelism().ok();
     let cores = cores.map(|n| counted(n.get(), "core"));
     let memory = std::fs::read_to_string("/proc/meminfo").ok();
-    let memory = memory.as_deref().and_then(memory_kib);
+    let memory = memory.and_then(|text| memory_kib(&text, "MemTotal:"));
     let memory = memory.map(|kib| format!("{:.1} GiB", kib as f64 / f64::from(1 << 20)));
     let known = [kernel, cores, memory].into_iter().flatten();
     known.collect::<Vec<_>>().join(", ")
 }
 
-fn memory_kib(text: &str) -> Option<u64> {
-    let total = text
-        .lines()
-        .find_map(|line| line.strip_prefix("MemTotal:"))?;
+/// The cores' use is measured over at least this long, and a run that has started is given this
+/// long to show in it.
+const SAMPLE: Duration = Duration::from_millis(700);
+/// Another run starts only if this share of the cores' time and of the memory is unused.
+const IDLE_MIN: f64 = 0.25;
+const MEMORY_FREE_MIN: f64 = 0.3;
+
+/// How many more runs the machine can take. It grows slowly, since a cluster's needs show late.
+pub struct Headroom {
+    since: Instant,
+    /// The idle and the total time of all cores at `since`.
+    ticks: Option<(u64, u64)>,
+    runs: usize,
+}
+
+impl Default for Headroom {
+    fn default() -> Headroom {
+        Headroom {
+            since: Instant::now(),
+            ticks: ticks(),
+            runs: 0,
+        }
+    }
+}
+
+impl Headroom {
+    /// False if the machine is busy, or its state cannot be read.
+    pub fn has_room(&mut self) -> bool {
+        if self.since.elapsed() >= SAMPLE {
+            let before = std::mem::take(self).ticks;
+            let idle = before.zip(self.ticks).map_or(0.0, |(before, now)| {
+                now.0.saturating_sub(before.0) as f64 / now.1.saturating_sub(before.1).max(1) as f64
+            });
+            let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+            let kib = |field| memory_kib(&memory, field).unwrap_or_default() as f64;
+            if idle >= IDLE_MIN && kib("MemAvailable:") >= MEMORY_FREE_MIN * kib("MemTotal:") {
+                let cores = std::thread::available_parallelism().map_or(1, usize::from);
+                self.runs = (idle * cores as f64 / 4.0).ceil() as usize;
+            }
+        }
+        self.runs > 0
+    }
+
+    pub fn note_start(&mut self) {
+        self.runs = self.runs.saturating_sub(1);
+    }
+}
+
+fn ticks() -> Option<(u64, u64)> {
+    let stat = std::fs::read_to_string("/proc/stat").ok()?;
+    let columns = stat.lines().next()?.split_whitespace().skip(1);
+    // The later columns are included in the first eight. The fourth is the idle time.
+    let ticks: Vec<u64> = columns
+        .take(8)
+        .map(|it| it.parse().ok())
+        .collect::<Option<_>>()?;
+    Some((ticks.get(3)? + ticks.get(4)?, ticks.iter().sum()))
+}
+
+fn memory_kib(text: &str, field: &str) -> Option<u64> {
+    let total = text.lines().find_map(|line| line.strip_prefix(field))?;
     total.trim().strip_suffix(" kB")?.parse().ok()
 }
 
@@ -34,7 +93,7 @@ mod tests {
     #[test]
     fn parses_meminfo() {
         assert_eq!(
-            memory_kib("MemTotal:       16384 kB\nMemFree: 1 kB\n"),
+            memory_kib("MemTotal:       16384 kB\nMemFree: 1 kB\n", "MemTotal:"),
             Some(16384)
         );
         assert!(describe().starts_with("Linux "), "{}", describe());

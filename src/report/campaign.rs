@@ -1,28 +1,32 @@
-//! The result of a campaign, for the terminal and as a page.
+//! The result of a campaign, for the terminal and as a page: the findings, and then what was
+//! exercised.
 
+mod page;
+
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
-use maud::{Markup, html};
-
-use super::html::{STYLE, class};
-use super::layout::{Text, field, fitted};
-use super::markup::{document, encoded, table};
+use super::layout::{Text, counted, field, fields, fitted};
 use super::text::word;
-use crate::series::campaign::{Campaign, Combination};
-use crate::series::gate::summary::RunOutcome;
+use crate::series::campaign::{Campaign, Combination, Finding, Strategy, is_decided};
 use crate::series::record::Record;
 use crate::targets::version::number;
+use crate::text::shell::quote;
 use crate::verdict::Exit;
-use crate::verdict::run_dir::SMALLEST;
+use crate::verdict::run_dir::RunDir;
 
-const OWN_STYLE: &str = "
-#campaign :is(th, td) { text-align: left; vertical-align: top; }
-#campaign td:last-child { white-space: normal; min-width: 20rem; }";
+/// The most circumstances of a finding, and the most runs without a verdict, that are named.
+const NAMED_MAX: usize = 4;
+/// If the last quarter of the runs adds more than this share of new log messages, the campaign was
+/// still reaching new code.
+const GROWING_PERCENT: usize = 2;
 
-pub fn ended(run: &Record) -> String {
+pub fn ended(campaign: &Campaign, run: &Record) -> String {
+    let is_control = controls(campaign).any(|it| it.case.name == run.case);
     format!(
-        "{}, seed {}: {}: {}",
+        "{}{}, seed {}: {}: {}",
+        if is_control { "control: " } else { "" },
         run.case,
         run.seed,
         word(run.exit()),
@@ -32,109 +36,57 @@ pub fn ended(run: &Record) -> String {
 
 pub fn text(campaign: &Campaign, page: &Path) -> String {
     let mut out = Text::from(format!(
-        "{}: {}\n\n",
+        "{}: {}\n",
         word(campaign.exit()),
         headline(campaign)
     ));
-    for (combination, worst) in rows(campaign) {
-        let _ = writeln!(out, "  {}  {}", worst.case, tally(combination.runs.iter()));
-        if worst.exit() != Exit::Valid {
-            field(&mut out, "result", &result(worst));
-            out.copyable("again", [worst.command()]);
-        }
-        for warning in &worst.warnings {
-            field(&mut out, "warning", warning);
-        }
-        out.copyable(
-            "smallest",
-            RunOutcome::of(&combination.case, worst).replay(),
+    for (number, finding) in (1..).zip(campaign.findings.distinct()) {
+        let best = &finding.runs[0];
+        let _ = writeln!(
+            out,
+            "\nFinding {number}, {}. {}",
+            finding.signature, best.text
         );
+        field(&mut out, "seen", &seen(finding));
+        let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
+        match dir.as_ref().map(RunDir::smallest).filter(|it| it.exists()) {
+            Some(plan) => out.copyable(
+                "smallest",
+                [format!(
+                    "faultbench replay {}",
+                    quote(&plan.to_string_lossy())
+                )],
+            ),
+            None => out.copyable("again", [&best.command]),
+        }
+        out.copyable("page", dir.map(|dir| dir.page().display().to_string()));
+    }
+    out.push_str("\nExercised\n");
+    for (name, text) in exercised(campaign) {
+        field(&mut out, name, &text);
+    }
+    let mut undecided = Vec::from_iter(campaign.runs().filter(|run| !is_decided(run)));
+    undecided.sort_by_key(|run| run.exit().rank());
+    if !undecided.is_empty() {
+        let _ = writeln!(out, "\nNo verdict in {}", counted(undecided.len(), "run"));
+    }
+    for run in undecided.into_iter().take(NAMED_MAX) {
+        fields(&mut out, run.exit().word(), [&run.case, &run.problem()]);
+        out.copyable("again", [run.command()]);
     }
     let _ = writeln!(out, "\n{}\n", notes(campaign).join("\n"));
     out.copyable("page", [page.to_string_lossy()]);
     fitted(&out)
 }
 
-/// Renders the page. Its links are relative to the campaign's directory in the store.
 pub fn page(campaign: &Campaign) -> String {
-    let title = headline(campaign);
-    let head = [
-        "Settings",
-        "Workload",
-        "Fault",
-        "Runs",
-        "Findings",
-        "Failovers",
-        "Least served",
-        "Longest outage",
-        "Worst result",
-    ];
-    let body = html! {
-        main {
-            h1 { (title) }
-            @for note in notes(campaign) { p { (note) } }
-            (table(Some("campaign"), &head, rows(campaign).into_iter().map(row)))
-        }
+    let texts = page::Texts {
+        title: headline(campaign),
+        seen: campaign.findings.distinct().into_iter().map(seen).collect(),
+        exercised: exercised(campaign),
+        notes: notes(campaign),
     };
-    document(&title, &[STYLE, OWN_STYLE], body)
-}
-
-fn row((combination, worst): (&Combination, &Record)) -> Markup {
-    let runs = || combination.runs.iter();
-    let failovers: u64 = runs()
-        .filter_map(|run| run.service.as_ref())
-        .map(|service| service.failovers)
-        .sum();
-    let services = || runs().filter_map(|run| run.service.as_ref());
-    let served = services().map(|it| it.served_percent).reduce(f64::min);
-    let outage = services().map(|it| it.longest_outage_ms).reduce(f64::max);
-    html! {
-        tr {
-            td { (combination.setting.as_deref().unwrap_or("defaults")) }
-            td { (combination.workload) }
-            td { (combination.fault) }
-            td { (runs().len()) }
-            td { (runs().filter(|run| run.is_finding()).count()) }
-            td { (failovers) }
-            td { @if let Some(percent) = served { (format!("{percent:.1} %")) } }
-            td { @if let Some(ms) = outage { (format!("{ms:.0} ms")) } }
-            td {
-                b.(class(worst.exit())) { (worst.exit().word()) } ": " (result(worst))
-                @for warning in &worst.warnings { br; "Warning: " (warning) }
-                @for (file, name) in [("report.html", "report"), (SMALLEST, "smallest plan")] {
-                    @if let Some(url) = url(worst, file) { " · " a href=(url) { (name) } }
-                }
-                details { summary { "Command" } code { (worst.command()) } }
-            }
-        }
-    }
-}
-
-/// The relative URL of a run's file, if the file exists.
-fn url(run: &Record, file: &str) -> Option<String> {
-    let dir = Path::new(run.dir.as_ref()?);
-    let in_store = dir.strip_prefix(dir.parent()?.parent()?).ok()?;
-    let url = encoded(&format!("../../{}/{file}", in_store.display()));
-    dir.join(file).exists().then_some(url)
-}
-
-/// The combinations that ran, each with its worst run. The worst combinations come first.
-fn rows(campaign: &Campaign) -> Vec<(&Combination, &Record)> {
-    let mut rows = Vec::new();
-    for combination in &campaign.combinations {
-        let worst = combination.runs.iter().min_by_key(|run| run.exit().rank());
-        rows.extend(worst.map(|worst| (combination, worst)));
-    }
-    rows.sort_by_key(|(_, worst)| worst.exit().rank());
-    rows
-}
-
-fn result(run: &Record) -> String {
-    if run.exit() == Exit::Safety { run.sentence.clone() } else { run.problem() }
-}
-
-fn tally<'a>(runs: impl Iterator<Item = &'a Record>) -> String {
-    Exit::tally(&runs.map(Record::exit).collect::<Vec<_>>())
+    page::render(campaign, &texts)
 }
 
 fn headline(campaign: &Campaign) -> String {
@@ -142,29 +94,144 @@ fn headline(campaign: &Campaign) -> String {
     let version = version
         .map(|version| format!(" {}", number(version)))
         .unwrap_or_default();
-    format!("{}{version}, {}", campaign.target, tally(campaign.runs()))
+    let findings = match campaign.findings.distinct().len() {
+        0 => String::new(),
+        count => format!(" {} in", counted(count, "finding")),
+    };
+    let tally = Exit::tally(&Vec::from_iter(campaign.runs().map(Record::exit)));
+    format!("{}{version},{findings} {tally}", campaign.target)
 }
 
-/// Says what the campaign did not test.
-fn notes(campaign: &Campaign) -> Vec<String> {
-    let all = campaign.combinations.len();
-    let untested = || {
-        campaign
-            .combinations
-            .iter()
-            .filter(|one| one.runs.is_empty())
-    };
-    let skipped = untested().filter(|one| campaign.is_settled(one)).count();
-    let left = untested().count() - skipped;
-    let mut coverage = format!("Tested {} of {all} combinations.", all - skipped - left);
-    if skipped > 0 {
-        let _ = write!(coverage, " Skipped {skipped} after an earlier failure.");
+/// How often and in which runs a finding showed. Different causes can have one symptom.
+fn seen(finding: &Finding) -> String {
+    let mut kinds: Vec<&str> = Vec::new();
+    for run in &finding.runs {
+        if !kinds.contains(&run.circumstances.as_str()) {
+            kinds.push(&run.circumstances);
+        }
     }
-    if left > 0 {
-        let _ = write!(coverage, " Use --resume to test the remaining {left}.");
-    }
-    [coverage]
+    let more = kinds.split_off(kinds.len().min(NAMED_MAX)).len();
+    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+    format!(
+        "in {}: {}{more}",
+        counted(finding.runs.len(), "run"),
+        kinds.join("; ")
+    )
+}
+
+fn controls(campaign: &Campaign) -> impl Iterator<Item = &Combination> {
+    let all = campaign.combinations.iter();
+    all.filter(|it| it.strategy == Strategy::Control && !it.runs.is_empty())
+}
+
+fn listed(counts: impl IntoIterator<Item = (impl std::fmt::Display, u64)>) -> String {
+    let counts = counts
         .into_iter()
-        .chain(campaign.notes.iter().cloned())
-        .collect()
+        .map(|(name, count)| format!("{name} {count}"));
+    Vec::from_iter(counts).join(", ")
+}
+
+/// What the runs with a verdict have done, as labelled lines.
+fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
+    let (all, points) = (&campaign.exercised, &campaign.crash_points);
+    let mut workloads = BTreeMap::<&str, u64>::new();
+    for combination in campaign
+        .combinations
+        .iter()
+        .filter(|it| it.strategy != Strategy::Control)
+    {
+        let runs = combination
+            .runs
+            .iter()
+            .filter(|run| is_decided(run))
+            .count();
+        *workloads.entry(&combination.workload).or_default() += runs as u64;
+    }
+    let events = [("elections", all.elections), ("restarts", all.restarts)];
+    let counts = all
+        .log_counts
+        .iter()
+        .map(|(name, count)| (name.as_str(), *count));
+    let mut lines = vec![
+        ("runs", listed(workloads)),
+        ("calls", format!("{} succeeded", all.calls)),
+        ("faults", listed(all.faults.clone())),
+        ("events", listed(events.into_iter().chain(counts))),
+    ];
+    if !points.all.is_empty() {
+        let crashes: usize = points.all.iter().map(|it| it.crashes as usize).sum();
+        let (tried, known) = (points.tried(), points.all.len());
+        let mut text = format!("tried: {tried} of {known}, with {crashes} crashes in all");
+        if points.unreached() > 0 {
+            let _ = write!(text, "; {} did not come up again", points.unreached());
+        }
+        lines.push(("crash points", text));
+    }
+    if let Some([a, b, c, d]) = all.messages_by_quarter() {
+        let text = format!("{a}, {b}, {c} and {d} distinct ones after each quarter of the runs");
+        lines.push(("log messages", text));
+    }
+    let control = |it: &Combination| {
+        let has_failed = it.runs.iter().any(Record::is_finding);
+        let result = if has_failed { "failed, as expected" } else { "showed nothing" };
+        format!("{} {result}", it.setting.as_deref().unwrap_or_default())
+    };
+    lines.push((
+        "weak settings",
+        Vec::from_iter(controls(campaign).map(control)).join("; "),
+    ));
+    lines.retain(|(_, text)| !text.is_empty());
+    lines
+}
+
+/// Says what the campaign did not test, and whether a longer one would.
+fn notes(campaign: &Campaign) -> Vec<String> {
+    let single = campaign.combinations.iter().filter(|it| !it.is_drawn());
+    let (all, untested) = (
+        single.clone().count(),
+        single.filter(|it| it.runs.is_empty()),
+    );
+    let skipped = untested
+        .clone()
+        .filter(|it| campaign.is_settled(it))
+        .count();
+    let left = if campaign.skips_single_faults { 0 } else { untested.count() - skipped };
+    let mut notes = Vec::new();
+    if !campaign.skips_single_faults {
+        let mut coverage = format!("Tested {} of {all} single faults.", all - skipped - left);
+        if skipped > 0 {
+            let _ = write!(coverage, " Skipped {skipped} after an earlier failure.");
+        }
+        notes.push(coverage);
+    }
+    let points = &campaign.crash_points;
+    let untried = points.all.len() - points.tried() - points.unreached();
+    let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();
+    let new = messages[3] - messages[2];
+    let reasons = [
+        (left > 0).then(|| counted(left, "single fault")),
+        (untried > 0).then(|| counted(untried, "crash point")),
+    ];
+    let reasons = Vec::from_iter(reasons.into_iter().flatten());
+    notes.push(if !reasons.is_empty() {
+        format!("Not tried: {}. Go on with --resume.", reasons.join(" and "))
+    } else if 100 * new > GROWING_PERCENT * messages[3] {
+        format!(
+            "The last runs still brought {}, so more runs may reach more code.",
+            counted(new, "new log message")
+        )
+    } else {
+        "The last runs brought hardly any new log messages; more runs would mostly vary the timing."
+            .to_owned()
+    });
+    let mut drawn = campaign.combinations.iter();
+    if points.all.is_empty()
+        && drawn.any(|it| it.strategy == Strategy::CrashPoints && !it.runs.is_empty())
+    {
+        notes.push(
+            "No crash points: no node was seen to change a file in its data directory.".to_owned(),
+        );
+    }
+    notes.extend(campaign.notes.iter().cloned());
+    notes
 }

@@ -61,6 +61,10 @@ pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
         shown.truncate(FAULTS_SHOWN);
         shown.sort_by_key(|fault| fault.id);
     }
+    // A fault with a trigger may come after faults that were planned for later.
+    if shown.iter().any(|fault| fault.when.is_some()) {
+        shown.sort_by_key(|fault| (!fault.was_injected(), fault.begin_ns));
+    }
     let line = |fault: &&FaultRecord| {
         let name = format!("fault {}", fault.id);
         (name, line(results, fault, all))
@@ -78,6 +82,7 @@ fn line(results: &Results, fault: &FaultRecord, all: bool) -> String {
     let seconds = |ns: i64| ns as f64 / 1e9;
     let window = match (fault.begin_ns, fault.end_ns) {
         (Some(begin), Some(end)) => format!("{:6.2}–{:5.2} s", seconds(begin), seconds(end)),
+        _ if fault.was_injected() => "before the load".to_owned(),
         _ => "not injected".to_owned(),
     };
     let mut text = format!("{window}  {}", fault.what);

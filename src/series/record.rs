@@ -167,9 +167,11 @@ impl Record {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
     }
 
-    /// Whether the run had a safety violation, or a liveness failure after some calls succeeded.
+    /// Whether the run had a safety violation, or a liveness failure after a successful call or a
+    /// fault at start-up.
     pub fn is_finding(&self) -> bool {
-        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && self.ok_ops > 0
+        let has_begun = self.ok_ops > 0 || self.service.is_none() && self.faults_observed > 0;
+        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && has_begun
     }
 
     /// The run's first problem. Falls back to the summary sentence if no problem was recorded.

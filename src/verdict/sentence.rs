@@ -7,7 +7,7 @@ use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
 use crate::plan::Setting;
 use crate::runner::RunFacts;
-use crate::targets;
+use crate::targets::{self, description::Choices};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
@@ -96,6 +96,18 @@ fn options(setting: &Setting) -> String {
     }
 }
 
+/// Whether the chosen options, if any, are all stress settings.
+fn keeps_promise(setting: &Setting) -> bool {
+    let known = targets::describe(&setting.target).map(|target| target.options);
+    let known = known.unwrap_or_default();
+    let is_stress = |(name, value)| {
+        known
+            .get(name)
+            .is_some_and(|it: &Choices| it.stress.contains(value))
+    };
+    options(setting).is_empty() || setting.options.iter().all(is_stress)
+}
+
 /// What the target's makers do not promise under the faults of this run.
 pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
@@ -125,7 +137,7 @@ fn violation(setting: &Setting, facts: &RunFacts, mut broken: ModelSet, promise:
     }
     let promised = broken.without(unpromised(setting));
     // With an option such as `isolation=read-committed`, the usual promise may not apply.
-    let broke = if options(setting).is_empty() && caveats(setting, facts).is_empty() {
+    let broke = if keeps_promise(setting) && caveats(setting, facts).is_empty() {
         "broke its promise of"
     } else {
         "did not provide"

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+const QUOTE: &str = "\n    | ";
 const SHOWN_LINES: usize = 6;
 /// This limit is high because JSON logs put the cause of an error late in the line.
 const SHOWN_LINE_CHARS: usize = 400;
@@ -40,8 +41,13 @@ pub fn excerpt(texts: &[String]) -> String {
 pub fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     lines
         .map(|line| line.chars().take(SHOWN_LINE_CHARS).collect::<String>())
-        .map(|line| format!("\n    | {line}"))
+        .map(|line| format!("{QUOTE}{line}"))
         .collect()
+}
+
+/// The lines that a message has [`quoted`].
+pub fn unquoted(message: &str) -> Vec<&str> {
+    message.split(QUOTE).skip(1).collect()
 }
 
 /// How the runtimes of Go and Rust begin the report of a panic, and what libc prints for a failed

@@ -1,0 +1,363 @@
+//! Crashes a node once at each kind of file operation, without knowing the store.
+//!
+//! Recording runs take the nodes through every activity: start-up, load, recovery, catch-up and
+//! maintenance. Each class of file operation in an activity gives crash points. A later run repeats
+//! one activity several times, and crashes a node at another point in each round.
+
+mod rounds;
+
+use std::collections::BTreeMap;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use serde::Serialize;
+
+use super::matrix::FIRST_WORKLOADS;
+use super::space::{Draft, Load, Space};
+use super::{Combination, is_decided};
+use crate::faults::trigger::{Event, FileEvent, LOAD, Operation, Side};
+use crate::plan::schedule::PlannedFault;
+use crate::series::record::Record;
+use crate::verdict::results::Results;
+use rounds::Timing;
+pub use rounds::{Crash, Rounds};
+
+/// Where a crash leaves a state of its own, and whether it takes a power cut to see that.
+const MOMENTS: [(Operation, Side, bool); 9] = [
+    (Operation::Create, Side::After, false),
+    (Operation::Write, Side::Before, false),
+    (Operation::Truncate, Side::After, false),
+    (Operation::Sync, Side::Before, true),
+    (Operation::Sync, Side::After, false),
+    (Operation::Rename, Side::Before, false),
+    (Operation::Rename, Side::After, false),
+    (Operation::Rename, Side::After, true),
+    (Operation::Remove, Side::After, false),
+];
+
+/// A point is given up after this many runs in which its operation did not happen.
+const MISSES_MAX: u32 = 2;
+/// The highest count at which a repeated operation is picked. A later one may come too late.
+const NTH_MAX: u32 = 16;
+/// The time for other threads to act on an operation that has not happened. The first is for a
+/// point's first crash.
+const HOLDS_MS: [u64; 5] = [20, 0, 0, 5, 50];
+
+#[derive(Debug, Clone, Serialize)]
+pub struct CrashPoint {
+    /// Whether the node is the only one. Stores take short cuts then.
+    pub alone: bool,
+    pub during: String,
+    pub event: Event,
+    /// Whether the crash loses unsynced data.
+    pub power: bool,
+    pub crashes: u32,
+    /// The runs with a finding that crashed here.
+    pub failures: u32,
+    /// The runs that waited for this point in vain.
+    pub misses: u32,
+    /// How often it was drawn, including the runs in progress.
+    #[serde(skip)]
+    drawn: u32,
+    /// Its count in one stretch of the activity, by the rate of calls.
+    #[serde(skip)]
+    counts: BTreeMap<u32, u32>,
+    /// It was seen in a run without stress settings.
+    #[serde(skip)]
+    is_plain: bool,
+}
+
+#[derive(Default, Serialize)]
+#[serde(transparent)]
+pub struct CrashPoints {
+    pub all: Vec<CrashPoint>,
+    #[serde(skip)]
+    recordings: usize,
+    #[serde(skip)]
+    timing: Timing,
+    /// The planned time of the runs so far, by `alone` and `during`.
+    #[serde(skip)]
+    spent_ms: BTreeMap<(bool, String), u64>,
+}
+
+impl CrashPoint {
+    fn is_new(&self) -> bool {
+        self.drawn == self.misses && self.misses < MISSES_MAX
+    }
+
+    fn count(&self) -> u32 {
+        self.counts.values().copied().max().unwrap_or(1)
+    }
+
+    /// Lower is sooner. An operation that repeats happens in many states, and so gets more crashes.
+    fn wear(&self) -> f64 {
+        let states = 1.0 + f64::from(self.count().min(NTH_MAX)).log2();
+        f64::from(self.drawn + 4 * (self.failures + self.misses)) / states
+    }
+}
+
+impl CrashPoints {
+    pub fn tried(&self) -> usize {
+        self.all.iter().filter(|point| point.crashes > 0).count()
+    }
+
+    /// The points whose operation did not happen again.
+    pub fn unreached(&self) -> usize {
+        let untried = self.all.iter().filter(|point| point.crashes == 0);
+        untried.filter(|point| point.misses >= MISSES_MAX).count()
+    }
+
+    /// The next recording run, while there is one.
+    pub(super) fn recording(&mut self, space: &Space, rng: &mut ChaCha8Rng) -> Option<Draft> {
+        let workload = space.matrix.workloads.first()?;
+        let mut settings = vec![space.stress(workload, 1.0, rng), Vec::new()];
+        settings.dedup();
+        let of_size = |nodes| {
+            settings
+                .iter()
+                .map(move |settings| (nodes, settings.clone()))
+        };
+        let (nodes, settings) = sizes(space)
+            .into_iter()
+            .flat_map(of_size)
+            .nth(self.recordings)?;
+        self.recordings += 1;
+        Some(rounds::recording(space, workload, nodes, settings))
+    }
+
+    /// The next run with crashes. Without `repeats`, only of points that have had none.
+    pub(super) fn draw(
+        &mut self,
+        space: &Space,
+        repeats: bool,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Rounds> {
+        let mut order = self.order(repeats);
+        let spent = |at: &usize| {
+            let point = &self.all[*at];
+            let spent = self.spent_ms.get(&(point.alone, point.during.clone()));
+            spent.copied().unwrap_or_default()
+        };
+        let first = self.all[order.iter().copied().min_by_key(spent)?].clone();
+        let nodes = sizes(space)
+            .into_iter()
+            .find(|nodes| (*nodes == 1) == first.alone)?;
+        order.retain(|at| {
+            let point = &self.all[*at];
+            let has_setting = !point.is_new() || point.is_plain == first.is_plain;
+            (point.alone, &point.during) == (first.alone, &first.during) && has_setting
+        });
+        let workloads = workloads(space, &first.during);
+        let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
+        let stress = match (first.is_new(), first.is_plain) {
+            (true, true) if first.misses == 0 => 0.0,
+            (true, _) => 1.0,
+            (false, _) => 0.7,
+        };
+        let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
+        rounds.draft.settings = space.stress(workload, stress, rng);
+        if !first.is_new() {
+            rounds.draft.load = load(space, &first.during, rng);
+        }
+        let rate = space.rate(rounds.draft.load);
+        for at in order.into_iter().take(rounds.room()) {
+            rounds.crashes.push(crash(&self.all[at], space, rate, rng));
+            self.all[at].drawn += 1;
+        }
+        let spent = self
+            .spent_ms
+            .entry((first.alone, first.during.clone()))
+            .or_default();
+        // Crashes at new points are worth more than repeats, and start-up hardly varies.
+        *spent += rounds.cost_ms()
+            * if first.is_new() { 1 } else { 1 + 3 * u64::from(rounds.is_start_up()) };
+        Some(rounds)
+    }
+
+    /// The points that can be drawn, the most promising first. New points come before repeats, and
+    /// among them the operations that the steady load lacks, the rarest first.
+    fn order(&self, repeats: bool) -> Vec<usize> {
+        let steady = self
+            .all
+            .iter()
+            .filter(|it| it.during == LOAD && it.count() >= NTH_MAX);
+        let steady = Vec::from_iter(steady.map(|point| &point.event));
+        let is_open = |point: &CrashPoint| point.is_new() || repeats && point.crashes > 0;
+        let mut order = Vec::from_iter((0..self.all.len()).filter(|at| is_open(&self.all[*at])));
+        order.sort_by_cached_key(|at| {
+            let point = &self.all[*at];
+            let wear = if point.is_new() { f64::from(point.misses) } else { 10.0 + point.wear() };
+            (
+                (100.0 * wear) as u64,
+                steady.contains(&&point.event),
+                point.count(),
+            )
+        });
+        order
+    }
+
+    /// Takes note of the file operations and the crashes of a run.
+    pub(super) fn learn(
+        &mut self,
+        space: &Space,
+        combination: &Combination,
+        (run, results, faults): (&Record, &Results, &[PlannedFault]),
+    ) {
+        let alone = results.setting.nodes == 1;
+        self.timing.learn(results);
+        let Some(during) = &combination.during else {
+            return self.add(space, results, combination.setting.is_none());
+        };
+        for seen in &results.file_operations {
+            for point in self
+                .all
+                .iter_mut()
+                .filter(|it| it.alone == alone && it.during == seen.during)
+            {
+                if matches!(&point.event, Event::File(it) if it.operation == seen.operation && it.pattern == seen.files)
+                {
+                    point.counts.insert(results.setting.rate_per_s, seen.count);
+                }
+            }
+        }
+        for planned in faults {
+            let is_point = |point: &&mut CrashPoint| {
+                (point.alone, &point.during) == (alone, during)
+                    && planned
+                        .when
+                        .as_ref()
+                        .is_some_and(|it| it.event == point.event)
+                    && point.power == (planned.fault.family() != "kill")
+            };
+            let Some(point) = self.all.iter_mut().find(is_point) else {
+                continue;
+            };
+            let mut records = results.faults.iter();
+            let has_fired = records.any(|it| it.id == planned.id && it.was_injected());
+            if has_fired && is_decided(run) {
+                point.crashes += 1;
+                point.failures += u32::from(run.is_finding());
+            } else if run.is_finding() {
+                // An earlier crash may have kept the node from getting here.
+                point.drawn = point.drawn.saturating_sub(1);
+            } else if point.crashes == 0 {
+                point.misses += 1;
+            }
+            // A campaign that is resumed has not drawn its earlier runs.
+            point.drawn = point.drawn.max(point.crashes + point.misses);
+        }
+    }
+
+    /// Adds the points that a recording run has shown.
+    fn add(&mut self, space: &Space, results: &Results, is_plain: bool) {
+        let alone = results.setting.nodes == 1;
+        let has_power = !power_cuts(space).is_empty();
+        for seen in &results.file_operations {
+            let Some(may_cut_power) = rounds::may_cut_power(space, &seen.during) else {
+                continue;
+            };
+            for (operation, side, power) in MOMENTS.into_iter().filter(|it| it.0 == seen.operation)
+            {
+                let pattern = seen.files.clone();
+                let event = Event::File(FileEvent {
+                    side,
+                    operation,
+                    pattern,
+                });
+                let power = power && has_power && may_cut_power;
+                let key = (alone, &seen.during, &event, power);
+                let known = self
+                    .all
+                    .iter()
+                    .position(|it| (it.alone, &it.during, &it.event, it.power) == key);
+                let at = known.unwrap_or(self.all.len());
+                self.all.extend(known.is_none().then(|| CrashPoint {
+                    alone,
+                    during: seen.during.clone(),
+                    event,
+                    power,
+                    crashes: 0,
+                    failures: 0,
+                    misses: 0,
+                    drawn: 0,
+                    counts: BTreeMap::new(),
+                    is_plain,
+                }));
+                self.all[at].is_plain |= is_plain;
+                self.all[at]
+                    .counts
+                    .insert(results.setting.rate_per_s, seen.count);
+            }
+        }
+    }
+
+    pub(super) fn resume_after_recordings(&mut self, recordings: usize) {
+        self.recordings = recordings;
+    }
+}
+
+/// One node and the smallest cluster with a minority, as far as the target has them.
+fn sizes(space: &Space) -> Vec<usize> {
+    let all = space.sizes();
+    let cluster = all.iter().copied().filter(|nodes| *nodes > 1);
+    let cluster = cluster.min_by_key(|nodes| nodes.abs_diff(3));
+    cluster
+        .into_iter()
+        .chain(all.contains(&1).then_some(1))
+        .collect()
+}
+
+/// The workloads for an activity. The first is the best at finding lost writes.
+fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
+    let mut all = Vec::from_iter(space.matrix.workloads.iter().map(String::as_str));
+    if space.target.maintenance.contains_key(during) {
+        all.retain(|workload| space.maintenance(workload).contains(&during));
+    }
+    if all
+        .iter()
+        .any(|workload| FIRST_WORKLOADS.contains(workload))
+    {
+        all.retain(|workload| FIRST_WORKLOADS.contains(workload));
+    }
+    all
+}
+
+/// Under a light load, a node's file operations are those of the maintenance. A node that was away
+/// has more to catch up on after a heavy one.
+fn load(space: &Space, during: &str, rng: &mut ChaCha8Rng) -> Load {
+    let other = match space.target.maintenance.contains_key(during) {
+        true => Load::Light,
+        false => Load::Heavy,
+    };
+    if rng.random_bool(0.6) { other } else { Load::Usual }
+}
+
+fn power_cuts(space: &Space) -> Vec<&'static str> {
+    let families = space.survived().into_iter().map(|request| request.family());
+    families
+        .filter(|family| family.ends_with("power"))
+        .collect()
+}
+
+fn crash(point: &CrashPoint, space: &Space, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
+    let count = point.counts.get(&rate).copied().unwrap_or(point.count());
+    let fault = power_cuts(space)
+        .choose(rng)
+        .copied()
+        .filter(|_| point.power);
+    Crash {
+        fault: match fault {
+            Some("power") if point.is_new() => "power:clean",
+            other => other.unwrap_or("kill"),
+        },
+        event: point.event.clone(),
+        nth: match point.is_new() {
+            true if point.misses > 0 => 1,
+            true => rng.random_range(1..=count.min(NTH_MAX).div_ceil(2)),
+            false => rng.random_range(1..=count.min(NTH_MAX)),
+        },
+        hold_ms: HOLDS_MS[if point.is_new() { 0 } else { rng.random_range(0..HOLDS_MS.len()) }],
+        node: rng.random(),
+    }
+}

@@ -1,0 +1,327 @@
+//! The schedules that take nodes through an activity and crash them in it.
+
+use std::collections::BTreeMap;
+
+use crate::faults::trigger::{Event, LOAD, START_UP};
+use crate::series::campaign::Strategy;
+use crate::series::campaign::space::{Draft, Load, Space};
+use crate::text::names::Name;
+use crate::verdict::results::Results;
+
+/// The first round comes after the store has some data.
+const FIRST_ROUND_MS: u64 = 1_000;
+/// How long a node is away before it recovers or catches up.
+const AWAY_MS: u64 = 800;
+/// How long a crashed node stays down.
+const DOWN_MS: u64 = 100;
+/// The time that a fault needs to stop a node. Until then, a trigger would see the steady load.
+const STOPPING_MS: u64 = 200;
+const RECOVERY_MS_MIN: u64 = 1_000;
+/// A run is at least this long, and longer if the store recovers slowly.
+const RUN_MS: u64 = 16_000;
+const ROUNDS_MAX: usize = 10;
+
+/// How long things have taken in earlier runs.
+#[derive(Default)]
+pub struct Timing {
+    /// The shortest start of a cluster.
+    start_ms: Option<u64>,
+    /// The longest fault of each family.
+    faults_ms: BTreeMap<Name, u64>,
+}
+
+impl Timing {
+    pub fn learn(&mut self, results: &Results) {
+        self.start_ms = self
+            .start_ms
+            .into_iter()
+            .chain(results.times_ms.ready)
+            .min();
+        let observed = results.faults.iter().filter(|it| it.observed());
+        // A fault that has met a crash may have waited for a deadline.
+        for fault in observed.filter(|_| results.verdict.liveness.ok()) {
+            let took_ns = fault.end_ns.unwrap_or_default() - fault.begin_ns.unwrap_or_default();
+            let longest = self.faults_ms.entry(fault.family).or_default();
+            *longest = (*longest).max(took_ns.unsigned_abs() / 1_000_000);
+        }
+    }
+
+    fn recovery_ms(&self) -> u64 {
+        RECOVERY_MS_MIN.max(self.start_ms.unwrap_or_default()) + 500
+    }
+}
+
+/// One crash at a point.
+#[derive(Debug, Clone)]
+pub struct Crash {
+    pub fault: &'static str,
+    pub event: Event,
+    pub nth: u32,
+    pub hold_ms: u64,
+    /// Picks the node.
+    pub node: u8,
+}
+
+/// A run that repeats one activity, with one crash in each round.
+#[derive(Debug, Clone)]
+pub struct Rounds {
+    /// Lacks the schedule.
+    pub draft: Draft,
+    pub crashes: Vec<Crash>,
+    during: String,
+    cause: Cause,
+    /// How long a trigger is armed.
+    window_ms: u64,
+    recovery_ms: u64,
+}
+
+/// How a node is brought into an activity.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    StartUp,
+    Load,
+    /// It is stopped for a while.
+    Outage,
+    /// It loses its disk.
+    Loss,
+    /// It is asked to. If the target file chooses the node, any node may crash.
+    Maintenance {
+        is_placed: bool,
+    },
+}
+
+fn cause(space: &Space, during: &str) -> Option<Cause> {
+    let is_survived = || space.survived().iter().any(|it| it.family() == during);
+    Some(match during {
+        // With several steps, a restart in the middle would run them out of order.
+        START_UP if space.target.process.len() == 1 => Cause::StartUp,
+        LOAD => Cause::Load,
+        "kill" | "pause" => Cause::Outage,
+        "replace" | "lose-disk" if is_survived() => Cause::Loss,
+        name => Cause::Maintenance {
+            is_placed: space.target.maintenance.get(name)?.on.is_some(),
+        },
+    })
+}
+
+/// Whether a crash in this activity can be a power cut; `None` if there can be no crash in it.
+pub fn may_cut_power(space: &Space, during: &str) -> Option<bool> {
+    cause(space, during).map(|cause| cause != Cause::StartUp)
+}
+
+fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
+    Draft {
+        strategy: Strategy::CrashPoints,
+        settings: Vec::new(),
+        workload: workload.to_owned(),
+        nodes,
+        load: Load::Usual,
+        network: None,
+        schedule: Vec::new(),
+        fault,
+        during: None,
+        length_ms: 0,
+    }
+}
+
+/// A run that goes through every activity once.
+pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<String>) -> Draft {
+    let (mut schedule, mut at) = (Vec::new(), 2 * FIRST_ROUND_MS);
+    let mut add = |fault: String, lasts_ms: u64, then_ms: u64| {
+        schedule.push(format!("{fault} at {at}ms for {lasts_ms}ms"));
+        at += lasts_ms + then_ms;
+    };
+    for (name, work) in space
+        .target
+        .maintenance
+        .iter()
+        .filter(|(name, _)| space.allows(name))
+    {
+        add(
+            if work.on.is_some() { name.clone() } else { format!("{name}:n1") },
+            500,
+            300,
+        );
+    }
+    if nodes > 1 {
+        add(format!("pause:n{nodes}"), AWAY_MS, RECOVERY_MS_MIN);
+    }
+    // A trigger makes the run count file operations.
+    let recovery_ms = space.felt_ms();
+    add(
+        format!("kill:n{nodes} when write:* within {AWAY_MS}ms"),
+        AWAY_MS,
+        recovery_ms,
+    );
+    for request in space.survived().iter().filter(|_| nodes > 1) {
+        if cause(space, request.family()) == Some(Cause::Loss) {
+            add(format!("{}:n{nodes}", request.family()), recovery_ms, 500);
+        }
+    }
+    Draft {
+        settings,
+        schedule,
+        length_ms: at,
+        ..draft(workload, nodes, "recording".to_owned())
+    }
+}
+
+impl Rounds {
+    /// A run without crashes. The activity must be one of a crash point.
+    pub fn new(
+        space: &Space,
+        timing: &Timing,
+        during: &str,
+        workload: &str,
+        nodes: usize,
+    ) -> Rounds {
+        let cause = cause(space, during).unwrap_or(Cause::Load);
+        let recovery_ms = timing.recovery_ms();
+        let took_ms = timing.faults_ms.get(during).copied().unwrap_or(recovery_ms);
+        let name = match cause {
+            Cause::Outage => format!("crashes after {during}"),
+            _ => format!("crashes during {during}"),
+        };
+        Rounds {
+            draft: Draft {
+                during: Some(during.to_owned()),
+                ..draft(workload, nodes, name)
+            },
+            crashes: Vec::new(),
+            during: during.to_owned(),
+            cause,
+            window_ms: match cause {
+                Cause::StartUp | Cause::Load => RECOVERY_MS_MIN,
+                Cause::Outage => AWAY_MS + recovery_ms,
+                Cause::Loss => took_ms + recovery_ms,
+                Cause::Maintenance { .. } => took_ms.min(4 * recovery_ms),
+            },
+            recovery_ms,
+        }
+    }
+
+    pub fn is_start_up(&self) -> bool {
+        self.cause == Cause::StartUp
+    }
+
+    /// In a cluster, the next round hits another node while this one recovers.
+    fn round_ms(&self) -> u64 {
+        self.window_ms + self.recovery_ms / if self.draft.nodes == 1 { 1 } else { 2 }
+    }
+
+    /// The most crashes in one run.
+    pub fn room(&self) -> usize {
+        match self.cause {
+            // Each node starts once.
+            Cause::StartUp => self.draft.nodes,
+            _ => {
+                ((RUN_MS.max(6 * self.recovery_ms) / self.round_ms()) as usize).clamp(1, ROUNDS_MAX)
+            }
+        }
+    }
+
+    fn length_ms(&self) -> u64 {
+        let rounds = if self.is_start_up() { 0 } else { self.crashes.len() as u64 };
+        FIRST_ROUND_MS + rounds * self.round_ms() + 500
+    }
+
+    /// The expected time of the run.
+    pub fn cost_ms(&self) -> u64 {
+        self.length_ms() + 2 * self.recovery_ms
+    }
+
+    /// A run for each crash by itself.
+    pub fn apart(&self) -> impl Iterator<Item = Rounds> {
+        self.crashes.iter().map(|crash| Rounds {
+            crashes: vec![crash.clone()],
+            ..self.clone()
+        })
+    }
+
+    /// The draft with its schedule.
+    pub fn written(&self) -> Draft {
+        let first = self
+            .crashes
+            .first()
+            .map_or(0, |crash| usize::from(crash.node));
+        let rounds = self.crashes.iter().enumerate();
+        let schedule = rounds.flat_map(|(round, crash)| {
+            let node = format!("n{}", (first + round) % self.draft.nodes + 1);
+            self.round(
+                crash,
+                &node,
+                FIRST_ROUND_MS + round as u64 * self.round_ms(),
+            )
+        });
+        Draft {
+            schedule: schedule.collect(),
+            length_ms: self.length_ms(),
+            ..self.draft.clone()
+        }
+    }
+
+    fn round(&self, crash: &Crash, node: &str, at: u64) -> Vec<String> {
+        let (during, window) = (&self.during, self.window_ms);
+        let Crash {
+            fault,
+            event,
+            nth,
+            hold_ms,
+            ..
+        } = crash;
+        let when = format!("when {event} #{nth} hold {hold_ms}ms for {DOWN_MS}ms");
+        let crash =
+            |on: &str, at: u64| format!("{fault} on {on} {when} at {at}ms within {window}ms");
+        match self.cause {
+            Cause::StartUp => vec![format!("{fault} on {node} {when} at {START_UP}")],
+            Cause::Load => vec![crash(node, at)],
+            Cause::Outage | Cause::Loss => vec![
+                format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
+                crash(node, at + STOPPING_MS),
+            ],
+            // The trigger must be armed before the work begins.
+            Cause::Maintenance { is_placed: true } => {
+                vec![crash("same", at), format!("{during} at {}ms", at + 5)]
+            }
+            Cause::Maintenance { is_placed: false } => {
+                vec![crash(node, at), format!("{during}:{node} at {}ms", at + 5)]
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_activity_gives_a_plan_with_a_trigger_for_every_crash() {
+        let space = Space::of_built_in("etcd");
+        let maintenance = space.target.maintenance.keys().map(String::as_str);
+        for during in [START_UP, LOAD, "kill", "pause", "replace"]
+            .into_iter()
+            .chain(maintenance)
+        {
+            let mut rounds = Rounds::new(&space, &Timing::default(), during, "set", 3);
+            let crash = Crash {
+                fault: "kill",
+                event: "after sync:./wal/*".parse().unwrap(),
+                nth: 2,
+                hold_ms: 5,
+                node: 255,
+            };
+            rounds.crashes = vec![crash; rounds.room()];
+            let faults = rounds.written().outline(&space, 1).faults;
+            let triggers = faults.iter().filter(|planned| planned.when.is_some());
+            assert!(
+                rounds.room() > 1 && triggers.count() == rounds.room(),
+                "{during}"
+            );
+        }
+        assert!(
+            recording(&space, "set", 3, Vec::new())
+                .outline(&space, 1)
+                .watches_files()
+        );
+    }
+}

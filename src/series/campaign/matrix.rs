@@ -1,0 +1,201 @@
+//! Single faults: settings × workloads × faults, ordered so that the first minutes cover the
+//! combinations that most often reveal a bug.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use faultbench_workloads::workload_named;
+
+use super::{Combination, Strategy, case};
+use crate::targets::description::{Choices, Description};
+
+/// These workloads run first. They reveal lost writes, stale reads and broken isolation.
+pub(super) const FIRST_WORKLOADS: [&str; 7] = [
+    "set",
+    "register",
+    "list-append",
+    "queue",
+    "watch",
+    "broadcast",
+    "bank",
+];
+
+/// The request rate. It is low enough that a cluster and its client programs can share a few cores.
+const RATE_PER_S: u32 = 40;
+
+/// The controls come after the combinations of this rank.
+const CONTROL_RANK: usize = 2;
+
+/// The combinations to test. Each list starts with its most promising entry.
+pub struct Matrix {
+    /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
+    pub settings: Vec<Option<String>>,
+    pub workloads: Vec<String>,
+    pub faults: Vec<String>,
+    pub rate_per_s: Option<u32>,
+    /// The fault for weak settings. By default, the first of `faults`.
+    pub control_fault: Option<String>,
+    /// The options that the user has left open.
+    pub(super) options: BTreeMap<String, Choices>,
+    notices: Duration,
+}
+
+impl Matrix {
+    /// The full matrix. The options in `fixed` do not vary.
+    pub fn of(target: &Description, fixed: &[&str]) -> Matrix {
+        let mut options = target.options.clone();
+        options.retain(|name, _| !fixed.contains(&name.as_str()));
+        let mut settings = vec![None];
+        for (name, option) in &options {
+            let others = option.safe().into_iter().skip(1);
+            settings.extend(others.map(|choice| Some(format!("{name}={choice}"))));
+        }
+        let mut workloads = target.workloads.clone();
+        workloads.sort_by_key(|name| {
+            FIRST_WORKLOADS
+                .iter()
+                .position(|first| first == name)
+                .unwrap_or(usize::MAX)
+        });
+        let victim = if target.is_leaderless() { "one" } else { "leader" };
+        let mut faults = ["partition", "pause", "kill"]
+            .map(|family| format!("{family}:{victim}"))
+            .to_vec();
+        faults.push("kill:all".to_owned());
+        faults.extend(target.fault.keys().cloned());
+        Matrix {
+            settings,
+            workloads,
+            faults,
+            rate_per_s: None,
+            control_fault: None,
+            options,
+            notices: target.notices.unwrap_or_default(),
+        }
+    }
+
+    /// The `--with` arguments for the `chosen` settings. Any other option with a weak default gets
+    /// its first safe value.
+    pub(super) fn with(&self, workload: &str, chosen: &[String]) -> Vec<String> {
+        let is_chosen = |name: &str| chosen.iter().any(|it| option_of(it) == name);
+        let open = self.options.iter();
+        let open = open.filter(|(name, option)| option.affects(workload) && !is_chosen(name));
+        let safer = open.filter_map(|(name, option)| {
+            let first = option.safe().into_iter().next();
+            first
+                .filter(|it| **it != option.default)
+                .map(|it| format!("{name}={it}"))
+        });
+        let all = chosen.iter().cloned().chain(safer);
+        all.map(|setting| format!("--with={setting}")).collect()
+    }
+
+    /// All combinations, most promising first. `common` holds the arguments that all runs share.
+    pub fn combinations(&self, common: &[String], seeds: &[u64]) -> Vec<Combination> {
+        let combination = |strategy, setting: &Option<String>, workload: &str, fault: &str| {
+            let with = self.with(workload, setting.as_slice());
+            let args = [common, &with, &self.args(workload, fault)].concat();
+            let label = setting.as_deref().unwrap_or("defaults");
+            let seeds = if strategy == Strategy::Control { &seeds[..1] } else { seeds };
+            Combination {
+                strategy,
+                setting: setting.clone(),
+                workload: workload.to_owned(),
+                fault: fault.to_owned(),
+                during: None,
+                case: case(format!("{label}, {workload}, {fault}"), args, seeds),
+                runs: Vec::new(),
+            }
+        };
+        let affects = |setting: &str, workload: &str| {
+            let option = self.options.get(option_of(setting));
+            option.is_none_or(|option| option.affects(workload))
+        };
+        let mut ranked = Vec::new();
+        for (f, fault) in self.faults.iter().enumerate() {
+            for (w, workload) in self.workloads.iter().enumerate() {
+                for setting in &self.settings {
+                    // Lower ranks run first. The fault's index counts double, so the campaign tries
+                    // new workloads and settings sooner than new faults.
+                    let rank = 2 * f + w + usize::from(setting.is_some());
+                    if setting.iter().all(|setting| affects(setting, workload)) {
+                        ranked.push((
+                            rank,
+                            combination(Strategy::Single, setting, workload, fault),
+                        ));
+                    }
+                }
+            }
+        }
+        for (name, option) in &self.options {
+            let workload = self.workloads.iter().find(|it| option.affects(it));
+            if let Some((workload, fault)) =
+                workload.zip(self.control_fault.as_ref().or(self.faults.first()))
+            {
+                let weak = option.weak.iter().map(|it| Some(format!("{name}={it}")));
+                let controls = weak.map(|it| combination(Strategy::Control, &it, workload, fault));
+                ranked.extend((CONTROL_RANK..).zip(controls));
+            }
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked
+            .into_iter()
+            .map(|(_, combination)| combination)
+            .collect()
+    }
+
+    /// Each run has one fault, which lasts long enough for the target to detect it. The load
+    /// continues afterwards, because many bugs appear when a node rejoins.
+    fn args(&self, workload: &str, fault: &str) -> [String; 4] {
+        let notices_s = self.notices.as_millis().div_ceil(1000);
+        let (before_s, after_s) = (2, notices_s.clamp(2, 12));
+        let fault_s = notices_s + notices_s.clamp(3, 6);
+        let usual = workload_named(workload).map_or(RATE_PER_S, |kind| (kind.build)().rate_per_s());
+        [
+            format!("--workload={workload}"),
+            format!("--schedule={fault} at {before_s}s for {fault_s}s"),
+            format!("--time-limit={}s", before_s + fault_s + after_s),
+            format!(
+                "--rate={}",
+                self.rate_per_s.unwrap_or(usual.min(RATE_PER_S))
+            ),
+        ]
+    }
+}
+
+/// The `NAME` of `NAME=VALUE`.
+fn option_of(setting: &str) -> &str {
+    setting.split('=').next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_custom_faults_are_included() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
+        let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &[]).faults;
+        assert!(faults.contains(&"stray-write".to_owned()), "{faults:?}");
+    }
+
+    #[test]
+    fn weak_settings_run_only_as_controls() {
+        let etcd = crate::targets::describe("etcd").unwrap();
+        let (controls, others): (Vec<_>, Vec<_>) = Matrix::of(&etcd, &[])
+            .combinations(&[], &[1, 2])
+            .into_iter()
+            .partition(|it| it.strategy == Strategy::Control);
+        let controls = controls
+            .iter()
+            .map(|it| format!("{}: {}", it.case.name, it.case.seeds));
+        assert!(controls.eq([
+            "fencing=off, lock, partition:leader: 1",
+            "reads=serializable, set, partition:leader: 1"
+        ]));
+        for it in others {
+            let expected = (it.workload == "lock").then_some("fencing=on");
+            assert_eq!(it.case.option("with"), expected, "{}", it.case.name);
+        }
+    }
+}

@@ -1,0 +1,420 @@
+//! Divides a campaign's time among its strategies, and follows up on results.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use rand::Rng;
+
+use super::crash_points::Rounds;
+use super::space::{Draft, Space};
+use super::swarm::{Avoided, Swarm};
+use super::{Campaign, Combination, Strategy, is_decided};
+use crate::backend::RunError;
+use crate::host::machine::Headroom;
+use crate::plan::Plan;
+use crate::plan::schedule::PlannedFault;
+use crate::seed::Seed;
+use crate::series::journal::{Records, RunId};
+use crate::series::record::Record;
+use crate::series::spec::RunSpec;
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Cause, Exit};
+
+/// The shares of the time that the strategies get while all have runs left.
+const SHARES: [(Strategy, f64); 3] = [
+    (Strategy::Single, 0.12),
+    (Strategy::CrashPoints, 0.5),
+    (Strategy::Swarm, 0.38),
+];
+
+/// After the first finding, this share of the time limit is reserved for shrinking.
+const SHRINKING_SHARE: f64 = 0.2;
+
+/// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
+const FAILED_STARTS_MAX: usize = 3;
+
+/// A run without a verdict is repeated once, with this much more load or time to start.
+const REPEAT_FACTOR: u32 = 4;
+
+/// Runs a campaign while time remains.
+pub struct Exploration<'a> {
+    pub campaign: &'a mut Campaign,
+    pub space: &'a Space,
+    pub strategies: &'a [Strategy],
+    /// Single faults run with each seed. The first also seeds the other strategies.
+    pub seeds: &'a [u64],
+    /// Whether to go on until the time is up. Otherwise there is one pass for each seed.
+    pub is_endless: bool,
+    /// Parses the arguments of `faultbench run`.
+    pub spec: &'a dyn Fn(&[String]) -> Result<RunSpec, String>,
+    /// Called after each run.
+    pub watch: &'a mut dyn FnMut(&Campaign, &Record) -> Result<(), String>,
+    /// If set, a run joins those in progress only while the machine has room for it.
+    pub headroom: Option<Headroom>,
+    pub started: Instant,
+    pub time_limit: Duration,
+    /// Whether to leave time for shrinking the findings.
+    pub shrinks: bool,
+}
+
+/// A run that is due or in progress.
+struct Attempt {
+    /// The position of its combination.
+    at: usize,
+    id: RunId,
+    is_repeat: bool,
+    rounds: Option<Rounds>,
+}
+
+struct Search<'a> {
+    of: Exploration<'a>,
+    /// Each seed with the position of each single fault.
+    singles: Box<dyn Iterator<Item = (u64, usize)> + 'a>,
+    swarm: Swarm,
+    swarms_left: usize,
+    /// The runs that follow up on results. They come first.
+    due: VecDeque<Attempt>,
+    running: VecDeque<Attempt>,
+    /// The planned seconds of load so far.
+    spent: BTreeMap<Strategy, f64>,
+    /// The cluster sizes with which the target has served, or else how often it has failed to.
+    failed_starts: BTreeMap<usize, Option<usize>>,
+}
+
+impl<'a> Exploration<'a> {
+    /// Continues after the `earlier` single faults in which the target served, and after the
+    /// `drawn` combinations of an earlier campaign.
+    pub fn carry_out(
+        self,
+        series: &mut Series,
+        earlier: &Records,
+        drawn: Vec<Combination>,
+    ) -> Result<Ending, RunError> {
+        let (seeds, count) = (self.seeds, self.campaign.combinations.len());
+        let singles = seeds
+            .iter()
+            .flat_map(move |&seed| (0..count).map(move |at| (seed, at)));
+        let mut search = Search {
+            swarms_left: if self.is_endless { usize::MAX } else { count * seeds.len() },
+            of: self,
+            singles: Box::new(singles),
+            swarm: Swarm::default(),
+            due: VecDeque::new(),
+            running: VecDeque::new(),
+            spent: BTreeMap::new(),
+            failed_starts: BTreeMap::new(),
+        };
+        search.resume(earlier, drawn);
+        let ending = series.run(&mut search);
+        let combinations = &mut search.of.campaign.combinations;
+        combinations.retain(|it| !it.is_drawn() || !it.runs.is_empty());
+        ending
+    }
+}
+
+impl Search<'_> {
+    fn resume(&mut self, earlier: &Records, drawn: Vec<Combination>) {
+        let space = self.of.space;
+        let is_usable = |run: &Record| {
+            let has_served = run.ok_ops > 0 || run.is_finding();
+            run.harness.is_empty() && has_served && run.args.starts_with(&space.common)
+        };
+        let combinations = &mut self.of.campaign.combinations;
+        let mut runs = Vec::new();
+        for (at, single) in combinations.iter().enumerate() {
+            runs.extend(
+                earlier
+                    .of(&single.case)
+                    .into_iter()
+                    .map(|run| (at, run.clone())),
+            );
+        }
+        for mut combination in drawn {
+            let is_wanted = self.of.strategies.contains(&combination.strategy)
+                && space.matrix.workloads.contains(&combination.workload);
+            if combination.is_drawn() && is_wanted && combination.runs.iter().any(is_usable) {
+                runs.extend(
+                    combination
+                        .runs
+                        .drain(..)
+                        .map(|run| (combinations.len(), run)),
+                );
+                combinations.push(combination);
+            }
+        }
+        for (at, run) in runs.into_iter().filter(|(_, run)| is_usable(run)) {
+            let dir = run.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
+            let results = dir
+                .as_ref()
+                .and_then(|dir| Results::read(&dir.results()).ok());
+            let combination = &self.of.campaign.combinations[at];
+            let dir = dir.filter(|_| combination.during.is_some());
+            let faults = dir
+                .and_then(|dir| Plan::load(&dir.plan()).ok())
+                .map(|plan| plan.faults);
+            if !combination.is_drawn() {
+                self.repeat_if_thin(at, &run, results.as_ref());
+            }
+            self.learn(at, run, results.as_ref(), &faults.unwrap_or_default());
+        }
+        let drawn = self.of.campaign.combinations.iter();
+        let swarms = drawn
+            .clone()
+            .filter(|it| it.strategy == Strategy::Swarm)
+            .count();
+        let recordings =
+            drawn.filter(|it| it.strategy == Strategy::CrashPoints && it.during.is_none());
+        let recordings = recordings.count();
+        self.swarms_left = self.swarms_left.saturating_sub(swarms);
+        self.swarm.skip(space, swarms);
+        self.of
+            .campaign
+            .crash_points
+            .resume_after_recordings(recordings);
+    }
+
+    /// The next run of the strategy that is furthest behind its share.
+    fn draw(&mut self) -> Option<Attempt> {
+        let mut order = Vec::from_iter(
+            SHARES
+                .iter()
+                .filter(|it| self.of.strategies.contains(&it.0)),
+        );
+        let used =
+            |(strategy, share): &(Strategy, f64)| self.spent.get(strategy).unwrap_or(&0.0) / share;
+        order.sort_by(|a, b| used(a).total_cmp(&used(b)));
+        order.into_iter().find_map(|(strategy, _)| match strategy {
+            Strategy::Single | Strategy::Control => self.single(),
+            Strategy::Swarm => self.mix(),
+            Strategy::CrashPoints => self.crashes(),
+        })
+    }
+
+    fn single(&mut self) -> Option<Attempt> {
+        let campaign = &*self.of.campaign;
+        let (seed, at) = self.singles.find(|(seed, at)| {
+            let next = &campaign.combinations[*at];
+            let is_open =
+                next.case.seeds.has(*seed) && next.runs.iter().all(|run| run.seed != *seed);
+            is_open && !campaign.is_settled(next)
+        })?;
+        Some(self.attempt(at, seed, None))
+    }
+
+    fn mix(&mut self) -> Option<Attempt> {
+        self.swarms_left = self.swarms_left.checked_sub(1)?;
+        let failing = self
+            .failed_starts
+            .iter()
+            .filter(|(_, failed)| **failed >= Some(FAILED_STARTS_MAX));
+        let avoided = Avoided {
+            settings: self.of.campaign.broken_settings(),
+            sizes: BTreeSet::from_iter(failing.map(|(size, _)| *size)),
+        };
+        let seed = self.next_seed();
+        let draft = self.swarm.draw(self.of.space, &avoided, seed)?;
+        Some(self.add(&draft, None))
+    }
+
+    fn crashes(&mut self) -> Option<Attempt> {
+        let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
+        let points = &mut self.of.campaign.crash_points;
+        if let Some(draft) = points.recording(self.of.space, rng) {
+            return Some(self.add(&draft, None));
+        }
+        let crashes: usize = points.all.iter().map(|point| point.crashes as usize).sum();
+        let repeats = self.of.is_endless || crashes < points.tried() * self.of.seeds.len();
+        let rounds = points.draw(self.of.space, repeats, rng)?;
+        Some(self.add(&rounds.written(), Some(rounds)))
+    }
+
+    /// The seed of the next combination that is added.
+    fn next_seed(&self) -> u64 {
+        let number = self.of.campaign.combinations.len() as u64;
+        Seed(self.of.seeds[0])
+            .stream("run", number)
+            .random::<u32>()
+            .into()
+    }
+
+    fn add(&mut self, draft: &Draft, rounds: Option<Rounds>) -> Attempt {
+        let (seed, combinations) = (self.next_seed(), &mut self.of.campaign.combinations);
+        let (at, number) = (
+            combinations.len(),
+            combinations.iter().filter(|it| it.is_drawn()).count(),
+        );
+        combinations.push(self.of.space.combination(draft, number + 1, seed));
+        self.attempt(at, seed, rounds)
+    }
+
+    fn attempt(&self, at: usize, seed: u64, rounds: Option<Rounds>) -> Attempt {
+        Attempt {
+            at,
+            id: self.of.campaign.combinations[at].case.run_id(seed),
+            is_repeat: false,
+            rounds,
+        }
+    }
+
+    /// Queues a run again if it had too few calls, or too little time to start.
+    fn repeat_if_thin(&mut self, at: usize, run: &Record, results: Option<&Results>) {
+        let Some(setting) = results.map(|results| &results.setting) else {
+            return;
+        };
+        let is_late = results.is_some_and(|it| it.times_ms.ready.is_none()) && !run.is_finding();
+        let (flag, value) = match (run.exit(), run.cause) {
+            (Exit::Liveness | Exit::Unknown, _) if is_late => {
+                let deadline = setting.recovery_deadline_ms * u64::from(REPEAT_FACTOR);
+                ("--recovery-deadline", format!("{deadline}ms"))
+            }
+            (
+                Exit::Coverage,
+                Some(Cause::TooFewReads | Cause::FunctionNeverSucceeded | Cause::OneSideNotCalled),
+            ) => (
+                "--rate",
+                setting.rate_per_s.saturating_mul(REPEAT_FACTOR).to_string(),
+            ),
+            _ => return,
+        };
+        // What the user has chosen stays as it is.
+        let space = self.of.space;
+        if space.is_given(flag) || flag == "--rate" && space.matrix.rate_per_s.is_some() {
+            return;
+        }
+        let mut args = run.args.clone();
+        args.retain(|arg| arg.split('=').next() != Some(flag));
+        args.push(format!("{flag}={value}"));
+        let (case, seed) = (run.case.clone(), run.seed);
+        self.due.push_back(Attempt {
+            at,
+            id: RunId {
+                case,
+                args,
+                plan: None,
+                seed,
+            },
+            is_repeat: true,
+            rounds: None,
+        });
+    }
+
+    /// Adds a run to the campaign. Returns whether it shows a symptom in new circumstances.
+    fn learn(
+        &mut self,
+        at: usize,
+        run: Record,
+        results: Option<&Results>,
+        faults: &[PlannedFault],
+    ) -> bool {
+        let (space, campaign) = (self.of.space, &mut *self.of.campaign);
+        let combination = &mut campaign.combinations[at];
+        let counts = combination.strategy != Strategy::Control;
+        if let Some(results) = results.filter(|_| counts) {
+            let failed = self
+                .failed_starts
+                .entry(results.setting.nodes)
+                .or_insert(Some(0));
+            *failed = failed.filter(|_| run.ok_ops == 0).map(|failed| failed + 1);
+            if is_decided(&run) {
+                campaign.exercised.add(&run, results, &space.target.log);
+            }
+            if combination.strategy == Strategy::CrashPoints {
+                campaign
+                    .crash_points
+                    .learn(space, combination, (&run, results, faults));
+            }
+        }
+        let after_s = self.of.started.elapsed().as_secs_f64();
+        let is_new = counts
+            && run.is_finding()
+            && campaign.findings.add(combination, (&run, results), after_s);
+        combination.runs.push(run);
+        is_new
+    }
+
+    /// Tries each crash of a failed run by itself, to find the one that matters.
+    fn separate(&mut self, rounds: &Rounds, results: &Results) {
+        let triggers = results.faults.iter().filter(|fault| fault.when.is_some());
+        let fired = rounds
+            .apart()
+            .zip(triggers)
+            .filter(|(_, fault)| fault.was_injected());
+        for (alone, _) in fired.filter(|_| rounds.crashes.len() > 1) {
+            let attempt = self.add(&alone.written(), None);
+            self.due.push_back(attempt);
+        }
+    }
+}
+
+impl Source for Search<'_> {
+    fn next(&mut self) -> Option<Job> {
+        let has_room = self.of.headroom.as_mut().is_none_or(Headroom::has_room);
+        if !has_room && !self.running.is_empty() {
+            return None;
+        }
+        let attempt = self.due.pop_front().or_else(|| self.draw())?;
+        self.of.headroom.iter_mut().for_each(Headroom::note_start);
+        let spec = (self.of.spec)(&attempt.id.args);
+        let load = spec.as_ref().ok().and_then(|spec| spec.time_limit);
+        let strategy = match self.of.campaign.combinations[attempt.at].strategy {
+            Strategy::Control => Strategy::Single,
+            other => other,
+        };
+        *self.spent.entry(strategy).or_default() += load.unwrap_or_default().as_secs_f64();
+        let job = Job::drawn(attempt.id.clone(), move |seed| Ok(spec?.plan(seed)?));
+        self.running.push_back(attempt);
+        Some(job)
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        let attempt = self.running.pop_front().expect("each run was started");
+        if ran.is_interrupted() {
+            return Ok(ControlFlow::Continue(()));
+        }
+        let (run, judged) = (ran.record, ran.judged.and_then(Result::ok));
+        let results = judged.as_ref().map(|judged| &judged.results);
+        let faults = judged
+            .as_ref()
+            .map_or(&[][..], |judged| &judged.plan.faults);
+        if !attempt.is_repeat
+            && self.of.campaign.combinations[attempt.at].strategy != Strategy::Control
+        {
+            self.repeat_if_thin(attempt.at, &run, results);
+        }
+        if self.learn(attempt.at, run.clone(), results, faults)
+            && let Some((rounds, results)) = attempt.rounds.zip(results)
+        {
+            self.separate(&rounds, results);
+        }
+        let campaign = &mut *self.of.campaign;
+        (self.of.watch)(campaign, &run)?;
+        // The first runs double as a smoke test, so no separate probe is needed.
+        let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
+        let has_failed =
+            campaign.runs().count() >= FAILED_STARTS_MAX && (attempt.is_repeat || !is_waiting);
+        if run.harness.is_empty() && !has_failed || campaign.runs().any(|run| run.ok_ops > 0) {
+            return Ok(ControlFlow::Continue(()));
+        }
+        let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
+        campaign.notes.insert(note.to_owned());
+        Ok(ControlFlow::Break(()))
+    }
+
+    /// Assumes that the next run takes as long as the longest that passed.
+    fn deadline(&self) -> Deadline {
+        let shrinks = self.of.shrinks && !self.of.campaign.findings.0.is_empty();
+        let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        let passed = self
+            .of
+            .campaign
+            .runs()
+            .filter(|run| run.exit() == Exit::Valid);
+        let longest = passed.map(|run| run.seconds).fold(0.0, f64::max);
+        let seconds = share * self.of.time_limit.as_secs_f64() - longest;
+        Deadline::ToStart(self.of.started + Duration::from_secs_f64(seconds.max(0.0)))
+    }
+}

@@ -1,0 +1,202 @@
+//! What the drawn runs of a campaign can vary, and how a choice becomes the arguments of a run.
+
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+
+use super::{Combination, Matrix, Strategy, case};
+use crate::faults::request::Request;
+use crate::series::spec::RunSpec;
+use crate::targets::description::{ClientKind, Description};
+
+/// The cluster sizes to try besides the target's default.
+const SIZES: [usize; 3] = [1, 3, 5];
+
+pub struct Space {
+    pub target: Description,
+    /// Has the options that may vary, and the workloads that can run.
+    pub matrix: Matrix,
+    /// The arguments of every run, and what they mean.
+    pub common: Vec<String>,
+    pub given: RunSpec,
+    /// The fault families that cannot be injected here.
+    pub excluded: Vec<&'static str>,
+}
+
+/// How hard the clients work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Load {
+    /// Most of the time, no call is in progress.
+    Light,
+    Usual,
+    Heavy,
+    Saturating,
+}
+
+/// The choices for one run.
+#[derive(Debug, Clone)]
+pub struct Draft {
+    pub strategy: Strategy,
+    /// Each as `NAME=VALUE`.
+    pub settings: Vec<String>,
+    pub workload: String,
+    pub nodes: usize,
+    pub load: Load,
+    pub network: Option<&'static str>,
+    /// The entries of `--schedule`, and a short name for them.
+    pub schedule: Vec<String>,
+    pub fault: String,
+    pub during: Option<String>,
+    pub length_ms: u64,
+}
+
+impl Space {
+    pub fn is_given(&self, flag: &str) -> bool {
+        let mut given = self.given.asked.iter();
+        given.any(|arg| arg.split('=').next() == Some(flag))
+    }
+
+    pub fn allows(&self, family: &str) -> bool {
+        let mut caveats = self.target.caveat.iter().flat_map(|caveat| &caveat.faults);
+        !self.excluded.contains(&family) && caveats.all(|it| it != family)
+    }
+
+    /// The data-losing faults that the target promises to survive, if they can be injected.
+    pub fn survived(&self) -> Vec<Request> {
+        let mut all = self.target.survived().unwrap_or_default();
+        all.retain(|request| self.allows(request.family()));
+        all
+    }
+
+    /// The names of the maintenance for a workload.
+    pub fn maintenance(&self, workload: &str) -> Vec<&str> {
+        let all = self.target.maintenance.iter().filter(|(name, work)| {
+            let suits = work.workloads.is_empty() || work.workloads.iter().any(|it| it == workload);
+            suits && self.allows(name)
+        });
+        all.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// The cluster sizes, the usual one first.
+    pub fn sizes(&self) -> Vec<usize> {
+        let nodes = &self.target.nodes;
+        let is_other = |n: &usize| (nodes.min..=nodes.max).contains(n) && *n != nodes.default;
+        match self.given.nodes {
+            Some(given) => vec![given],
+            None => [nodes.default]
+                .into_iter()
+                .chain(SIZES.into_iter().filter(is_other))
+                .collect(),
+        }
+    }
+
+    /// A stress value for each option that has some, with this probability.
+    pub fn stress(&self, workload: &str, probability: f64, rng: &mut ChaCha8Rng) -> Vec<String> {
+        let options = self
+            .matrix
+            .options
+            .iter()
+            .filter(|(_, it)| it.affects(workload));
+        let stressed = options.filter_map(|(name, option)| {
+            let value = option.stress.choose(rng)?;
+            rng.random_bool(probability)
+                .then(|| format!("{name}={value}"))
+        });
+        stressed.collect()
+    }
+
+    /// The time after which the other nodes have noticed a fault and acted on it.
+    pub fn felt_ms(&self) -> u64 {
+        let notices = self.target.notices.unwrap_or(Duration::from_secs(1));
+        notices.as_millis() as u64 * 6 / 5 + 300
+    }
+
+    pub fn rate(&self, load: Load) -> u32 {
+        let given = self.matrix.rate_per_s.or(self.given.rate);
+        given.unwrap_or(self.pace(load, 1).0)
+    }
+
+    /// The calls per second and the number of clients.
+    fn pace(&self, load: Load, nodes: usize) -> (u32, usize) {
+        // Each client program is a process.
+        let is_program = matches!(self.target.client, ClientKind::Command(_));
+        match (load, is_program) {
+            (Load::Light, _) => (12, nodes),
+            (Load::Usual, true) => (40, 2 * nodes),
+            (Load::Usual, false) => (100, 2 * nodes),
+            (Load::Heavy, true) => (150, 2 * nodes),
+            (Load::Heavy, false) => (500, 12.max(4 * nodes)),
+            (Load::Saturating, true) => (1000, 8.max(3 * nodes)),
+            (Load::Saturating, false) => (3000, 24.max(12 * nodes)),
+        }
+    }
+
+    /// The combination that runs a draft once. `number` tells it from the others.
+    pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
+        let (_, clients) = self.pace(draft.load, draft.nodes);
+        let has_faults = !draft.schedule.is_empty();
+        let chosen = [
+            Some(format!("--workload={}", draft.workload)),
+            Some(format!("--nodes={}", draft.nodes)),
+            Some(format!("--rate={}", self.rate(draft.load))),
+            Some(format!("--concurrency={clients}")),
+            Some(format!("--time-limit={}ms", draft.length_ms)),
+            draft.network.map(|network| format!("--network={network}")),
+            has_faults.then(|| format!("--schedule={}", draft.schedule.join("; "))),
+            has_faults.then(|| "--allow-skips".to_owned()),
+        ];
+        let mut args = [
+            &self.common[..],
+            &self.matrix.with(&draft.workload, &draft.settings),
+        ]
+        .concat();
+        let is_open = |arg: &String| !self.is_given(arg.split('=').next().unwrap_or_default());
+        args.extend(chosen.into_iter().flatten().filter(is_open));
+        let setting = Some(draft.settings.join(" ")).filter(|it| !it.is_empty());
+        let (workload, fault) = (draft.workload.clone(), draft.fault.clone());
+        let nodes = crate::text::names::counted(draft.nodes, "node");
+        let name = format!("#{number} {nodes}, {workload}, {fault}");
+        Combination {
+            strategy: draft.strategy,
+            setting,
+            workload,
+            fault,
+            during: draft.during.clone(),
+            case: case(name, args, &[seed]),
+            runs: Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+impl Space {
+    pub fn of_built_in(name: &str) -> Space {
+        let target = crate::targets::describe(name).unwrap();
+        Space {
+            matrix: Matrix::of(&target, &[]),
+            target,
+            common: Vec::new(),
+            given: RunSpec::default(),
+            excluded: Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+impl Draft {
+    /// Panics unless the draft makes a valid plan.
+    pub fn outline(&self, space: &Space, seed: u64) -> crate::plan::Plan {
+        let spec = RunSpec {
+            target: Some(space.target.name.clone()),
+            workload: Some(self.workload.clone()),
+            nodes: Some(self.nodes),
+            schedule: Some(self.schedule.join(";")).filter(|it| !it.is_empty()),
+            time_limit: Some(Duration::from_millis(self.length_ms)),
+            ..RunSpec::default()
+        };
+        spec.outline(seed)
+            .unwrap_or_else(|error| panic!("{error}: {self:?}"))
+    }
+}
