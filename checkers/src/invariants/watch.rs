@@ -1,195 +1,183 @@
 //! Watches: streams of events that are ordered, unique, complete and resumable.
 //!
 //! These are etcd's guarantees: events arrive in revision order, without duplicates or gaps, and a
-//! resumed watch continues where it stopped. All watches of one key by one process form a single
-//! stream. An event is *known* if an acknowledged write returned its revision, or if any stream
-//! contains it.
+//! resumed watch continues where it stopped. An event is *known* if an acknowledged update returned
+//! its revision, or if any stream contains it. A delete counts as a write of nil.
+
+mod revisions;
+mod streams;
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde_json::json;
 
 use crate::check::attempts::{Attempts, Origin};
 use crate::check::budget::{Budget, Exhausted};
 use crate::check::kept::Kept;
 use crate::check::report::{Finding, Report};
-use crate::check::words::{self, Moment, ReportedFailure};
+use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::intern::{Interner, ValueId};
 use crate::{Op, OpType, Value};
+use revisions::Revisions;
+use streams::{Event, Stream, Streams, Watcher};
 
-pub const FUNCTIONS: &[&str] = &["write", "watch"];
-
-const EVENTS: &str = "a list of events [revision value]";
+pub const FUNCTIONS: &[&str] = &["write", "watch", "delete", "rewind", "revision"];
 
 /// Checks watch event streams. Each key is one register. A successful `write` returns its value or
-/// the pair `[value revision]`. A `watch` returns the events it saw, even if it ended in an error.
+/// the pair `[value revision]`, and a successful `delete` its revision or nil. A `watch` or `rewind`
+/// returns the events it saw, even if it ended in an error. `revision` returns that of the store.
 #[derive(Default)]
 pub struct Watch {
     keys: Interner,
     values: Interner,
     /// The known events, by key and revision.
     known: BTreeMap<(ValueId, i64), Event>,
-    streams: BTreeMap<(ValueId, i64), Vec<Event>>,
-    /// The attempted writes, indexed by key and value.
+    streams: Streams,
+    revisions: Revisions,
+    /// The attempted updates, indexed by key and value.
     attempts: Attempts<(ValueId, ValueId)>,
-    /// How many writes of each key and value were attempted.
+    /// How many updates of each key and value were attempted.
     times_written: BTreeMap<(ValueId, ValueId), u64>,
     writes: u64,
+    deletes: u64,
 }
 
 type Found = Kept<&'static str, Finding>;
 
-/// An event reported by a write or a watch.
-#[derive(Debug, Clone, Copy)]
-struct Event {
-    revision: i64,
-    value: ValueId,
-    at: Moment,
-}
-
 impl Watch {
-    fn event(&mut self, op: &Op, revision: i64, value: &Value) -> Event {
-        Event {
-            revision,
-            value: self.values.intern(value),
-            at: Moment::of(op),
-        }
+    fn begin_update(&mut self, call: usize, op: &Op, key: ValueId) {
+        let value = if op.f == "delete" { &Value::Nil } else { &op.value };
+        let asked = (key, self.values.intern(value));
+        self.attempts.begin(call, op, asked);
+        *self.times_written.entry(asked).or_default() += 1;
     }
 
-    fn write(&mut self, call: usize, op: &Op, key: ValueId) {
-        let reported = (key, self.values.intern(&op.value));
-        if op.kind == OpType::Invoke {
-            self.attempts.begin(call, op, reported);
-            *self.times_written.entry(reported).or_default() += 1;
-            return;
-        }
-        let asked = self.attempts.asked(call);
-        // A pair is `[value revision]`, unless the client wrote that same pair as its value.
-        let revised = match op.value.as_items() {
-            Some([value, revision]) if asked != Some(reported) => {
-                revision.as_int().map(|revision| (value, revision))
+    /// Returns the revision of an acknowledged update, if it has one.
+    fn end_update(&mut self, call: usize, op: &Op, key: ValueId) -> Result<Option<i64>, OpError> {
+        let is_ok = op.kind == OpType::Ok;
+        let (value, revision) = if op.f == "delete" {
+            self.deletes += u64::from(is_ok);
+            let has_revision = is_ok && !op.value.is_nil();
+            (&Value::Nil, has_revision.then(|| revision(op)).transpose()?)
+        } else {
+            self.writes += u64::from(is_ok);
+            // A pair is `[value revision]`, unless the client wrote that same pair as its value.
+            let is_echo = self.attempts.asked(call) == Some((key, self.values.intern(&op.value)));
+            match op.value.as_items() {
+                Some([value, Value::Int(revision)]) if !is_echo => (value, Some(*revision)),
+                _ => (&op.value, None),
             }
-            _ => None,
         };
-        let written = match revised {
-            Some((value, _)) => (key, self.values.intern(value)),
-            None => reported,
-        };
-        self.attempts.end(call, op, written);
-        if op.kind == OpType::Ok {
-            self.writes += 1;
-            if let Some((value, revision)) = revised {
-                let event = self.event(op, revision, value);
-                self.known.entry((key, revision)).or_insert(event);
-            }
-        }
-    }
-
-    fn watch(&mut self, op: &Op, key: ValueId, process: i64) -> Result<(), OpError> {
-        let wrong = |found: &Value| OpError::new(op, format!("a watch saw {found}"), EVENTS);
-        let items = match &op.value {
-            Value::Nil => &[],
-            events => events.as_items().ok_or_else(|| wrong(events))?,
-        };
-        let mut events = Vec::new();
-        for item in items {
-            let Some([revision, value]) = item.as_items() else {
-                return Err(wrong(item));
+        let (value, at) = (self.values.intern(value), Moment::of(op));
+        self.attempts.end(call, op, (key, value));
+        let revision = revision.filter(|_| is_ok);
+        if let Some(revision) = revision {
+            let event = Event {
+                revision,
+                value,
+                at,
             };
-            let revision = revision.as_int().ok_or_else(|| wrong(item))?;
-            events.push(self.event(op, revision, value));
+            self.known.entry((key, revision)).or_insert(event);
         }
-        self.streams
-            .entry((key, process))
-            .or_default()
-            .extend(events);
+        Ok(revision)
+    }
+
+    fn judge(&self, stream: &Stream, found: &mut Found, budget: &Budget) -> Result<(), Exhausted> {
+        self.order(stream, found, budget)?;
+        self.contents(stream, found, budget)?;
+        self.gaps(stream, found, budget)
+    }
+
+    /// Finds events that are repeated, late, or from before the start of the watch.
+    fn order(&self, stream: &Stream, found: &mut Found, budget: &Budget) -> Result<(), Exhausted> {
+        let mut meter = budget.meter();
+        let mut seen: FxHashMap<i64, Event> = FxHashMap::default();
+        let mut previous: Option<Event> = None;
+        for &event in &stream.events {
+            meter.step(0)?;
+            let mut add = |anomaly, events: &[Event], what| {
+                found.add(anomaly, || self.finding(anomaly, stream, events, what));
+            };
+            let later = previous.replace(event);
+            let later = later.filter(|previous| previous.revision > event.revision);
+            let what = "though it had already seen";
+            if let Some(same) = seen.insert(event.revision, event) {
+                add("duplicate-event", &[same, event], what);
+            } else if let Some(later) = later {
+                add("out-of-order", &[later, event], what);
+            } else if Some(event.revision) < stream.watcher.from() {
+                add("out-of-order", &[event], "which is before its start");
+            }
+        }
         Ok(())
     }
 
-    /// Checks that a stream is in order and agrees with the known events.
-    fn judge(
+    /// Compares each event with the updates and with the other streams.
+    fn contents(
         &self,
-        (key, process): (ValueId, i64),
-        stream: &[Event],
+        stream: &Stream,
         found: &mut Found,
         budget: &Budget,
     ) -> Result<(), Exhausted> {
-        let mut meter = budget.meter();
-        let mut add = |anomaly, events: &[Event], what: &str, refusal: Option<&ReportedFailure>| {
-            found.add(anomaly, || {
-                let mut finding = self.finding(anomaly, (key, process), events, what);
-                let refused = refusal.map(|refusal| refusal.end.index);
-                finding.ops.splice(0..0, refused);
-                finding
-            });
-        };
-        for pair in stream.windows(2) {
-            meter.step(0)?;
-            let (before, event) = (pair[0], pair[1]);
-            let anomaly = match event.revision.cmp(&before.revision) {
-                std::cmp::Ordering::Greater => continue,
-                std::cmp::Ordering::Equal => "duplicate-event",
-                std::cmp::Ordering::Less => "out-of-order",
-            };
-            add(
-                anomaly,
-                &[before, event],
-                "though it had already seen",
-                None,
-            );
-        }
+        let (mut meter, key) = (budget.meter(), stream.key);
         let mut first_events: BTreeMap<ValueId, Event> = BTreeMap::new();
-        for event in stream {
+        for &event in &stream.events {
             meter.step(0)?;
-            let first = *first_events.entry(event.value).or_insert(*event);
+            let mut add = |anomaly, events: &[Event], what| {
+                found.add(anomaly, || self.finding(anomaly, stream, events, what));
+            };
+            let first = *first_events.entry(event.value).or_insert(event);
             let is_unique = self.times_written.get(&(key, event.value)) == Some(&1);
             if is_unique && first.revision != event.revision {
                 let what = "though that value was written once and it had already seen";
-                add("duplicate-event", &[first, *event], what, None);
+                add("duplicate-event", &[first, event], what);
             }
-            let known = *self.known.get(&(key, event.revision)).unwrap_or(event);
+            let known = *self.known.get(&(key, event.revision)).unwrap_or(&event);
             if known.value != event.value {
                 let what = "but another operation reported";
-                add("conflicting-event", &[known, *event], what, None);
+                add("conflicting-event", &[known, event], what);
             }
+            let (update, nobody) = match self.values.value(event.value) {
+                Value::Nil => ("delete", "but no client deleted that key"),
+                _ => ("write", "but no client wrote that value"),
+            };
             match self.attempts.origin((key, event.value), event.at.index) {
                 Origin::Write => {}
-                Origin::Refused(refusal) => {
-                    let what = format!("though the write {refusal}");
-                    add("aborted-event", &[*event], &what, Some(refusal));
-                }
-                Origin::Nobody => add(
-                    "thin-air-event",
-                    &[*event],
-                    "but no client wrote that value",
-                    None,
-                ),
+                Origin::Refused(refusal) => found.add("aborted-event", || {
+                    let what = format!("though the {update} {refusal}");
+                    let mut finding = self.finding("aborted-event", stream, &[event], &what);
+                    finding.ops.insert(0, refusal.end.index);
+                    finding
+                }),
+                Origin::Nobody => add("thin-air-event", &[event], nobody),
             }
         }
-        self.gaps((key, process), stream, found);
         Ok(())
     }
 
     /// Finds known events that a stream skipped.
-    fn gaps(&self, (key, process): (ValueId, i64), stream: &[Event], found: &mut Found) {
-        let revisions = stream.iter().map(|event| event.revision);
-        let mut seen: Vec<i64> = revisions.collect();
+    fn gaps(&self, stream: &Stream, found: &mut Found, budget: &Budget) -> Result<(), Exhausted> {
+        let mut meter = budget.meter();
+        let mut seen: Vec<i64> = stream.events.iter().map(|event| event.revision).collect();
         seen.sort_unstable();
-        let (Some(first), Some(last)) = (seen.first().copied(), seen.last().copied()) else {
-            return;
+        let (Some(first), Some(&last)) = (seen.first().copied(), seen.last()) else {
+            return Ok(());
         };
-        let known = self.known.range((key, first)..=(key, last));
-        let lost = known.filter(|((_, revision), _)| seen.binary_search(revision).is_err());
-        for (_, event) in lost {
-            let after = stream.iter().find(|seen| seen.revision > event.revision);
-            let events = [*event, *after.unwrap_or(event)];
-            found.add("lost-event", || {
-                let what = "but never saw";
-                self.finding("lost-event", (key, process), &events, what)
-            });
+        let first = stream.owed_from.unwrap_or(first).min(last);
+        for (_, event) in self.known.range((stream.key, first)..=(stream.key, last)) {
+            meter.step(0)?;
+            if seen.binary_search(&event.revision).is_err() {
+                found.add("lost-event", || {
+                    let after = stream.events.iter().find(|it| it.revision > event.revision);
+                    let events = [*event, *after.unwrap_or(event)];
+                    self.finding("lost-event", stream, &events, "but never saw")
+                });
+            }
         }
+        Ok(())
     }
 
     /// Builds a finding. The last of `events` is the offending event. If there are two events, the
@@ -197,34 +185,38 @@ impl Watch {
     fn finding(
         &self,
         anomaly: &'static str,
-        (key, process): (ValueId, i64),
+        stream: &Stream,
         events: &[Event],
         what: &str,
     ) -> Finding {
-        let describe = |event: &Event| {
-            format!(
-                "{} at revision {}",
-                self.values.value(event.value),
-                event.revision
-            )
+        let describe = |event: &Event| match self.values.value(event.value) {
+            Value::Nil => format!("a delete at revision {}", event.revision),
+            value => format!("{value} at revision {}", event.revision),
         };
         let own = &events[events.len() - 1];
         let other = match events {
             [other, _] => format!(" {}", describe(other)),
             _ => String::new(),
         };
-        let key = self.keys.value(key);
+        let key = self.keys.value(stream.key);
+        let revisions: Vec<i64> = events.iter().map(|event| event.revision).collect();
+        let mut details = json!({ "key": words::json(key) });
+        let watcher = match stream.watcher {
+            Watcher::Process(process) => {
+                details["process"] = process.into();
+                format!("by process {process}")
+            }
+            Watcher::Named { name, from } => {
+                details["stream"] = words::json(self.values.value(name));
+                format!("from revision {from}")
+            }
+        };
+        details["revisions"] = revisions.into();
         let summary = format!(
-            "the watch{} by process {process} saw {}, {what}{other}",
+            "the watch{} {watcher} saw {}, {what}{other}",
             words::of_key(key),
             describe(own)
         );
-        let revisions: Vec<i64> = events.iter().map(|event| event.revision).collect();
-        let details = json!({
-            "key": words::json(key),
-            "process": process,
-            "revisions": revisions,
-        });
         let moments: Vec<Moment> = events.iter().map(|event| event.at).collect();
         Finding::new(anomaly, summary, &moments, details).with_title(match anomaly {
             "duplicate-event" => "Duplicate event",
@@ -237,13 +229,36 @@ impl Watch {
     }
 }
 
+/// The result of a successful `delete` or `revision`.
+fn revision(op: &Op) -> Result<i64, OpError> {
+    op.value.as_int().ok_or_else(|| {
+        let problem = format!("`{}` returned {}", op.f, op.value);
+        OpError::new(op, problem, "a revision, which is a whole number")
+    })
+}
+
 impl Checker for Watch {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         let key = self.keys.intern(keys::of(op));
-        match op.f.as_ref() {
-            "write" => self.write(call.number, op, key),
-            _ if op.kind == OpType::Ok || op.kind == OpType::Info => {
-                self.watch(op, key, call.process)?
+        match (op.f.as_ref(), op.kind) {
+            ("write" | "delete", OpType::Invoke) => {
+                self.begin_update(call.number, op, key);
+                self.revisions.begin(call.number);
+            }
+            ("write" | "delete", _) => {
+                let revision = self.end_update(call.number, op, key)?;
+                self.revisions.end(call.number, op, revision);
+            }
+            ("revision", OpType::Invoke) => self.revisions.begin(call.number),
+            ("revision", kind) => {
+                let read = (kind == OpType::Ok).then(|| revision(op)).transpose()?;
+                self.revisions.end(call.number, op, read);
+            }
+            // Without an answer, a `rewind` still has its argument as its value.
+            ("rewind", OpType::Info) if op.value.as_name().is_some() => {}
+            (_, OpType::Ok | OpType::Info) => {
+                self.streams
+                    .take(op, (key, call.process), &mut self.values)?;
             }
             _ => {}
         }
@@ -253,26 +268,28 @@ impl Checker for Watch {
     fn finish(mut self: Box<Self>, budget: &Budget) -> Report {
         let mut report = Report::new("watch", "ordered, unique, complete and resumable watches");
         self.attempts.finish();
-        let streams = std::mem::take(&mut self.streams);
-        for ((key, _), stream) in &streams {
-            for event in stream {
+        let streams = std::mem::take(&mut self.streams).joined();
+        for Stream { key, events, .. } in &streams {
+            for event in events {
                 self.known.entry((*key, event.revision)).or_insert(*event);
             }
         }
-        let mut found = Found::default();
-        let mut exhausted = None;
-        for (of, stream) in &streams {
-            exhausted = exhausted.or(self.judge(*of, stream, &mut found, budget).err());
-        }
-        let events: usize = streams.values().map(Vec::len).sum();
+        // A revision that went back comes first, because it also makes the streams look wrong.
+        let mut found = std::mem::take(&mut self.revisions).finish();
+        let mut judged = streams.iter();
+        let judged = judged.try_for_each(|stream| self.judge(stream, &mut found, budget));
+        let events: usize = streams.iter().map(|stream| stream.events.len()).sum();
         report.figure("streams", streams.len());
         report.figure("events", events);
         report.figure("writes", self.writes);
+        if self.deletes > 0 {
+            report.figure("deletes", self.deletes);
+        }
         for (anomaly, count) in found.counts() {
             report.figure(anomaly, count);
         }
         report.add_violations(found.into_first());
-        if let Some(exhausted) = exhausted {
+        if let Err(exhausted) = judged {
             report.doubt(exhausted.to_string());
         } else if events == 0 {
             report.doubt("no watch saw an event, so the order of events was not checked");
@@ -281,5 +298,7 @@ impl Checker for Watch {
     }
 }
 
+#[cfg(test)]
+mod simulated;
 #[cfg(test)]
 mod tests;

@@ -34,7 +34,7 @@ const UPDATES: &[&str] = &[
 
 /// Functions that change nothing.
 const READS: &[&str] = &[
-    "breaker", "contains", "get", "inspect", "poll", "read", "watch",
+    "breaker", "contains", "get", "inspect", "poll", "read", "revision", "rewind", "watch",
 ];
 
 /// Counts observations for one model's functions.
@@ -90,10 +90,21 @@ impl Observer {
             observations: if is_update && !self.has_no_reads {
                 0
             } else {
-                op.value.as_items().map_or(1, |items| items.len().max(1)) as u64
+                op.value
+                    .as_items()
+                    .map_or(1, |items| elements(op, items).max(1)) as u64
             },
             is_update: self.has_no_updates || !READS.contains(&op.f.as_ref()),
         }
+    }
+}
+
+/// The number of elements in a result. A part of a watch's stream counts once for each event.
+fn elements(op: &Op, items: &[Value]) -> usize {
+    let events = |item: &Value| Some(item.get("events")?.as_items()?.len());
+    match op.f.as_ref() {
+        "watch" | "rewind" => items.iter().map(|item| events(item).unwrap_or(1)).sum(),
+        _ => items.len(),
     }
 }
 
@@ -173,6 +184,9 @@ mod tests {
         assert_eq!(seen(register, "cas", ints(&[1, 2])), (2, true));
         assert_eq!(seen(&["add", "read"], "read", ints(&[1, 2, 3])), (3, false));
         assert_eq!(seen(&["add", "read"], "read", ints(&[])), (1, false));
+        let part = Value::Map(vec![(Value::keyword("events"), ints(&[1, 2, 3]))]);
+        let events = Value::List(vec![part, ints(&[4, 4])]);
+        assert_eq!(seen(&["write", "watch"], "watch", events), (4, false));
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! Hand-written streams that each violate one guarantee.
 
-use crate::Value;
 use crate::check::report::{Report, Validity};
+use crate::history::Process;
 use crate::testing::recording::{Recording, anomalies};
+use crate::{OpType, Value};
 
 fn events(events: &[(i64, i64)]) -> Value {
     let pair =
@@ -120,4 +121,109 @@ fn a_value_may_be_written_again() {
 fn one_write_has_one_event() {
     let twice = watched(&[(1, &[(10, 1), (11, 1), (20, 2)])]);
     assert_eq!(anomalies(&twice), ["duplicate-event"]);
+}
+
+/// The result of a call that returns one part of a named stream. `None` is a delete.
+pub(super) fn part(stream: i64, from: i64, offset: i64, events: &[(i64, Option<i64>)]) -> Value {
+    let event = |&(at, value): &(i64, Option<i64>)| {
+        Value::List(vec![at.into(), value.map_or(Value::Nil, Value::Int)])
+    };
+    let fields = [
+        ("stream", stream.into()),
+        ("from", from.into()),
+        ("offset", offset.into()),
+        ("events", Value::List(events.iter().map(event).collect())),
+    ];
+    let fields = fields.map(|(name, value)| (Value::keyword(name), value));
+    Value::List(vec![Value::Map(fields.into())])
+}
+
+/// Adds a delete at revision 15 to four writes. Each part is returned by another process.
+fn collected(parts: &[Value]) -> Report {
+    let mut recording = written(4);
+    recording.invoke(1, "delete", Value::Nil);
+    recording.ok(1, "delete", 15);
+    for (process, part) in (2..).zip(parts) {
+        recording.invoke(process, "watch", Value::Nil);
+        recording.ok(process, "watch", part.clone());
+    }
+    recording.check("watch")
+}
+
+#[test]
+fn a_watch_owes_every_event_from_its_start() {
+    let from = |from| collected(&[part(1, from, 0, &[(20, Some(2))])]);
+    assert_eq!(from(16).validity, Validity::Valid);
+    assert_eq!(
+        from(15).findings[0].summary,
+        "the watch from revision 15 saw 2 at revision 20, but never saw a delete at revision 15"
+    );
+    assert_eq!(anomalies(&from(21)), ["out-of-order"]);
+}
+
+#[test]
+fn a_named_stream_is_joined_by_offsets() {
+    let first = part(1, 10, 0, &[(10, Some(1)), (15, None)]);
+    let then = |offset, revision| {
+        let second = part(1, 10, offset, &[(revision, Some(revision / 10))]);
+        anomalies(&collected(&[second, first.clone()]))
+    };
+    assert_eq!(then(2, 20), [""; 0]);
+    assert_eq!(then(2, 30), ["lost-event"]);
+    assert_eq!(then(2, 10), ["duplicate-event"]);
+    // The history lacks the part in between.
+    assert_eq!(then(3, 30), [""; 0]);
+}
+
+#[test]
+fn a_delete_event_needs_a_delete_that_may_have_happened() {
+    let after = |end: Option<OpType>| {
+        let mut recording = written(2);
+        if let Some(end) = end {
+            recording.invoke(1, "delete", Value::Nil);
+            recording.event(Process::Client(1), end, "delete", Value::Nil);
+        }
+        recording.invoke(2, "rewind", Value::str("write"));
+        recording.info(2, "rewind", Value::str("write"));
+        recording.invoke(3, "rewind", Value::str("write"));
+        recording.ok(3, "rewind", part(1, 10, 0, &[(10, Some(1)), (11, None)]));
+        anomalies(&recording.check("watch"))
+    };
+    assert_eq!(after(Some(OpType::Info)), [""; 0]);
+    assert_eq!(after(Some(OpType::Fail)), ["aborted-event"]);
+    assert_eq!(after(None), ["thin-air-event"]);
+}
+
+fn with_revision(mut recording: Recording, revision: i64) -> Vec<&'static str> {
+    recording.invoke(9, "revision", Value::Nil);
+    recording.ok(9, "revision", revision);
+    anomalies(&recording.check("watch"))
+}
+
+#[test]
+fn a_store_wide_revision_never_decreases() {
+    assert_eq!(with_revision(written(3), 20), [""; 0]);
+    assert_eq!(with_revision(written(3), 19), ["old-revision"]);
+    let mut reused = written(3);
+    reused.invoke(1, "delete", Value::Nil).key = Some(1.into());
+    reused.ok(1, "delete", 20).key = Some(1.into());
+    // Without a `revision` call, each key may have its own revisions.
+    assert_eq!(anomalies(&reused.check("watch")), [""; 0]);
+    assert_eq!(with_revision(reused, 20), ["old-revision"]);
+}
+
+#[test]
+fn concurrent_changes_have_different_revisions_in_any_order() {
+    let answered = |revisions: [i64; 2]| {
+        let mut recording = Recording::default();
+        for process in [0, 1] {
+            recording.invoke(process, "delete", Value::Nil);
+        }
+        for (process, revision) in (0..).zip(revisions) {
+            recording.ok(process, "delete", revision);
+        }
+        with_revision(recording, 8)
+    };
+    assert_eq!(answered([8, 7]), [""; 0]);
+    assert_eq!(answered([8, 8]), ["two-changes"]);
 }
