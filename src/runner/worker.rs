@@ -277,7 +277,8 @@ impl Worker {
         errors.unwrap_or_default()
     }
 
-    /// Retries a call until it succeeds. Returns the last failure if `deadline` passes.
+    /// Retries a call until it succeeds. Returns the last failure if `deadline` passes. An optional
+    /// call that the client lacks is left out.
     pub async fn call_until_ok(&mut self, call: &Call, deadline: Instant) -> Result<(), Unserved> {
         self.call_until(call, deadline, |_| false).await
     }
@@ -304,6 +305,7 @@ impl Worker {
                 }
                 Unserved::Declined(_) | Unserved::Unavailable(_) => silent_since = None,
                 Unserved::Late(_) | Unserved::ClientEnded(_) => {}
+                Unserved::Unsupported(_) if call.is_optional() => return Ok(()),
                 Unserved::Unsupported(why) => {
                     self.blame_client(&format!("the workload cannot run: {why}"));
                     return Err(unserved);

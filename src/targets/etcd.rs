@@ -4,13 +4,17 @@
 //! etcd's errors rarely say whether a write took effect. Once a write has been sent, any error
 //! therefore means that its outcome is unknown.
 
+mod digest;
+mod feed;
 mod gateway;
 mod kv;
 mod leadership;
 mod lock;
+mod maintenance;
 mod watch;
 
 use futures_util::future::BoxFuture;
+use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
@@ -26,7 +30,7 @@ use gateway::{Gateway, GatewayError};
 use kv::Kv;
 use leadership::Leadership;
 use lock::Lock;
-use watch::Watcher;
+use watch::Watches;
 
 /// Must match the target file.
 const PEER_PORT: u16 = 2380;
@@ -46,10 +50,11 @@ struct Choices {
 struct Etcd {
     choices: Choices,
     members: MemberNames,
+    watches: Arc<Watches>,
 }
 
 /// Creates the driver. Fails if the `lease` option is not a positive number of seconds.
-pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
+pub fn driver(setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     let is = |name: &str, choice: &str| options.get(name).is_some_and(|chosen| chosen == choice);
     let lease = options.get("lease").and_then(|lease| lease.parse().ok());
     let lease = lease.filter(|seconds| *seconds > 0);
@@ -61,6 +66,7 @@ pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, 
             lease: Duration::from_secs(lease),
         },
         members: MemberNames::default(),
+        watches: Arc::new(Watches::new(setting.op_timeout())),
     }))
 }
 
@@ -72,9 +78,26 @@ impl Driver for Etcd {
                 gateway,
                 serializable: self.choices.serializable,
             },
-            lock: Lock::new(location, self.choices),
-            watcher: Watcher::default(),
+            lock: Lock::new(location.clone(), self.choices),
+            watches: Arc::clone(&self.watches),
+            location,
         })
+    }
+
+    fn offers(&self) -> &'static [&'static str] {
+        maintenance::OFFERED
+    }
+
+    fn maintain<'a>(
+        &'a self,
+        location: &'a ClientLocation,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(maintenance::maintain(location, name))
+    }
+
+    fn digest<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(digest::digest(location))
     }
 
     fn says_leader(&self) -> bool {
@@ -147,7 +170,8 @@ async fn remove(gateway: &mut Gateway, url: &str, add_back: bool) -> Result<Stri
 struct Connection {
     kv: Kv,
     lock: Lock,
-    watcher: Watcher,
+    watches: Arc<Watches>,
+    location: ClientLocation,
 }
 
 impl Client for Connection {
@@ -156,10 +180,14 @@ impl Client for Connection {
             match call {
                 Call::Acquire { lock } => self.lock.acquire(*lock).await,
                 Call::Release { lock } => self.lock.release(*lock).await,
-                Call::Put { key, value } => watch::put(&mut self.kv.gateway, *key, *value)
-                    .await
-                    .unwrap_or_else(|error| error.outcome(call)),
-                Call::Watch { key } => self.watcher.watch(&mut self.kv, *key).await,
+                Call::Put { .. }
+                | Call::Delete { .. }
+                | Call::Watch { .. }
+                | Call::Rewind { .. }
+                | Call::Revision => {
+                    let made = self.watches.call(&mut self.kv, &self.location, call);
+                    made.await.unwrap_or_else(|error| error.outcome(call))
+                }
                 Call::Inspect => leadership::inspect(&mut self.kv.gateway).await,
                 _ => self
                     .kv

@@ -2,6 +2,8 @@
 //! node. Adding to a set or queue publishes a message. Each read of the set creates a new consumer.
 //! For the queue, all clients share one consumer.
 
+mod digest;
+mod maintenance;
 mod wire;
 
 use std::time::Duration;
@@ -62,6 +64,22 @@ impl Driver for Nats {
                 Err(_) => create(&mut wire, location.addresses.len()).await,
             }
         })
+    }
+
+    fn offers(&self) -> &'static [&'static str] {
+        maintenance::OFFERED
+    }
+
+    fn maintain<'a>(
+        &'a self,
+        location: &'a ClientLocation,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(maintenance::maintain(location, name))
+    }
+
+    fn digest<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(digest::digest(location))
     }
 
     fn says_leader(&self) -> bool {

@@ -3,6 +3,7 @@
 //! A server answers reads from its local state. Sending `sync` before a read makes the server catch
 //! up with the leader first.
 
+mod digest;
 mod tree;
 mod wire;
 
@@ -51,6 +52,14 @@ impl Driver for ZooKeeper {
                 }
             }
             Ok(())
+        })
+    }
+
+    fn digest<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            let mut session = Session::open(location).await?;
+            let digest = digest::digest(&mut session, &root(location)).await;
+            digest.map_err(|problem| problem.reason())
         })
     }
 

@@ -22,7 +22,7 @@ enum Returns {
     Steps,
     Leader,
     States,
-    /// The optional revision of a write.
+    /// The optional revision of a write or a delete.
     Revision,
     Events,
     /// Any value, which the checker interprets.
@@ -42,7 +42,7 @@ impl Returns {
             | Call::Inc { .. }
             | Call::Enqueue { .. }
             | Call::Release { .. } => Returns::Nothing,
-            Call::ReadCounter => Returns::Number,
+            Call::ReadCounter | Call::Revision => Returns::Number,
             Call::Read { .. } | Call::Dequeue => Returns::NumberOrNull,
             Call::Acquire { .. } => Returns::Token,
             Call::Custom { .. } => Returns::Optional,
@@ -50,8 +50,8 @@ impl Returns {
             Call::ReadSet | Call::Drain => Returns::Numbers,
             Call::ReadAccounts { .. } => Returns::Balances,
             Call::Txn { .. } => Returns::Steps,
-            Call::Put { .. } => Returns::Revision,
-            Call::Watch { .. } => Returns::Events,
+            Call::Put { .. } | Call::Delete { .. } => Returns::Revision,
+            Call::Watch { .. } | Call::Rewind { .. } => Returns::Events,
             Call::Inspect => Returns::Leader,
             Call::Breaker => Returns::States,
             Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } => Returns::Anything,
@@ -61,8 +61,12 @@ impl Returns {
     fn in_words(self) -> &'static str {
         match self {
             Returns::Nothing => "no value; report a declined call as `fail`",
-            Returns::Revision => "the write's revision (a whole number) or null",
-            Returns::Events => "a list of [revision, value] pairs of whole numbers",
+            Returns::Revision => "the change's revision (a whole number) or null",
+            Returns::Events => {
+                "a list of [revision, value] pairs of whole numbers (the value of a delete is \
+                 null), or of parts such as {\"stream\": 1, \"from\": 5, \"offset\": 0, \
+                 \"events\": [[5, 7]]}"
+            }
             Returns::Anything => "a value",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
@@ -103,15 +107,18 @@ impl Call {
             (Returns::Identifier, Some(id @ (Value::Int(_) | Value::Str(_)))) => Some(id.clone()),
             (Returns::Numbers, Some(value)) => numbers(value).map(|numbers| ints(&numbers)),
             (Returns::Revision, None | Some(Value::Nil)) => return Ok(None),
-            (Returns::Revision, Some(revision @ Value::Int(_))) => {
-                Some(Value::List(vec![self.value(), revision.clone()]))
-            }
+            (Returns::Revision, Some(revision @ Value::Int(_))) => Some(match self {
+                Call::Delete { .. } => revision.clone(),
+                _ => Value::List(vec![self.value(), revision.clone()]),
+            }),
             (Returns::Events, Some(Value::Nil)) => Some(ints(&[])),
             (Returns::Events, Some(value)) => {
-                let is_pair = |event| numbers(event).is_some_and(|pair| pair.len() == 2);
+                // Bare events would join the process's own stream, which a rewind has left.
+                let may_be_bare = matches!(self, Call::Watch { .. });
+                let fits = |item| may_be_bare && is_event(item) || is_part(item);
                 value
                     .as_items()
-                    .filter(|events| events.iter().all(is_pair))
+                    .filter(|events| events.iter().all(fits))
                     .map(|_| value.clone())
             }
             (Returns::Anything, value) => value.cloned(),
@@ -161,6 +168,22 @@ impl Call {
         let found: Vec<Vec<i64>> = ops.iter().zip(said).map(found).collect::<Option<_>>()?;
         self.txn_value(found.iter().map(|list| Some(&list[..])))
     }
+}
+
+fn is_event(item: &Value) -> bool {
+    matches!(
+        item.as_items(),
+        Some([Value::Int(_), Value::Int(_) | Value::Nil])
+    )
+}
+
+/// Whether this is a [part of a named stream](crate::watch::part).
+fn is_part(item: &Value) -> bool {
+    let events = item.get("events").and_then(Value::as_items);
+    matches!(item.get("stream"), Some(Value::Int(_) | Value::Str(_)))
+        && matches!(item.get("from"), Some(Value::Int(_)))
+        && matches!(item.get("offset"), Some(Value::Int(0..)))
+        && events.is_some_and(|events| events.iter().all(is_event))
 }
 
 /// Parses a list of numbers. Many stores return null for an empty set or list.
@@ -259,6 +282,22 @@ mod tests {
             Call::Acquire { lock: 1 }.returned(None),
             Ok(Some(Value::Nil))
         );
+    }
+
+    #[test]
+    fn a_rewind_returns_only_named_streams() {
+        let deleted = Value::List(vec![Value::Int(5), Value::Nil]);
+        let part = crate::watch::part(1, 5, 0, vec![deleted.clone()]);
+        let [bare, named] = [deleted, part].map(|item| Value::List(vec![item]));
+        let (watch, to) = (Call::Watch { key: 0 }, crate::Past::Delete);
+        let rewind = Call::Rewind { key: 0, to };
+        for (call, said) in [(&watch, &bare), (&watch, &named), (&rewind, &named)] {
+            assert_eq!(call.returned(Some(said)), Ok(Some(said.clone())));
+        }
+        assert!(rewind.returned(Some(&bare)).is_err());
+        let revision = Value::Int(5);
+        let recorded = Call::Delete { key: 0 }.returned(Some(&revision));
+        assert_eq!(recorded, Ok(Some(revision)));
     }
 
     #[test]

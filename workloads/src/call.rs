@@ -64,8 +64,36 @@ pub enum Call {
     Poll { key: i64 },
     /// Writes a watched register, and may return the write's revision.
     Put { key: i64, value: i64 },
-    /// Returns the changes to a register since this client last watched it.
+    /// Returns the changes to a register that have arrived since it was last watched.
     Watch { key: i64 },
+    /// Unsets a watched register, and may return the revision. Fails if the register is unset.
+    Delete { key: i64 },
+    /// Starts another watch of a register, at a past revision. Returns the same as a watch.
+    Rewind { key: i64, to: Past },
+    /// Reads the revision of the whole store, which must not be stale.
+    Revision,
+}
+
+/// A past revision. Only the client knows its number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Past {
+    /// That of the register's last acknowledged write.
+    Write,
+    /// That of the register's last acknowledged delete.
+    Delete,
+    /// The oldest that the store's last compaction has kept.
+    Compaction,
+}
+
+impl Past {
+    fn name(self) -> &'static str {
+        match self {
+            Past::Write => "write",
+            Past::Delete => "delete",
+            Past::Compaction => "compaction",
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +190,9 @@ impl Call {
             Call::Custom { call } => call.f,
             Call::Write { .. } | Call::Put { .. } => "write",
             Call::Watch { .. } => "watch",
+            Call::Delete { .. } => "delete",
+            Call::Rewind { .. } => "rewind",
+            Call::Revision => "revision",
             Call::Cas { .. } => "cas",
             Call::Add { .. } | Call::Increment { .. } => "add",
             Call::Inc { .. } => "inc",
@@ -188,6 +219,7 @@ impl Call {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
             Call::Custom { call } => call.f == "read",
+            Call::Rewind { .. } | Call::Revision => true,
             _ => matches!(self.f(), "read" | "inspect" | "breaker" | "watch"),
         }
     }
@@ -202,6 +234,8 @@ impl Call {
             | Call::Poll { key }
             | Call::Put { key, .. }
             | Call::Watch { key }
+            | Call::Delete { key }
+            | Call::Rewind { key, .. }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
             Call::Custom { call } => json::value(call.key.as_ref()?),
@@ -230,6 +264,7 @@ impl Call {
                 micro_op("send", &[Value::str(&key.to_string()), message.into()])
             }
             Call::Poll { .. } => micro_op("poll", &[]),
+            Call::Rewind { to, .. } => Value::str(to.name()),
             _ => Value::Nil,
         }
     }

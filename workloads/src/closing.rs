@@ -24,6 +24,8 @@ impl Call {
             | Call::Inc { key: number }
             | Call::Put { key: number, .. }
             | Call::Watch { key: number }
+            | Call::Delete { key: number }
+            | Call::Rewind { key: number, .. }
             | Call::Send { key: number, .. }
             | Call::Poll { key: number }
             | Call::Acquire { lock: number }
@@ -39,7 +41,10 @@ impl Call {
 
     /// Whether a workload is still worth running with a client that lacks this call.
     pub fn is_optional(&self) -> bool {
-        matches!(self, Call::Cas { .. })
+        matches!(
+            self,
+            Call::Cas { .. } | Call::Delete { .. } | Call::Rewind { .. } | Call::Revision
+        )
     }
 
     /// The element that this call adds, if reads may show it only after a while.
@@ -72,7 +77,11 @@ impl Call {
         let items = || result.as_items().unwrap_or_default().iter();
         match *self {
             Call::ReadSet => items().filter_map(|it| Some((0, it.as_int()?))).collect(),
-            Call::Watch { key } => records(key, result).collect(),
+            Call::Watch { key } => {
+                let parts = items().filter_map(|part| part.get("events"));
+                let lists = parts.chain([result]);
+                lists.flat_map(|events| records(key, events)).collect()
+            }
             Call::Poll { .. } => {
                 let logs = items().filter_map(|step| match step.as_items()? {
                     [_, Value::Map(logs)] => Some(logs),
@@ -138,7 +147,13 @@ mod tests {
     fn reads_show_what_updates_publish() {
         let log = Value::List(vec![ints(&[0, 5])]);
         let polled = micro_op("poll", &[Value::Map(vec![(Value::str("3"), log.clone())])]);
+        let part = crate::watch::part(1, 0, 0, vec![ints(&[0, 5])]);
         for (update, read, result) in [
+            (
+                Call::Put { key: 3, value: 5 },
+                Call::Watch { key: 3 },
+                Value::List(vec![part]),
+            ),
             (Call::Broadcast { element: 5 }, Call::ReadSet, ints(&[5])),
             (Call::Put { key: 3, value: 5 }, Call::Watch { key: 3 }, log),
             (

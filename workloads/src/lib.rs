@@ -29,7 +29,7 @@ pub mod unique_ids;
 pub mod watch;
 mod workload;
 
-pub use call::{Call, CustomCall, Step, ints};
+pub use call::{Call, CustomCall, Past, Step, ints};
 pub use faultbench_checkers::check::name;
 pub use outcome::{Failure, Outcome};
 pub use table::{WORKLOADS, workload_named};

@@ -94,7 +94,7 @@ pub const WORKLOADS: &[WorkloadKind] = &[
     },
     WorkloadKind {
         name: "watch",
-        about: "writes and watches registers; every change arrives once and in order",
+        about: "writes, deletes and watches keys; every change arrives once and in order",
         build: || Box::new(watch::Watches),
     },
 ];

@@ -38,6 +38,11 @@ impl GatewayError {
         }
     }
 
+    /// Whether the request named a revision that a compaction has passed.
+    pub fn is_compacted(&self) -> bool {
+        matches!(self, GatewayError::InDoubt(reason) if reason.contains("has been compacted"))
+    }
+
     pub fn reason(self) -> String {
         match self {
             GatewayError::NotSent(reason) | GatewayError::InDoubt(reason) => reason,
@@ -132,6 +137,12 @@ pub fn number(json: &Json) -> Option<i64> {
         Json::String(text) => text.parse().ok(),
         other => other.as_i64(),
     }
+}
+
+/// The store's revision in the header of a response.
+pub fn revision(answer: &Json) -> Result<i64, GatewayError> {
+    let revision = number(&answer["header"]["revision"]).filter(|revision| *revision > 0);
+    revision.ok_or_else(|| GatewayError::InDoubt(format!("the response has no revision: {answer}")))
 }
 
 pub fn get(key: &str, serializable: bool) -> Json {

@@ -48,6 +48,15 @@ pub struct Message {
 impl Wire {
     /// Connects to `server`. On failure, no request was sent.
     pub async fn open(location: &ClientLocation, server: SocketAddr) -> Result<Wire, String> {
+        Wire::open_as(location, server, None).await
+    }
+
+    /// Like [`Wire::open`], but a given user and password replace the target's login.
+    pub async fn open_as(
+        location: &ClientLocation,
+        server: SocketAddr,
+        user: Option<(&str, &str)>,
+    ) -> Result<Wire, String> {
         let open = async {
             let stream = location
                 .dial_tcp(server)
@@ -68,7 +77,10 @@ impl Wire {
                 wire.stream = BufStream::new(secured.map_err(|error| error.to_string())?);
             }
             let mut options = json!({ "verbose": false, "headers": true, "no_responders": true });
-            if let Some(login) = &location.access.login {
+            if let Some((user, password)) = user {
+                options["user"] = json!(user);
+                options["pass"] = json!(password);
+            } else if let Some(login) = &location.access.login {
                 let secret = if login.user.is_some() { "pass" } else { "auth_token" };
                 options["user"] = json!(login.user);
                 options[secret] = json!(login.password);

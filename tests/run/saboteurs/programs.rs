@@ -114,6 +114,17 @@ fn client(address: &str) {
     let mut revisions: BTreeMap<String, usize> = BTreeMap::new();
     for line in std::io::stdin().lines() {
         let mut request: Json = line.unwrap().parse().unwrap();
+        // This store counts revisions per key, and has only the required functions of `watch`.
+        if ["delete", "rewind", "revision"]
+            .iter()
+            .any(|f| request["f"] == *f)
+        {
+            println!(
+                "{}",
+                json!({"id": request["id"], "type": "fail", "error": "unsupported"})
+            );
+            continue;
+        }
         let next = revisions.entry(request["key"].to_string()).or_default();
         request["next"] = (*next).into();
         request["client"] = std::process::id().into();
