@@ -130,8 +130,8 @@ fn watches_of_etcd_resume_and_reveal_data_loss() -> Outcome {
         "--rate=40",
     ]);
     assert_eq!(run.code, Some(1), "{run}");
-    let conflicts = run.results()["report"]["figures"]["conflicting-event"].as_u64();
-    assert!(conflicts > Some(0), "{run}");
+    let reused = run.results()["report"]["figures"]["old-revision"].as_u64();
+    assert!(reused > Some(0), "{run}");
     Ok(())
 }
 
