@@ -28,6 +28,7 @@ mod lab;
 mod maelstrom;
 #[cfg(target_os = "linux")]
 mod main_job;
+mod maintenance;
 #[cfg(target_os = "linux")]
 mod manual;
 #[cfg(target_os = "linux")]
@@ -86,6 +87,7 @@ fn main() -> std::process::ExitCode {
         signals::TESTS,
         blame::TESTS,
         campaign::TESTS,
+        maintenance::TESTS,
         extending::TESTS,
         faults::TESTS,
         maelstrom::TESTS,
