@@ -74,21 +74,18 @@ impl Files {
             Some(if below.is_empty() { ".".to_owned() } else { below.into_owned() })
         };
         let paths: Arc<[String]> = paths.into_iter().flatten().filter_map(relative).collect();
-        let failed = || Err(io::Error::from_raw_os_error(libc::EIO));
         let (files, later) = (self.clone(), Arc::clone(&paths));
-        self.tripwires
-            .pass((Side::Before, operation), &paths, move |goes_on| {
-                match if goes_on { work(&files) } else { failed() } {
-                    Err(error) => reply(Err(error)),
-                    done => {
-                        files
-                            .tripwires
-                            .pass((Side::After, operation), &later, move |goes_on| {
-                                reply(if goes_on { done } else { failed() });
-                            })
-                    }
-                }
-            });
+        let rest = move |goes_on| {
+            let failed = || Err(io::Error::from_raw_os_error(libc::EIO));
+            match if goes_on { work(&files) } else { failed() } {
+                Err(error) => reply(Err(error)),
+                // The kernel's caches must learn what was done, even if the node never does.
+                done => files
+                    .tripwires
+                    .pass((Side::After, operation), &later, |_| reply(done)),
+            }
+        };
+        self.tripwires.pass((Side::Before, operation), &paths, rest);
     }
 
     fn names(&self) -> MutexGuard<'_, Names> {

@@ -18,7 +18,7 @@ use crate::text::pattern::{file_class, matches_path};
 /// after keys has any number of them.
 const CLASSES_MAX: usize = 256;
 
-/// The rest of an operation. It fails if it is called with `false`.
+/// The rest of an operation. If it is called with `false`, it has no further effect.
 type Rest = Box<dyn FnOnce(bool) + Send>;
 
 #[derive(Default)]
@@ -139,7 +139,7 @@ impl Tripwires {
         state.wires.values().any(|wire| wire.held.is_some())
     }
 
-    /// Continues the held operations, or fails them without effect.
+    /// Continues the held operations, or gives up those that have not begun.
     pub fn release(&self, goes_on: bool) {
         let take = |wire: &mut Wire| wire.held.take();
         let held = Vec::from_iter(self.0.lock().wires.values_mut().filter_map(take));

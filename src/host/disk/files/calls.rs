@@ -325,7 +325,7 @@ impl Filesystem for Files {
         handle: FileHandle,
         offset: u64,
         data: &[u8],
-        _: WriteFlags,
+        flags: WriteFlags,
         _: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyWrite,
@@ -337,7 +337,10 @@ impl Filesystem for Files {
             files.unsynced().before_write(&file, offset, bytes.into())?;
             file.write_all_at(&data, offset)
         };
-        self.watched(Operation::Write, [self.path(ino)], write, move |written| {
+        // The node has made such a write through a memory map, and a kill cannot take it back.
+        let is_written_back = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
+        let paths = (!is_written_back).then(|| self.path(ino));
+        self.watched(Operation::Write, paths, write, move |written| {
             answer!(reply, written, |()| reply.written(bytes));
         });
     }
