@@ -224,6 +224,18 @@ function paintRate(on, { top, height }) {
   return [[highest < 10 ? highest.toPrecision(2) : Math.round(highest).toLocaleString("en"), top + 10]];
 }
 
+// Faults that overlap can share an outage, which is then drawn once.
+function outages() {
+  const merged = [];
+  const all = data.faults.map(({ away }) => away).filter(Boolean);
+  for (const [begin, end] of all.sort((a, b) => a[0] - b[0])) {
+    const last = merged.at(-1);
+    if (last && begin < last[1]) last[1] = Math.max(last[1], end);
+    else merged.push([begin, end]);
+  }
+  return merged;
+}
+
 function paintServed(on, { top, height }) {
   const [upper, tall] = [top + 5, height - 9];
   for (const { from, to, begin, end } of groupsInSight(0)) {
@@ -238,8 +250,8 @@ function paintServed(on, { top, height }) {
     on.fillStyle = colour.ok;
     on.fillRect(left, upper + tall * (1 - served), width, tall * served);
   }
-  for (const { away } of data.faults) {
-    const at = away && stripe({ begin: away[0], end: away[1] });
+  for (const away of outages()) {
+    const at = stripe({ begin: away[0], end: away[1] });
     if (!at || at[1] < 3) continue;
     on.fillStyle = colour.ink;
     on.fillRect(at[0], upper + tall / 2 - 1.5, at[1], 3);

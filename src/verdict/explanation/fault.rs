@@ -9,24 +9,41 @@ use crate::runner::faults::FaultRecord;
 use crate::topology::node::NodeId;
 
 /// The maximum number of faults to name in one sentence.
-const FAULTS_MAX: usize = 2;
+const FAULTS_MAX: usize = 3;
 /// The maximum length of a fault's description. Recorded histories may have very long ones.
 const FAULT_CHARS_MAX: usize = 160;
 
 impl Context<'_> {
-    /// Names the most relevant fault. Faults after `detected_ns` are irrelevant. Returns `None` if
-    /// the history lacks faults or timestamps.
+    /// Names the most relevant fault, and then the others from the finding's time. Faults after
+    /// `detected_ns` are irrelevant. Returns `None` if the history lacks faults or timestamps.
     pub(super) fn fault_sentence(
         &self,
         operations: &[Operation],
         detected_ns: Option<i64>,
     ) -> Option<String> {
-        let windows = &self.statistics.windows;
         let (begin, end) = whole_span(operations)?;
         let whole = (
             begin,
             detected_ns.map_or(end, |time| time.clamp(begin, end.max(begin))),
         );
+        let mut named = Vec::new();
+        let sentence = self.most_relevant(operations, whole, &mut named)?;
+        let windows = self.statistics.windows.iter();
+        let others = windows.filter(|it| overlaps(it, whole) && !named.contains(&it.fault));
+        Some(match list(others) {
+            Some(others) => format!("{sentence} Also between these calls: {others}."),
+            None => sentence,
+        })
+    }
+
+    /// Adds the faults that the sentence names to `named`.
+    fn most_relevant(
+        &self,
+        operations: &[Operation],
+        whole: (i64, i64),
+        named: &mut Vec<u64>,
+    ) -> Option<String> {
+        let windows = &self.statistics.windows;
         let wrong = || operations.iter().rev().filter(|op| op.wrong);
         let others = operations
             .iter()
@@ -38,6 +55,7 @@ impl Context<'_> {
                     .clone()
                     .unwrap_or_else(|| format!("the call \"{}\"", op.steps[0].0));
                 let (cut_off, time) = (self.cut_off(op, window), time(window));
+                named.push(window.fault);
                 return Some(format!("During {call}, {cut_off} (partition, {time})."));
             }
         }
@@ -48,6 +66,7 @@ impl Context<'_> {
             let Some(faults) = list(active.clone()) else {
                 continue;
             };
+            named.extend(active.clone().map(|window| window.fault));
             let note = active.find_map(|window| self.note(window, operations));
             return Some(format!(
                 "Fault at the time: {faults}.{}",
@@ -59,12 +78,14 @@ impl Context<'_> {
             let mut later = wrong().filter(|op| op.begin_ns > Some(window.begin));
             if let Some(op) = later.find(|op| self.isolates(window, op.node.as_deref())) {
                 let (cut_off, time) = (self.cut_off(op, window), time(window));
+                named.push(window.fault);
                 return Some(format!("Earlier, {cut_off} (partition, {time})."));
             }
         }
         let at = wrong().find_map(|op| op.begin_ns).unwrap_or(whole.0);
         let distance = |window: &&FaultWindow| window.begin.abs_diff(at);
         if let Some(window) = between.min_by_key(distance) {
+            named.push(window.fault);
             let note = self.note(window, operations).unwrap_or_default();
             return Some(format!(
                 "Fault between these calls: {}.{note}",

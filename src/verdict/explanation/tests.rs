@@ -31,6 +31,14 @@ fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
 }
 
 fn explained_with(begin_s: i64, end_s: i64, minority: usize, details: Json) -> Explanation {
+    explained_among((begin_s, end_s, minority), details, Vec::new())
+}
+
+fn explained_among(
+    (begin_s, end_s, minority): (i64, i64, usize),
+    details: Json,
+    others: Vec<FaultWindow>,
+) -> Explanation {
     let mut statistics = Collector::new().finish();
     statistics.leaders.push(Leader {
         node: "n1".into(),
@@ -43,6 +51,7 @@ fn explained_with(begin_s: i64, end_s: i64, minority: usize, details: Json) -> E
         begin: begin_s * SECOND,
         end: Some(end_s * SECOND),
     });
+    statistics.windows.extend(others);
     let record = FaultRecord {
         when: None,
         nodes: Vec::new(),
@@ -195,4 +204,26 @@ fn steps_on_other_keys_are_folded() {
     );
     let calls: Vec<&str> = steps.iter().map(|(call, _)| call.as_str()).collect();
     assert_eq!(calls, ["read key 12", "(2 steps on other keys)"]);
+}
+
+#[test]
+fn every_fault_between_the_calls_is_named() {
+    let kill = |fault: u64, begin_s: i64| FaultWindow {
+        fault,
+        family: "kill".into(),
+        what: format!("kill n{fault}"),
+        begin: begin_s * SECOND,
+        end: Some((begin_s + 1) * SECOND),
+    };
+    let text = explained_among(
+        (5, 8, 3),
+        Json::Null,
+        vec![kill(2, 3), kill(3, 4), kill(4, 9)],
+    )
+    .text;
+    let also = "Also between these calls: kill n2 (3.00–4.00 s); kill n3 (4.00–5.00 s).";
+    assert!(
+        text.contains(&format!("(partition, 5.00–8.00 s). {also}")),
+        "{text}"
+    );
 }
