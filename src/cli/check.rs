@@ -194,11 +194,9 @@ fn check(args: &CheckArgs, file: &Path, failures: &mut Vec<String>) -> Result<Ex
     let name = file.display().to_string();
     let mut request = args.request_for(file)?;
     if args.preview {
-        out!(
-            "{}",
-            fitted(&preview(&input::source(file, &name, None)?, request)?)
-        );
-        return Ok(Exit::Valid);
+        let (text, exit) = preview(&input::source(file, &name, None)?, request)?;
+        out!("{}", fitted(&text));
+        return Ok(exit);
     }
     let progress = Reading::begin(&name);
     request.on_violation = progress.on_violation();

@@ -8,6 +8,7 @@ use faultbench_checkers::{Op, OpType};
 
 use crate::report::explanation::write_table;
 use crate::report::layout::{Text, field, fields};
+use crate::verdict::Exit;
 use crate::verdict::analysis::{self, AnalysisError, Request, Source};
 use crate::verdict::explanation::operations;
 
@@ -15,7 +16,8 @@ use crate::verdict::explanation::operations;
 const EACH_MAX: usize = 2;
 const SHOWN_MAX: usize = 100;
 
-pub fn preview(source: &Source, mut request: Request) -> Result<Text, AnalysisError> {
+/// The exit code is that of a usage error if something would stop the check.
+pub fn preview(source: &Source, mut request: Request) -> Result<(Text, Exit), AnalysisError> {
     let (reading, problem) = match analysis::understand(source, &request) {
         // The operations show best why no model fits them.
         Err(error @ AnalysisError::Model { .. }) => {
@@ -34,7 +36,7 @@ pub fn preview(source: &Source, mut request: Request) -> Result<Text, AnalysisEr
     fields(&mut out, "read as", &understood.notes);
     out.copyable("layout", reading.layout.iter().map(|map| map.option()));
     fields(&mut out, "problem", problem.iter().map(ToString::to_string));
-    Ok(out)
+    Ok((out, problem.map_or(Exit::Valid, |_| Exit::Usage)))
 }
 
 /// The indices of the first completions of each function and outcome, with and without a value, and

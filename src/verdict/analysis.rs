@@ -389,24 +389,27 @@ pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, An
     };
     let alternatives = analysis.reading.understood.alternatives.iter();
     let mut alternatives = alternatives.filter(|other| other.is_stricter == is_stricter);
-    let reverses = |other: &&Alternative| {
-        let choices = analysis.reading.choices.with(&other.other);
-        let tried = reading::settle(source, request, choices)
-            .and_then(|(reading, fed)| finish(reading, fed?, (source, request), (start, false)));
-        tried.is_ok_and(|tried| tried.report.validity == opposite)
+    // An error means that the other reading does not fit the file.
+    let doubt = |rival: &Alternative| {
+        let choices = analysis.reading.choices.with(&rival.other);
+        let (reading, fed) = reading::settle(source, request, choices).ok()?;
+        let tried = finish(reading, fed.ok()?, (source, request), (start, false))
+            .ok()?
+            .report;
+        let is_open = is_stricter && tried.validity == Validity::Unknown && !tried.shows_nothing;
+        let result = if is_open { "undecided" } else { "a violation" };
+        let (this, other) = (&rival.this, &rival.other);
+        let [valid, not_valid] = if is_stricter { [this, other] } else { [other, this] };
+        (is_open || tried.validity == opposite).then(|| {
+            format!(
+                "the file does not say {}. It is valid with {valid}, and {result} with \
+                 {not_valid}; pass the one that is right",
+                rival.question
+            )
+        })
     };
-    if let Some(Alternative {
-        question,
-        this,
-        other,
-        ..
-    }) = alternatives.find(reverses)
-    {
-        let [valid, invalid] = if is_stricter { [this, other] } else { [other, this] };
-        analysis.report.withdraw(format!(
-            "the file does not say {question}. It is valid with {valid}, and a violation with \
-             {invalid}; pass the one that is right"
-        ));
+    if let Some(doubt) = alternatives.find_map(doubt) {
+        analysis.report.withdraw(doubt);
     }
     Ok(analysis)
 }
