@@ -48,8 +48,8 @@ impl Default for Headroom {
 }
 
 impl Headroom {
-    /// False if the machine is busy, or its state cannot be read.
-    pub fn has_room(&mut self) -> bool {
+    /// Whether a run can join those in progress. However busy the cores are, each can have one.
+    pub fn has_room(&mut self, running: usize) -> bool {
         if self.since.elapsed() >= SAMPLE {
             let before = std::mem::take(self).ticks;
             let idle = before.zip(self.ticks).map_or(0.0, |(before, now)| {
@@ -57,12 +57,13 @@ impl Headroom {
             });
             let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
             let kib = |field| memory_kib(&memory, field).unwrap_or_default() as f64;
-            if idle >= IDLE_MIN && kib("MemAvailable:") >= MEMORY_FREE_MIN * kib("MemTotal:") {
-                let cores = std::thread::available_parallelism().map_or(1, usize::from);
-                self.runs = (idle * cores as f64 / 4.0).ceil() as usize;
+            let cores = std::thread::available_parallelism().map_or(1, usize::from);
+            let has_memory = kib("MemAvailable:") >= MEMORY_FREE_MIN * kib("MemTotal:");
+            if has_memory && (idle >= IDLE_MIN || running < cores) {
+                self.runs = 1 + (idle * cores as f64 / 4.0) as usize;
             }
         }
-        self.runs > 0
+        self.runs > 0 || running == 0
     }
 
     pub fn note_start(&mut self) {

@@ -3,7 +3,7 @@
 
 mod page;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
@@ -12,6 +12,7 @@ use super::text::word;
 use crate::series::campaign::{Campaign, Combination, Finding, Strategy, is_decided};
 use crate::series::record::Record;
 use crate::targets::version::number;
+use crate::text::names::joined;
 use crate::text::shell::quote;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
@@ -147,6 +148,7 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
             .count();
         *workloads.entry(&combination.workload).or_default() += runs as u64;
     }
+    workloads.retain(|_, runs| *runs > 0);
     let events = [("elections", all.elections), ("restarts", all.restarts)];
     let counts = all
         .log_counts
@@ -208,13 +210,23 @@ fn notes(campaign: &Campaign) -> Vec<String> {
     let untried = points.all.len() - points.tried() - points.unreached();
     let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();
     let new = messages[3] - messages[2];
+    let workloads = campaign.combinations.iter().map(|it| it.workload.as_str());
+    let mut workloads = BTreeSet::from_iter(workloads.filter(|_| left > 0));
+    for tested in campaign
+        .combinations
+        .iter()
+        .filter(|it| it.runs.iter().any(is_decided))
+    {
+        workloads.remove(tested.workload.as_str());
+    }
     let reasons = [
+        joined(&Vec::from_iter(workloads)),
         (left > 0).then(|| counted(left, "single fault")),
         (untried > 0).then(|| counted(untried, "crash point")),
     ];
     let reasons = Vec::from_iter(reasons.into_iter().flatten());
     notes.push(if !reasons.is_empty() {
-        format!("Not tried: {}. Go on with --resume.", reasons.join(" and "))
+        format!("Not tried: {}. Go on with --resume.", reasons.join("; "))
     } else if 100 * new > GROWING_PERCENT * messages[3] {
         format!(
             "The last runs still brought {}, so more runs may reach more code.",

@@ -64,11 +64,9 @@ fn is_generated(word: &str) -> bool {
 
 /// What a log line has in common with other lines from the same statement.
 pub fn message(line: &str) -> String {
-    let json = line
-        .starts_with('{')
-        .then(|| serde_json::from_str(line).ok());
-    let json: serde_json::Value = json.flatten().unwrap_or_default();
-    let text = json["msg"].as_str().or(json["message"].as_str());
+    // The line may be cut off, so it is not parsed as JSON.
+    let field = |name: &str| line.split_once(name)?.1.split('"').next();
+    let text = field(r#""msg":""#).or_else(|| field(r#""message":""#));
     let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
     let words = text.unwrap_or(line).split(is_separator);
     let is_fixed = |word: &&str| {

@@ -278,8 +278,9 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
     if kinds.is_empty() {
         // A shrunk plan can have faults but no `--nemesis` setting.
         kinds.extend(facts.faults.iter().map(|fault| fault.family.to_owned()));
-        kinds.dedup();
     }
+    let mut named = BTreeSet::new();
+    kinds.retain(|kind| named.insert(kind.clone()));
     if kinds.is_empty() {
         let run = if exit == Exit::Safety { "in a run " } else { "" };
         return format!("{run}without faults{cut_short}");

@@ -352,8 +352,13 @@ impl Search<'_> {
 
 impl Source for Search<'_> {
     fn next(&mut self) -> Option<Job> {
-        let has_room = self.of.headroom.as_mut().is_none_or(Headroom::has_room);
-        if !has_room && !self.running.is_empty() {
+        let running = self.running.len();
+        if self
+            .of
+            .headroom
+            .as_mut()
+            .is_some_and(|it| !it.has_room(running))
+        {
             return None;
         }
         let attempt = self.due.pop_front().or_else(|| self.draw())?;
