@@ -2,7 +2,7 @@
 # The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12 and
 # root, and installs the other tools. A failed check does not stop the later ones.
 #
-#     ci/nightly.sh                    # all checks
+#     ci/nightly.sh                    # all checks but zoo
 #     ci/nightly.sh selftest slurm     # only these
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -104,6 +104,12 @@ check_probes() {
     fi
 }
 
+# Campaigns find the known bugs of released servers, and accuse no fixed version.
+check_zoo() {
+    use_release
+    ci/zoo.py
+}
+
 # The Kubernetes job matches the newest API schema.
 check_kubernetes() {
     install_packages etcd-server
@@ -128,6 +134,7 @@ check_slurm() {
 }
 
 if [ $# -eq 0 ]; then set -- "${checks[@]}"; fi
+checks+=(zoo)
 for check; do
     if [[ " ${checks[*]} " != *" $check "* ]]; then
         echo "usage: ci/nightly.sh [CHECK...], where CHECK is one of: ${checks[*]}" >&2

@@ -28,6 +28,7 @@ mod lab;
 mod maelstrom;
 #[cfg(target_os = "linux")]
 mod main_job;
+#[cfg(target_os = "linux")]
 mod maintenance;
 #[cfg(target_os = "linux")]
 mod manual;
@@ -54,6 +55,8 @@ mod starts;
 #[cfg(target_os = "linux")]
 mod trials;
 #[cfg(target_os = "linux")]
+mod triggers;
+#[cfg(target_os = "linux")]
 mod virtual_time;
 
 #[cfg(target_os = "linux")]
@@ -79,6 +82,7 @@ fn main() -> std::process::ExitCode {
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
         manual::TESTS,
+        triggers::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,

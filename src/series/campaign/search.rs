@@ -68,6 +68,8 @@ struct Attempt {
     id: RunId,
     is_repeat: bool,
     rounds: Option<Rounds>,
+    /// The failed combination from which it takes one crash.
+    part_of: Option<usize>,
 }
 
 struct Search<'a> {
@@ -256,6 +258,7 @@ impl Search<'_> {
             at,
             id: self.of.campaign.combinations[at].case.run_id(seed),
             is_repeat: false,
+            part_of: None,
             rounds,
         }
     }
@@ -298,6 +301,7 @@ impl Search<'_> {
                 seed,
             },
             is_repeat: true,
+            part_of: None,
             rounds: None,
         });
     }
@@ -336,8 +340,8 @@ impl Search<'_> {
         is_new
     }
 
-    /// Tries each crash of a failed run by itself, to find the one that matters.
-    fn separate(&mut self, rounds: &Rounds, results: &Results) {
+    /// Tries each crash of a failed run by itself, until one of them fails too.
+    fn separate(&mut self, at: usize, rounds: &Rounds, results: &Results) {
         let triggers = results.faults.iter().filter(|fault| fault.when.is_some());
         let fired = rounds
             .apart()
@@ -345,7 +349,8 @@ impl Search<'_> {
             .filter(|(_, fault)| fault.was_injected());
         for (alone, _) in fired.filter(|_| rounds.crashes.len() > 1) {
             let attempt = self.add(&alone.written(), None);
-            self.due.push_back(attempt);
+            let part_of = Some(at);
+            self.due.push_back(Attempt { part_of, ..attempt });
         }
     }
 }
@@ -361,7 +366,15 @@ impl Source for Search<'_> {
         {
             return None;
         }
-        let attempt = self.due.pop_front().or_else(|| self.draw())?;
+        // The parts of a run take turns, because one that fails makes the others needless.
+        let is_free = |due: &Attempt| {
+            let mut running = self.running.iter();
+            due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
+        };
+        let due = self.due.iter().position(is_free);
+        let attempt = due
+            .and_then(|at| self.due.remove(at))
+            .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let spec = (self.of.spec)(&attempt.id.args);
         let load = spec.as_ref().ok().and_then(|spec| spec.time_limit);
@@ -390,10 +403,13 @@ impl Source for Search<'_> {
         {
             self.repeat_if_thin(attempt.at, &run, results);
         }
+        if run.is_finding() && attempt.part_of.is_some() {
+            self.due.retain(|other| other.part_of != attempt.part_of);
+        }
         if self.learn(attempt.at, run.clone(), results, faults)
             && let Some((rounds, results)) = attempt.rounds.zip(results)
         {
-            self.separate(&rounds, results);
+            self.separate(attempt.at, &rounds, results);
         }
         let campaign = &mut *self.of.campaign;
         (self.of.watch)(campaign, &run)?;

@@ -214,3 +214,15 @@ fn calls_get_room_between_faults() {
     assert!(roomy.setting.time_limit_ms >= calls.last().unwrap() / 1000);
     assert_eq!(edit::with_room(&roomy), roomy);
 }
+
+#[test]
+fn a_trigger_gets_an_earlier_event_and_a_shorter_hold() {
+    let mut whole = generated(7, "set");
+    let when = r#"{"event": "sync:*", "nth": 32, "hold_ms": 40, "for_ms": 100}"#;
+    whole.faults[0].when = serde_json::from_str(when).unwrap();
+    let trigger = |plan: &Plan| plan.faults.iter().find_map(|fault| fault.when.clone());
+    let mut fails =
+        |plan: &Plan| Some(trigger(plan).is_some_and(|it| it.nth > 2 && it.hold_ms > 7));
+    let found = trigger(&smallest(&[whole], &mut fails).unwrap().plan).unwrap();
+    assert_eq!((found.nth, found.hold_ms), (4, 10));
+}

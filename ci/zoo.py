@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Measures which known bugs of released servers a campaign finds without hints.
+
+Runs `faultbench campaign TARGET --binary PROGRAM=PATH` on each server in zoo.toml, and prints a
+table. Fails if too few bugs are found, or if a campaign accuses a fixed version.
+
+    ci/zoo.py                       # every server, once
+    ci/zoo.py --tries 3 etcd-3.5.1  # only this one, three times
+    ci/zoo.py --tries 0             # the table of the campaigns that are there
+"""
+
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+import tomllib
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+SECONDS_MAX = 15 * 60
+
+Json = dict[str, Any]
+
+
+def run_campaign(server: Json, installed: Path, into: Path) -> None:
+    """Runs one campaign in a new directory, and records its exit code and its times."""
+    into.mkdir(parents=True)
+    binary = f"{server['program']}={installed / server['name'] / server['path']}"
+    command = ["timeout", str(SECONDS_MAX), "faultbench", "campaign", server["target"], "--binary", binary]
+    print(f"{into}: {' '.join(command[2:])}", flush=True)
+    start = time.monotonic()
+    with (into / "output.txt").open("w") as output:
+        child = subprocess.Popen(command, cwd=into, stdout=output, stderr=output)
+        _, status, usage = os.wait4(child.pid, 0)
+    ended = {
+        "exit": os.waitstatus_to_exitcode(status),
+        "seconds": time.monotonic() - start,
+        "cpu_seconds": usage.ru_utime + usage.ru_stime,
+    }
+    (into / "ended.json").write_text(json.dumps(ended))
+
+
+def finished_campaigns(server: Json, store: Path) -> list[Json]:
+    campaigns = []
+    for ended in sorted((store / server["name"]).glob("*/ended.json")):
+        report = ended.parent / "store/gate" / f"campaign-{server['target']}" / "report.json"
+        findings = json.loads(report.read_text())["findings"] if report.exists() else []
+        campaigns.append({**json.loads(ended.read_text()), "findings": findings})
+    return campaigns
+
+
+def sightings(bug: Json, campaign: Json) -> list[Json]:
+    """The failed runs that have the bug's symptom and its circumstances."""
+    return [
+        run
+        for finding in campaign["findings"]
+        for run in finding["runs"]
+        if re.search(bug["symptom"], f"{finding['signature']} {run['text']}", re.DOTALL)
+        and re.search(bug.get("command", ""), run["command"])
+    ]
+
+
+def plan_size(run: Json) -> tuple[int, int]:
+    """The numbers of faults and calls in the run's smallest plan."""
+    smallest = Path(run["dir"]) / "smallest.json"
+    plan = json.loads((smallest if smallest.exists() else smallest.with_name("plan.json")).read_text())
+    return len(plan["faults"]), len(plan["ops"])
+
+
+def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
+    """The bug's row of the table, and whether at least two of three campaigns found the bug."""
+    minutes, sizes = [], []
+    for campaign in campaigns:
+        if runs := sightings(bug, campaign):
+            share = min(run["found_after_s"] for run in runs) / campaign["seconds"]
+            minutes.append(f"{share * campaign['cpu_seconds'] / 60:.1f}")
+            sizes += [plan_size(run) for run in runs]
+    plan = "faults: {}, calls: {}".format(*min(sizes)) if sizes else ""
+    cells = [bug["name"], server["name"], f"{len(minutes)} of {len(campaigns)}", ", ".join(minutes), plan]
+    return f"| {' | '.join(cells)} |", 3 * len(minutes) >= 2 * len(campaigns)
+
+
+def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
+    """Prints the table, and returns what is wrong."""
+    problems, missed = [], []
+    print("\n| bug | server | found in | CPU minutes to find it | smallest plan |\n|---|---|---|---|---|")
+    for server in servers:
+        campaigns = finished_campaigns(server, store)
+        if not campaigns:
+            problems.append(f"{server['name']} has no finished campaign")
+            continue
+        for bug in server.get("bug", []):
+            text, is_found = row(bug, server, campaigns)
+            print(text)
+            if not is_found and bug.get("counts", True):
+                missed.append(bug["name"])
+        for campaign in campaigns if server.get("fixed") else []:
+            known = [run for bug in server.get("bug", []) for run in sightings(bug, campaign)]
+            new = [it["signature"] for it in campaign["findings"] if any(r not in known for r in it["runs"])]
+            if new or campaign["exit"] != 0 and not known:
+                problems.append(f"{server['name']} is fixed, but exited with {campaign['exit']}: {new}")
+    print(f"\nmissed: {', '.join(missed) or 'none'}")
+    if len(missed) > zoo["misses-allowed"]:
+        problems.append(f"at most {zoo['misses-allowed']} bugs may be missed")
+    return problems
+
+
+def main() -> None:
+    zoo = tomllib.loads((HERE / "zoo.toml").read_text())
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("servers", nargs="*", metavar="SERVER", help="names from zoo.toml [default: all]")
+    parser.add_argument("--tries", type=int, default=1, help="new campaigns for each server")
+    parser.add_argument("--installed", type=Path, default=HERE.parent / "target/zoo", help="for the servers")
+    parser.add_argument("--store", type=Path, default=HERE.parent / "store/zoo", help="for the campaigns")
+    args = parser.parse_args()
+    known = {server["name"]: server for server in zoo["server"]}
+    if unknown := [name for name in args.servers if name not in known]:
+        parser.error(f"there is no server {unknown[0]}; choose from {', '.join(known)}")
+    servers = [known[name] for name in args.servers or known]
+    installed = args.installed.resolve()
+    for server in servers * args.tries:
+        # A server that cannot be installed is reported below.
+        if subprocess.run([HERE / "zoo-install.sh", installed, server["name"]], check=False).returncode == 0:
+            run_campaign(server, installed, args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S"))
+    if problems := judge(zoo, servers, args.store):
+        sys.exit("\n".join(problems))
+
+
+if __name__ == "__main__":
+    main()

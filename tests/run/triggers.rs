@@ -1,0 +1,195 @@
+//! Tests faults that wait for events, the crash points that are made of them, and failures in logs.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::lab::{Ended, Lab};
+use crate::real::lab;
+use crate::trials::{Outcome, Test, skip, tests};
+
+pub const TESTS: &[Test] = tests![
+    crash_points_find_a_flaw_and_clear_the_correct_store,
+    a_held_write_shows_an_early_answer,
+    a_held_write_repeats_in_virtual_time,
+    a_trigger_that_never_fires_names_the_files_and_fails_coverage,
+    a_node_is_killed_in_its_first_start,
+    faults_follow_log_lines_and_elections,
+    a_failure_in_a_log_fails_the_run,
+];
+
+const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/store.toml");
+const HELD_WRITE: &str = "--schedule=kill when write:log #3 hold 300ms for 100ms";
+
+fn run_store(lab: &Lab, more: &[&str]) -> Ended {
+    let args = [
+        "--target",
+        STORE,
+        "--workload=set",
+        "--time-limit=4s",
+        "--op-timeout=5s",
+    ];
+    lab.run(&[&args, more].concat())
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let campaign = |more: &[&str]| {
+        let args = [
+            "campaign",
+            STORE,
+            "--only=crash-points",
+            "--no-shrink",
+            "--jobs=3",
+            "--json",
+        ];
+        lab.faultbench(&[&args, more].concat())
+    };
+    let flawed = campaign(&["--with=flaw=early-truncate"]);
+    assert_eq!(flawed.code, Some(1), "{flawed}");
+    let finding = &flawed.json()["findings"][0];
+    assert_eq!(finding["signature"], "lost", "{flawed}");
+    let plan = format!("{}/plan.json", text(&finding["runs"][0]["dir"]));
+    assert!(
+        fs::read_to_string(plan).unwrap().contains("\"when\""),
+        "{flawed}"
+    );
+
+    let correct = campaign(&[]);
+    assert_eq!(correct.code, Some(0), "{correct}");
+    let points = correct.json()["crash_points"].clone();
+    let is_tried =
+        |point: &Value| point["event"] == "before rename:./snapshot.new" && point["crashes"] != 0;
+    assert!(points.as_array().unwrap().iter().any(is_tried), "{correct}");
+
+    let count = |ended: &Ended| ended.json()["combinations"].as_array().unwrap().len();
+    let resumed = campaign(&["--resume"]);
+    assert_eq!(
+        (resumed.code, count(&resumed)),
+        (Some(0), count(&correct)),
+        "{resumed}"
+    );
+    Ok(())
+}
+
+fn a_held_write_shows_an_early_answer() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let flawed = run_store(&lab, &["--with=flaw=early-answer", HELD_WRITE]);
+    assert_eq!(flawed.code, Some(1), "{flawed}");
+    assert!(
+        flawed.stdout.contains("kill n1, before write of log"),
+        "{flawed}"
+    );
+    let correct = run_store(&lab, &[HELD_WRITE]).results();
+    assert_eq!(correct["verdict"]["safety"], "valid", "{correct}");
+    assert_eq!(correct["faults"][0]["evidence"]["state"], "installed");
+    // The write has taken effect, and the restarted node must find its file as the kernel does.
+    let after =
+        "--schedule=kill when after write:log #3 for 100ms; kill when after rename:* for 100ms";
+    let late = run_store(&lab, &["--with=flaw=early-answer", after]).results();
+    assert_eq!(
+        late["verdict"]["liveness"]["problems"],
+        serde_json::json!([]),
+        "{late}"
+    );
+    Ok(())
+}
+
+fn a_held_write_repeats_in_virtual_time() -> Outcome {
+    faultbench::execute::virtual_time::kernel().or_else(skip)?;
+    let lab = lab(&["python3"])?;
+    let run = run_store(
+        &lab,
+        &[
+            "--with=flaw=early-answer",
+            HELD_WRITE,
+            "--virtual",
+            "--twice",
+            "--rate=30",
+        ],
+    );
+    assert_eq!(run.code, Some(1), "{run}");
+    assert_eq!(run.results()["virtual_time"]["repeatable"], true, "{run}");
+    Ok(())
+}
+
+fn a_trigger_that_never_fires_names_the_files_and_fails_coverage() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let run = run_store(
+        &lab,
+        &["--schedule=kill at 2s for 100ms; kill when sync:*.wal"],
+    );
+    assert_eq!(run.code, Some(4), "{run}");
+    assert!(run.stdout.contains("`sync` was seen for ./log"), "{run}");
+    let simulated = lab.faultbench(&["sim", "--schedule=kill when sync:*"]);
+    assert_eq!(simulated.code, Some(254), "{simulated}");
+    assert!(
+        simulated.stderr.contains("needs a local cluster"),
+        "{simulated}"
+    );
+    Ok(())
+}
+
+fn a_node_is_killed_in_its_first_start() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let schedule = "--schedule=kill when after create:log at start-up for 100ms";
+    let results = run_store(&lab, &[schedule]).results();
+    assert_eq!(results["verdict"]["safety"], "valid", "{results}");
+    assert_eq!(
+        results["faults"][0]["what"],
+        "kill n1, after create of log, at start-up"
+    );
+
+    let file = fs::read_to_string(STORE).unwrap();
+    let file = file.replace(
+        "[\"python3\"",
+        "[\"sh\", \"-ec\", \"mkdir lock; rmdir lock; exec sleep 99\"",
+    );
+    fs::write(lab.path("locked.toml"), file).unwrap();
+    let schedule = "--schedule=kill when after create:lock at start-up for 100ms";
+    let run = lab.run(&["--target=locked.toml", "--workload=set", schedule]);
+    assert_eq!(run.code, Some(3), "{run}");
+    assert!(run.stdout.contains("exited unexpectedly"), "{run}");
+    Ok(())
+}
+
+fn faults_follow_log_lines_and_elections() -> Outcome {
+    let lab = lab(&["etcd"])?;
+    let run = lab.run(&[
+        "--target=etcd",
+        "--workload=register",
+        "--time-limit=15s",
+        "--rate=20",
+        "--schedule=kill:leader at 1s for 14s; pause on same when leader for 100ms; \
+         delay=1ms on same when log:'became leader at term' for 2s",
+    ]);
+    let faults = &run.results()["faults"];
+    for (fault, event) in [(0, "after its election"), (1, "after the log line")] {
+        assert!(text(&faults[fault]["what"]).contains(event), "{run}");
+        assert_eq!(faults[fault]["nodes"].as_array().unwrap().len(), 1, "{run}");
+    }
+    Ok(())
+}
+
+fn a_failure_in_a_log_fails_the_run() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let run = |line: &str, patterns: &str| {
+        let dir = STORE.trim_end_matches("/store.toml");
+        let file = fs::read_to_string(STORE).unwrap().replace("{dir}", dir);
+        let command =
+            format!("[\"sh\", \"-c\", \"echo '{line}'; exec python3 \\\"$@\\\"\", \"sh\"");
+        let file = file.replace("[\"python3\"", &command) + "[log]\n" + patterns;
+        fs::write(lab.path("noisy.toml"), file).unwrap();
+        let run = lab.run(&["--target=noisy.toml", "--workload=set", "--time-limit=1s"]);
+        run.results()["verdict"]["liveness"]["problems"].to_string()
+    };
+    let report = "ERROR: AddressSanitizer: heap-use-after-free";
+    assert!(run(report, "").contains(report));
+    assert_eq!(run(report, "harmless = ['heap-*-free']"), "[]");
+    assert!(run("checksum 7 is wrong", "failures = ['checksum * is wrong']").contains("is wrong"));
+    Ok(())
+}
