@@ -4,6 +4,7 @@
 //! target. Faults have the same syntax in `--nemesis`, schedules and plans. A fault acts only
 //! through a [`Testbed`] and never touches processes or packets directly.
 
+mod arming;
 pub mod choice;
 mod clock;
 mod corrupt_file;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::consistency::{Model, ModelSet};
 use faultbench_checkers::registry::{Judged, Words};
+use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
 use crate::host::machine;
@@ -19,7 +20,7 @@ use crate::verdict::explanation::Context;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
-use crate::verdict::{self, VerdictInputs, asked, clients, coverage, judge};
+use crate::verdict::{self, Verdict, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
 #[derive(Serialize, Deserialize)]
@@ -88,19 +89,7 @@ impl FinishedRun {
             Some(a) => (Some(a.report), Some(a.statistics), a.warnings),
             None => (None, None, Vec::new()),
         };
-        warnings.extend(clients::warnings(&setting, &self.facts));
-        if verdict.exit() != verdict::Exit::Safety {
-            warnings.extend(asked::warnings(&setting, &self.facts));
-            warnings.extend(statistics.as_ref().and_then(coverage::unfelt));
-        } else {
-            warnings.extend(sentence::caveats(&setting, &self.facts));
-        }
-        if matches!(
-            verdict.exit(),
-            verdict::Exit::Safety | verdict::Exit::Liveness
-        ) {
-            warnings.extend(sentence::erased_majority(&setting, &self.facts));
-        }
+        warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
@@ -126,6 +115,28 @@ impl FinishedRun {
         };
         results.sentence += &sentence::evidence(&results);
         results
+    }
+
+    fn warnings(
+        &self,
+        setting: &Setting,
+        verdict: &Verdict,
+        statistics: Option<&Statistics>,
+    ) -> Vec<String> {
+        let mut warnings = clients::warnings(setting, &self.facts);
+        if verdict.exit() != verdict::Exit::Safety {
+            warnings.extend(asked::warnings(setting, &self.facts));
+            warnings.extend(statistics.and_then(coverage::unfelt));
+        } else {
+            warnings.extend(sentence::caveats(setting, &self.facts));
+        }
+        if matches!(
+            verdict.exit(),
+            verdict::Exit::Safety | verdict::Exit::Liveness
+        ) {
+            warnings.extend(sentence::erased_majority(setting, &self.facts));
+        }
+        warnings
     }
 
     /// Returns `None` if the store did not start or the client was broken.

@@ -1,11 +1,11 @@
 //! `faultbench campaign`: tests a target for a fixed time and writes one report.
 
-use std::fs;
+mod files;
+
 use std::path::Path;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use serde::Deserialize;
 
 use super::options::PlanSource;
 use super::series::OutputOptions;
@@ -20,17 +20,16 @@ use crate::series::gate::seeds::SeedList;
 use crate::series::journal::Records;
 use crate::series::spec::RunSpec;
 use crate::series::{Ending, JOBS_MAX, Series};
-use crate::targets::{self, description::ClientKind};
+use crate::targets;
+use crate::targets::description::{ClientKind, Description};
 use crate::text::names;
 use crate::verdict::Exit;
-use crate::verdict::run_dir::{RunDir, cannot_write};
+use crate::verdict::run_dir::RunDir;
+use files::{PAGE, drawn_earlier, save};
 
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
-const PAGE: &str = "report.html";
-/// What `--json` prints, from which a campaign is resumed.
-const RESULTS: &str = "report.json";
 const SEEDS: [u64; 3] = [1, 2, 3];
 /// Most runs wait most of the time.
 const RUNS_PER_CORE_MAX: usize = 5;
@@ -123,12 +122,6 @@ enum Only {
     CrashPoints,
 }
 
-/// The part of `RESULTS` that a campaign goes on from.
-#[derive(Deserialize)]
-struct Earlier {
-    combinations: Vec<Combination>,
-}
-
 pub fn main(args: &CampaignArgs) -> CommandResult {
     let (options, output) = (
         args.output.options(progress::bar_on_terminal),
@@ -181,22 +174,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         shrinks: !args.no_shrink,
     };
     let ending = exploration.carry_out(&mut series, &earlier, drawn)?;
-    if ending == Ending::Interrupted {
-        campaign.is_interrupted = true;
-        let note = "Stopped: interrupted. Continue with --resume.";
-        campaign.notes.insert(note.to_owned());
-    } else if !args.no_shrink {
-        args.shrink(&mut campaign, &series);
-    }
-    if let Some(untested) = names::joined(&campaign.untested()) {
-        let advice = match ending {
-            Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
-            _ => "",
-        };
-        campaign
-            .notes
-            .insert(format!("Not tested: {untested}.{advice}"));
-    }
+    args.conclude(&mut campaign, ending, &series);
     save(&campaign, &folder).map_err(Failure::harness)?;
     super::print_either(&campaign, output.json, |campaign| {
         report::text(campaign, &folder.path().join(PAGE))
@@ -206,34 +184,6 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
 
 fn spec(args: &[String]) -> Result<RunSpec, Failure> {
     PlanSource::parse(args)?.spec()
-}
-
-/// Writes the page and the results. A campaign that is killed leaves the previous ones.
-fn save(campaign: &Campaign, folder: &Folder) -> Result<(), String> {
-    let json = serde_json::to_string(campaign).map_err(|error| error.to_string())?;
-    for (name, text) in [(PAGE, report::page(campaign)), (RESULTS, json)] {
-        let file = folder.path().join(name);
-        let new = file.with_extension("half");
-        let written = fs::write(&new, text).and_then(|()| fs::rename(&new, &file));
-        written.map_err(|error| cannot_write(&file, &error))?;
-    }
-    Ok(())
-}
-
-/// The combinations of the previous campaign. Older versions kept only a journal of single faults.
-fn drawn_earlier(folder: &Folder) -> Result<Vec<Combination>, Failure> {
-    let file = folder.path().join(RESULTS);
-    if !file.exists() {
-        return Ok(Vec::new());
-    }
-    let text = fs::read(&file).map_err(|error| matrix::broken(folder, error))?;
-    let earlier: Earlier = serde_json::from_slice(&text).map_err(|error| {
-        let file = file.display();
-        Failure::usage(format!(
-            "{file}: {error}; expected a campaign's results; omit --resume to start again"
-        ))
-    })?;
-    Ok(earlier.combinations)
 }
 
 impl CampaignArgs {
@@ -280,9 +230,8 @@ impl CampaignArgs {
         Ok(strategies)
     }
 
-    /// Plans the single faults that the target supports. Fails if there are none.
-    fn campaign(&self) -> Result<(Campaign, Space), Failure> {
-        let target = targets::describe(&self.target).map_err(Failure::usage)?;
+    /// The arguments that all runs share.
+    fn common(&self, target: &Description) -> Vec<String> {
         let mut common = vec![format!("--target={}", self.target)];
         common.extend(self.with.iter().map(|pair| format!("--with={pair}")));
         common.extend(self.binary.iter().map(|pair| format!("--binary={pair}")));
@@ -291,6 +240,13 @@ impl CampaignArgs {
         if matches!(target.client, ClientKind::Command(_)) && !has_timeout {
             common.push(format!("--op-timeout={PROGRAM_OP_TIMEOUT}"));
         }
+        common
+    }
+
+    /// Plans the single faults that the target supports. Fails if there are none.
+    fn campaign(&self) -> Result<(Campaign, Space), Failure> {
+        let target = targets::describe(&self.target).map_err(Failure::usage)?;
+        let common = self.common(&target);
         let given = spec(&common)?;
         let fixed = Vec::from_iter(given.options.keys().map(String::as_str));
         let mut all = Matrix::of(&target, &fixed);
@@ -352,6 +308,26 @@ impl CampaignArgs {
             excluded: Vec::new(),
         };
         Ok((campaign, space))
+    }
+
+    /// Shrinks the findings, and notes what is missing.
+    fn conclude(&self, campaign: &mut Campaign, ending: Ending, series: &Series) {
+        if ending == Ending::Interrupted {
+            campaign.is_interrupted = true;
+            let note = "Stopped: interrupted. Continue with --resume.";
+            campaign.notes.insert(note.to_owned());
+        } else if !self.no_shrink {
+            self.shrink(campaign, series);
+        }
+        if let Some(untested) = names::joined(&campaign.untested()) {
+            let advice = match ending {
+                Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
+                _ => "",
+            };
+            campaign
+                .notes
+                .insert(format!("Not tested: {untested}.{advice}"));
+        }
     }
 
     /// Divides the remaining time among the findings.

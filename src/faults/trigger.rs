@@ -6,18 +6,15 @@
 
 use std::fmt;
 use std::str::FromStr;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use super::testbed::Testbed;
 use crate::text::names::{self, same};
 use crate::topology::node::{NodeId, names};
 
 /// A longer hold is a stalled disk, which `disk:slow` and `pause` cover.
 pub const HOLD_MS_MAX: u64 = 10_000;
-const LEADER_POLL: Duration = Duration::from_millis(20);
 
 /// What a fault waits for, and how long it lasts after that.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,20 +112,6 @@ pub struct Fired {
 pub type Armed<'a> = BoxFuture<'a, Fired>;
 
 impl Trigger {
-    /// Starts to watch the nodes. `named` are the nodes of the fault.
-    pub fn arm<'a>(&self, testbed: &'a dyn Testbed, named: &[NodeId]) -> Result<Armed<'a>, String> {
-        let nodes = match (&self.of[..], named) {
-            ([], []) => testbed.topology().nodes().collect(),
-            ([], nodes) | (nodes, _) => nodes.to_vec(),
-        };
-        match &self.event {
-            Event::File(event) => testbed.events()?.on_file(&nodes, event, self.nth),
-            Event::Log(pattern) => Ok(testbed.events()?.on_log(&nodes, pattern, self.nth)),
-            // A fault on one node is usually meant to follow any election.
-            Event::Leader => Ok(Box::pin(new_leader(testbed, self.of.clone(), self.nth))),
-        }
-    }
-
     /// Fails if the trigger could never fire.
     pub fn check(&self) -> Result<(), String> {
         if self.nth == 0 {
@@ -148,23 +131,6 @@ impl Trigger {
             (self.nth > 1).then_some(earlier),
             (self.hold_ms > 0).then_some(shorter),
         ]
-    }
-}
-
-/// Waits until the leadership has gone to one of the nodes `nth` times. No nodes means any node.
-async fn new_leader(testbed: &dyn Testbed, nodes: Vec<NodeId>, mut nth: u32) -> Fired {
-    let mut last = testbed.leader().await;
-    loop {
-        tokio::time::sleep(LEADER_POLL).await;
-        let Some(node) = testbed.leader().await.filter(|now| last != Some(*now)) else {
-            continue;
-        };
-        last = Some(node);
-        nth -= u32::from(nodes.is_empty() || nodes.contains(&node));
-        if nth == 0 {
-            let (event, held) = ("after its election".to_owned(), None);
-            return Fired { node, event, held };
-        }
     }
 }
 

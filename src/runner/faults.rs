@@ -133,56 +133,10 @@ async fn run_fault(
         }
     };
     match injection {
-        Ok(Active {
-            selected,
-            injected,
-            what,
-        }) => {
-            context.answers.note_fault();
+        Ok(active) => {
             let lasts = |trigger: &Trigger| Instant::now() + Duration::from_millis(trigger.for_ms);
             let end = planned.when.as_ref().map_or(end, lasts);
-            record.what = what;
-            record.nodes.clone_from(&selected.nodes);
-            record.minority_side = minority_side(testbed.as_ref());
-            record.stopped = injected.silenced();
-            let away = match planned.fault.action.outage() {
-                Outage::Nothing => Vec::new(),
-                Outage::Nodes => selected.nodes.clone(),
-                Outage::Links => record.minority_side.clone(),
-            };
-            past.lock().note_begin(&away);
-            if let Ok(events) = testbed.events() {
-                events.begin_activity(&selected.nodes, record.family);
-            }
-            let begin = note(context, &record, "begin");
-            record.begin_ns = Some(begin);
-            let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
-            let began = hooks(Moment::Begin).await;
-            context.stop.sleep_until(end).await;
-            let mut silenced = if testbed.clients_keep_to_their_node() {
-                record.stopped.clone()
-            } else {
-                Vec::new()
-            };
-            silenced.retain(|node| context.answers.any_since(*node, begin));
-            record.evidence = injected.heal().await;
-            past.lock().note_end(&away);
-            if let Ok(events) = testbed.events() {
-                events.end_activity(&selected.nodes, record.family, !away.is_empty());
-            }
-            if !silenced.is_empty() {
-                record.evidence = contradicted(&silenced, &record.evidence);
-            }
-            let (doubt, ended) = (testbed.take_doubt(), hooks(Moment::End).await);
-            if let Err(problem) = &ended {
-                let problem = format!("the end of fault {} was not shown: {problem}", record.id);
-                context.ends_failed.lock().push(problem);
-            }
-            let is_healed = !matches!(record.evidence, Evidence::Unhealed { .. });
-            if let Some(reason) = began.and(ended).err().or(doubt).filter(|_| is_healed) {
-                record.evidence = Evidence::Indeterminate { reason };
-            }
-            record.end_ns = Some(note(context, &record, "end"));
+            keep_until(context, testbed, (planned, &mut record), active, end, past).await;
         }
         Err(reason) => {
             record.evidence = Evidence::Skipped { reason };
@@ -190,6 +144,65 @@ async fn run_fault(
         }
     }
     Some(record)
+}
+
+/// Records the start of a fault, waits until its end, heals it, and records the evidence.
+async fn keep_until(
+    context: &RunContext,
+    testbed: &Arc<dyn Testbed>,
+    (planned, record): (&PlannedFault, &mut FaultRecord),
+    active: Active,
+    end: Instant,
+    past: &Mutex<Past>,
+) {
+    let Active {
+        selected,
+        injected,
+        what,
+    } = active;
+    context.answers.note_fault();
+    record.what = what;
+    record.nodes.clone_from(&selected.nodes);
+    record.minority_side = minority_side(testbed.as_ref());
+    record.stopped = injected.silenced();
+    let away = match planned.fault.action.outage() {
+        Outage::Nothing => Vec::new(),
+        Outage::Nodes => selected.nodes.clone(),
+        Outage::Links => record.minority_side.clone(),
+    };
+    past.lock().note_begin(&away);
+    if let Ok(events) = testbed.events() {
+        events.begin_activity(&selected.nodes, record.family);
+    }
+    let begin = note(context, record, "begin");
+    record.begin_ns = Some(begin);
+    let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
+    let began = hooks(Moment::Begin).await;
+    context.stop.sleep_until(end).await;
+    let mut silenced = if testbed.clients_keep_to_their_node() {
+        record.stopped.clone()
+    } else {
+        Vec::new()
+    };
+    silenced.retain(|node| context.answers.any_since(*node, begin));
+    record.evidence = injected.heal().await;
+    past.lock().note_end(&away);
+    if let Ok(events) = testbed.events() {
+        events.end_activity(&selected.nodes, record.family, !away.is_empty());
+    }
+    if !silenced.is_empty() {
+        record.evidence = contradicted(&silenced, &record.evidence);
+    }
+    let (doubt, ended) = (testbed.take_doubt(), hooks(Moment::End).await);
+    if let Err(problem) = &ended {
+        let problem = format!("the end of fault {} was not shown: {problem}", record.id);
+        context.ends_failed.lock().push(problem);
+    }
+    let is_healed = !matches!(record.evidence, Evidence::Unhealed { .. });
+    if let Some(reason) = began.and(ended).err().or(doubt).filter(|_| is_healed) {
+        record.evidence = Evidence::Indeterminate { reason };
+    }
+    record.end_ns = Some(note(context, record, "end"));
 }
 
 /// Downgrades a fault's evidence because supposedly stopped nodes still responded.

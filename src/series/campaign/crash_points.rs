@@ -6,7 +6,7 @@
 
 mod rounds;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -253,6 +253,15 @@ impl CrashPoints {
     fn add(&mut self, space: &Space, results: &Results, is_plain: bool) {
         let alone = results.setting.nodes == 1;
         let has_power = !power_cuts(space).is_empty();
+        // A file that is created and removed without ever being filled is tried in one activity.
+        let is_marker = |files: &str| {
+            let all = results
+                .file_operations
+                .iter()
+                .filter(|it| it.files == files);
+            let operations = BTreeSet::from_iter(all.map(|it| it.operation));
+            operations == [Operation::Create, Operation::Remove].into()
+        };
         for seen in &results.file_operations {
             let Some(may_cut_power) = rounds::may_cut_power(space, &seen.during) else {
                 continue;
@@ -266,6 +275,12 @@ impl CrashPoints {
                     pattern,
                 });
                 let power = power && has_power && may_cut_power;
+                let is_twin = |it: &CrashPoint| {
+                    (it.alone, &it.event) == (alone, &event) && it.during != seen.during
+                };
+                if is_marker(&seen.files) && self.all.iter().any(is_twin) {
+                    continue;
+                }
                 let key = (alone, &seen.during, &event, power);
                 let known = self
                     .all
