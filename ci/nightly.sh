@@ -2,7 +2,7 @@
 # The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12 and
 # root, and installs the other tools. A failed check does not stop the later ones.
 #
-#     ci/nightly.sh                    # all checks but zoo
+#     ci/nightly.sh                    # all checks but campaigns and zoo
 #     ci/nightly.sh selftest slurm     # only these
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -110,6 +110,15 @@ check_zoo() {
     ci/zoo.py
 }
 
+# Campaigns find the planted bugs without their conditions, and accuse no correct store.
+check_campaigns() {
+    use_release
+    for store in raft primary-replica causal quorum cached; do
+        faultbench campaign $store --time-limit 5m --quiet --store store/campaigns
+    done
+    ci/planted.py
+}
+
 # The Kubernetes job matches the newest API schema.
 check_kubernetes() {
     install_packages etcd-server
@@ -134,7 +143,7 @@ check_slurm() {
 }
 
 if [ $# -eq 0 ]; then set -- "${checks[@]}"; fi
-checks+=(zoo)
+checks+=(campaigns zoo)
 for check; do
     if [[ " ${checks[*]} " != *" $check "* ]]; then
         echo "usage: ci/nightly.sh [CHECK...], where CHECK is one of: ${checks[*]}" >&2

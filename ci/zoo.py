@@ -100,6 +100,9 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
                 missed.append(bug["name"])
         for campaign in campaigns if server.get("fixed") else []:
             known = [run for bug in server.get("bug", []) for run in sightings(bug, campaign)]
+            # A cluster that is killed while it is first set up has no data to lose.
+            runs = [run for finding in campaign["findings"] for run in finding["runs"]]
+            known += [run for run in runs if " at start-up" in run["command"]]
             new = [it["signature"] for it in campaign["findings"] if any(r not in known for r in it["runs"])]
             if new or campaign["exit"] != 0 and not known:
                 problems.append(f"{server['name']} is fixed, but exited with {campaign['exit']}: {new}")

@@ -11,6 +11,11 @@ permissions:
 
 jobs:
   checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The empty entry stands for all other checks.
+        checks: ["", campaigns, zoo]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # The script installs Debian's packages, and the tests create namespaces.
@@ -22,10 +27,13 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Allow plain users to create namespaces
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - run: ci/nightly.sh
+      - name: Install micromamba, which fetches old versions of PostgreSQL
+        if: matrix.checks == 'zoo'
+        uses: mamba-org/setup-micromamba@v2
+      - run: ci/nightly.sh ${{ matrix.checks }}
       - name: Keep the unexpected runs
         if: failure()
         uses: actions/upload-artifact@v6
         with:
-          name: store
+          name: store-${{ strategy.job-index }}
           path: store

@@ -91,6 +91,10 @@ pub struct CampaignArgs {
     #[arg(long, value_name = "SEEDS")]
     seeds: Option<SeedList>,
 
+    /// End the search at the first finding
+    #[arg(long)]
+    until_fails: bool,
+
     /// Do not shrink the findings
     #[arg(long)]
     no_shrink: bool,
@@ -161,6 +165,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         strategies: &strategies,
         seeds: args.seeds(),
         is_endless: args.seeds.is_none() && args.only != [Only::CrashPoints],
+        until_fails: args.until_fails,
         spec: &|args| spec(args).map_err(|failure| failure.message),
         watch: &mut |campaign, run| {
             if !output.quiet {
@@ -253,6 +258,7 @@ impl CampaignArgs {
         all.rate_per_s = self.rate;
         if !self.workload.is_empty() {
             all.workloads.clone_from(&self.workload);
+            all.weak_workloads.clear();
         }
         if !self.nemesis.is_empty() {
             all.faults.clone_from(&self.nemesis);

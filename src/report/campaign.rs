@@ -176,10 +176,10 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     let control = |it: &Combination| {
         let has_failed = it.runs.iter().any(Record::is_finding);
         let result = if has_failed { "failed, as expected" } else { "showed nothing" };
-        format!("{} {result}", it.setting.as_deref().unwrap_or_default())
+        format!("{} {result}", it.setting.as_ref().unwrap_or(&it.workload))
     };
     lines.push((
-        "weak settings",
+        "controls",
         Vec::from_iter(controls(campaign).map(control)).join("; "),
     ));
     lines.retain(|(_, text)| !text.is_empty());
@@ -210,7 +210,11 @@ fn notes(campaign: &Campaign) -> Vec<String> {
     let untried = points.all.len() - points.tried() - points.unreached();
     let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();
     let new = messages[3] - messages[2];
-    let workloads = campaign.combinations.iter().map(|it| it.workload.as_str());
+    let workloads = campaign
+        .combinations
+        .iter()
+        .filter(|it| it.strategy != Strategy::Control)
+        .map(|it| it.workload.as_str());
     let mut workloads = BTreeSet::from_iter(workloads.filter(|_| left > 0));
     for tested in campaign
         .combinations

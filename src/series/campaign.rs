@@ -35,7 +35,7 @@ pub enum Strategy {
     Single,
     Swarm,
     CrashPoints,
-    /// A single fault under a weak setting. Its result is not held against the target.
+    /// A single fault under a weak setting or workload. Its result is not held against the target.
     Control,
 }
 

@@ -83,6 +83,10 @@ pub struct Description {
     /// list is empty, the user must choose the models with `--consistency`.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
+    /// The workloads that check more than the makers promise. A campaign runs each once, as a control.
+    #[serde(default, deserialize_with = "typed::list")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub weak_workloads: Vec<String>,
     /// What the makers do not promise under certain faults.
     #[serde(default)]
     pub caveat: Vec<Caveat>,

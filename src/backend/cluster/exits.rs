@@ -31,7 +31,7 @@ impl Cluster {
                     self.name(node, exit.process),
                     exit.how(),
                     log::written(&logs).display(),
-                    panic.unwrap_or_else(|| log::failure_excerpt(&logs))
+                    panic.unwrap_or_else(|| log::failure_excerpt_since(&logs, exit.log_starts))
                 );
                 if is_excused {
                     tracing::info!("{crash}");

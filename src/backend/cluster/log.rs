@@ -21,6 +21,19 @@ pub fn failure_excerpt(logs: &[PathBuf]) -> String {
     excerpt(&texts)
 }
 
+/// Like [`failure_excerpt`], for what each log has after its position in `starts`.
+pub fn failure_excerpt_since(logs: &[PathBuf; 2], starts: [u64; 2]) -> String {
+    let since = |(log, start): (&PathBuf, u64)| {
+        let length = log.metadata().map_or(0, |log| log.len());
+        // A log that has been shortened has lost its positions.
+        end_of(
+            log,
+            length.checked_sub(start).unwrap_or(length).min(SHOWN_BYTES),
+        )
+    };
+    excerpt(&Vec::from_iter(logs.iter().zip(starts).map(since)))
+}
+
 /// Like [`failure_excerpt`], for output that is not in a file.
 pub fn excerpt(texts: &[String]) -> String {
     let lines = || texts.iter().flat_map(|text| text.lines());

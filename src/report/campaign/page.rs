@@ -108,7 +108,7 @@ fn combination((combination, worst): (&Combination, &Record)) -> Markup {
             td { @if let Some(percent) = served { (format!("{percent:.1} %")) } }
             td { @if let Some(ms) = outage { (format!("{ms:.0} ms")) } }
             td {
-                @if combination.strategy == Strategy::Control { "Control with a weak setting. " }
+                @if combination.strategy == Strategy::Control { "Control. " }
                 b.(class(worst.exit())) { (worst.exit().word()) } ": " (result)
                 @for warning in &worst.warnings { br; "Warning: " (warning) }
                 (links(worst.dir.as_deref()))

@@ -7,6 +7,7 @@
 mod rounds;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -16,7 +17,7 @@ use serde::Serialize;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
 use super::{Combination, is_decided};
-use crate::faults::trigger::{Event, FileEvent, LOAD, Operation, Side};
+use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side};
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::Record;
 use crate::verdict::results::Results;
@@ -109,9 +110,9 @@ impl CrashPoints {
     }
 
     /// The next recording run, while there is one.
-    pub(super) fn recording(&mut self, space: &Space, rng: &mut ChaCha8Rng) -> Option<Draft> {
+    pub(super) fn recording(&mut self, space: &Space) -> Option<Draft> {
         let workload = space.matrix.workloads.first()?;
-        let mut settings = vec![space.stress(workload, 1.0, rng), Vec::new()];
+        let mut settings = vec![space.full_stress(workload), Vec::new()];
         settings.dedup();
         let of_size = |nodes| {
             settings
@@ -150,13 +151,13 @@ impl CrashPoints {
         });
         let workloads = workloads(space, &first.during);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
-        let stress = match (first.is_new(), first.is_plain) {
-            (true, true) if first.misses == 0 => 0.0,
-            (true, _) => 1.0,
-            (false, _) => 0.7,
-        };
         let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
-        rounds.draft.settings = space.stress(workload, stress, rng);
+        // A new point is looked for under the settings of its recording.
+        rounds.draft.settings = match (first.is_new(), first.is_plain) {
+            (true, true) if first.misses == 0 => Vec::new(),
+            (true, _) => space.full_stress(workload),
+            (false, _) => space.stress(workload, 0.8, rng),
+        };
         if !first.is_new() {
             rounds.draft.load = load(space, &first.during, rng);
         }
@@ -262,7 +263,8 @@ impl CrashPoints {
             let operations = BTreeSet::from_iter(all.map(|it| it.operation));
             operations == [Operation::Create, Operation::Remove].into()
         };
-        for seen in &results.file_operations {
+        let all = &results.file_operations;
+        for seen in all.iter().filter(|seen| has_effect(seen, all)) {
             let Some(may_cut_power) = rounds::may_cut_power(space, &seen.during) else {
                 continue;
             };
@@ -310,6 +312,22 @@ impl CrashPoints {
     pub(super) fn resume_after_recordings(&mut self, recordings: usize) {
         self.recordings = recordings;
     }
+}
+
+/// False for the sync of a file or a directory that has not changed in the same activity. Some
+/// stores sync all their files when they start.
+fn has_effect(seen: &FileCount, all: &[FileCount]) -> bool {
+    let changes = |other: &FileCount| match other.operation {
+        Operation::Sync => false,
+        Operation::Write | Operation::Truncate => other.files == seen.files,
+        _ => Path::new(&other.files).parent() == Some(Path::new(&seen.files)),
+    };
+    // A write through a memory map is not seen, but then the syncs repeat.
+    seen.operation != Operation::Sync
+        || seen.count > 2
+        || all
+            .iter()
+            .any(|other| other.during == seen.during && changes(other))
 }
 
 /// One node and the smallest cluster with a minority, as far as the target has them.

@@ -127,14 +127,15 @@ fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
 /// A failed node is known by the log line that says why. `problem` quotes such lines.
 fn failure(cause: Option<Cause>, problem: &str) -> String {
     let quoted = log::unquoted(problem);
-    let line = quoted
-        .iter()
-        .find(|line| log::is_failure(line))
-        .or(quoted.last());
+    let is_fatal = |line: &&&str| line.to_lowercase().contains("fatal");
+    let line = quoted.iter().find(|line| log::is_failure(line));
+    // After the cause, a program often logs that it is giving up, and that it exits.
+    let line = line
+        .or(quoted.iter().rfind(is_fatal))
+        .or(quoted.get(quoted.len().saturating_sub(3)));
     match (cause, line) {
-        (Some(Cause::Crashed | Cause::SetupFailed), Some(line)) => {
-            format!("crash: {}", pattern::message(line))
-        }
+        (Some(Cause::Crashed), Some(line)) => format!("crash: {}", pattern::message(line)),
+        (Some(Cause::SetupFailed), Some(line)) => format!("no start: {}", pattern::message(line)),
         (Some(Cause::Crashed), None) => "crash".to_owned(),
         (Some(Cause::Malformed), _) => "malformed reply".to_owned(),
         _ => "no recovery".to_owned(),

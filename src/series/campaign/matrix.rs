@@ -31,6 +31,8 @@ pub struct Matrix {
     /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
     pub settings: Vec<Option<String>>,
     pub workloads: Vec<String>,
+    /// Each runs once, as a control.
+    pub weak_workloads: Vec<String>,
     pub faults: Vec<String>,
     pub rate_per_s: Option<u32>,
     /// The fault for weak settings. By default, the first of `faults`.
@@ -51,6 +53,7 @@ impl Matrix {
             settings.extend(others.map(|choice| Some(format!("{name}={choice}"))));
         }
         let mut workloads = target.workloads.clone();
+        workloads.retain(|name| !target.weak_workloads.contains(name));
         workloads.sort_by_key(|name| {
             FIRST_WORKLOADS
                 .iter()
@@ -66,6 +69,7 @@ impl Matrix {
         Matrix {
             settings,
             workloads,
+            weak_workloads: target.weak_workloads.clone(),
             faults,
             rate_per_s: None,
             control_fault: None,
@@ -127,15 +131,23 @@ impl Matrix {
                 }
             }
         }
-        for (name, option) in &self.options {
-            let workload = self.workloads.iter().find(|it| option.affects(it));
-            if let Some((workload, fault)) =
-                workload.zip(self.control_fault.as_ref().or(self.faults.first()))
-            {
-                let weak = option.weak.iter().map(|it| Some(format!("{name}={it}")));
-                let controls = weak.map(|it| combination(Strategy::Control, &it, workload, fault));
-                ranked.extend((CONTROL_RANK..).zip(controls));
-            }
+        let weak_settings = self.options.iter().filter_map(|(name, option)| {
+            let workload = self.workloads.iter().find(|it| option.affects(it))?;
+            Some(
+                option
+                    .weak
+                    .iter()
+                    .map(move |it| (Some(format!("{name}={it}")), workload)),
+            )
+        });
+        let weak = weak_settings
+            .flatten()
+            .chain(self.weak_workloads.iter().map(|it| (None, it)));
+        if let Some(fault) = self.control_fault.as_ref().or(self.faults.first()) {
+            let control = |(setting, workload): (_, &String)| {
+                combination(Strategy::Control, &setting, workload, fault)
+            };
+            ranked.extend((CONTROL_RANK..).zip(weak.map(control)));
         }
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked

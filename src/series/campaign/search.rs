@@ -31,6 +31,9 @@ const SHARES: [(Strategy, f64); 3] = [
     (Strategy::Swarm, 0.38),
 ];
 
+/// Above this rate, a run leaves less room for others.
+const BUSY_RATE_PER_S: f64 = 250.0;
+
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.2;
 
@@ -49,6 +52,8 @@ pub struct Exploration<'a> {
     pub seeds: &'a [u64],
     /// Whether to go on until the time is up. Otherwise there is one pass for each seed.
     pub is_endless: bool,
+    /// Whether to stop at the first finding.
+    pub until_fails: bool,
     /// Parses the arguments of `faultbench run`.
     pub spec: &'a dyn Fn(&[String]) -> Result<RunSpec, String>,
     /// Called after each run.
@@ -81,7 +86,7 @@ struct Search<'a> {
     /// The runs that follow up on results. They come first.
     due: VecDeque<Attempt>,
     running: VecDeque<Attempt>,
-    /// The planned seconds of load so far.
+    /// The [`cost`] of the runs so far.
     spent: BTreeMap<Strategy, f64>,
     /// The cluster sizes with which the target has served, or else how often it has failed to.
     failed_starts: BTreeMap<usize, Option<usize>>,
@@ -225,7 +230,7 @@ impl Search<'_> {
     fn crashes(&mut self) -> Option<Attempt> {
         let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
         let points = &mut self.of.campaign.crash_points;
-        if let Some(draft) = points.recording(self.of.space, rng) {
+        if let Some(draft) = points.recording(self.of.space) {
             return Some(self.add(&draft, None));
         }
         let crashes: usize = points.all.iter().map(|point| point.crashes as usize).sum();
@@ -355,6 +360,12 @@ impl Search<'_> {
     }
 }
 
+/// A run's seconds of load, weighted by how much of the machine it takes.
+fn cost(spec: &RunSpec) -> f64 {
+    let weight = (f64::from(spec.rate.unwrap_or_default()) / BUSY_RATE_PER_S).clamp(1.0, 3.0);
+    weight * spec.time_limit.unwrap_or_default().as_secs_f64()
+}
+
 impl Source for Search<'_> {
     fn next(&mut self) -> Option<Job> {
         let running = self.running.len();
@@ -377,12 +388,12 @@ impl Source for Search<'_> {
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let spec = (self.of.spec)(&attempt.id.args);
-        let load = spec.as_ref().ok().and_then(|spec| spec.time_limit);
+        let cost = spec.as_ref().map_or(0.0, cost);
         let strategy = match self.of.campaign.combinations[attempt.at].strategy {
             Strategy::Control => Strategy::Single,
             other => other,
         };
-        *self.spent.entry(strategy).or_default() += load.unwrap_or_default().as_secs_f64();
+        *self.spent.entry(strategy).or_default() += cost;
         let job = Job::drawn(attempt.id.clone(), move |seed| Ok(spec?.plan(seed)?));
         self.running.push_back(attempt);
         Some(job)
@@ -413,6 +424,9 @@ impl Source for Search<'_> {
         }
         let campaign = &mut *self.of.campaign;
         (self.of.watch)(campaign, &run)?;
+        if self.of.until_fails && !campaign.findings.0.is_empty() {
+            return Ok(ControlFlow::Break(()));
+        }
         // The first runs double as a smoke test, so no separate probe is needed.
         let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
         let has_failed =

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use super::{Combination, Matrix, Strategy, case};
 use crate::faults::request::Request;
 use crate::series::spec::RunSpec;
-use crate::targets::description::{ClientKind, Description};
+use crate::targets::description::{Choices, ClientKind, Description};
 
 /// The cluster sizes to try besides the target's default.
 const SIZES: [usize; 3] = [1, 3, 5];
@@ -107,6 +107,19 @@ impl Space {
         stressed.collect()
     }
 
+    /// The first stress value of each option that has some.
+    pub fn full_stress(&self, workload: &str) -> Vec<String> {
+        let options = self
+            .matrix
+            .options
+            .iter()
+            .filter(|(_, it)| it.affects(workload));
+        let first = |(name, option): (&String, &Choices)| {
+            Some(format!("{name}={}", option.stress.first()?))
+        };
+        options.filter_map(first).collect()
+    }
+
     /// The time after which the other nodes have noticed a fault and acted on it.
     pub fn felt_ms(&self) -> u64 {
         let notices = self.target.notices.unwrap_or(Duration::from_secs(1));
@@ -125,7 +138,7 @@ impl Space {
         match (load, is_program) {
             (Load::Light, _) => (12, nodes),
             (Load::Usual, true) => (40, 2 * nodes),
-            (Load::Usual, false) => (100, 2 * nodes),
+            (Load::Usual, false) => (60, 2 * nodes),
             (Load::Heavy, true) => (150, 2 * nodes),
             (Load::Heavy, false) => (500, 12.max(4 * nodes)),
             (Load::Saturating, true) => (1000, 8.max(3 * nodes)),

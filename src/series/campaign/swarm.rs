@@ -33,7 +33,7 @@ enum Shape {
 /// Each shape with its weight, and the workloads that it suits best.
 const SHAPES: [(Shape, u32, &[&str]); 4] = [
     (Shape::Mix, 3, &FIRST_WORKLOADS),
-    (Shape::Rush, 2, &["list-append", "bank"]),
+    (Shape::Rush, 3, &["list-append", "bank"]),
     (Shape::Upkeep, 2, &["set", "watch"]),
     (Shape::Lag, 2, &["queue", "watch"]),
 ];
@@ -92,11 +92,12 @@ impl Swarm {
         let mut sizes = space.sizes();
         sizes.retain(|size| !avoided.sizes.contains(size));
         let (shape, workload) = self.least_tried(space, &sizes)?;
+        let is_first = self.drawn[&(shape, workload.clone())] == 1;
         sizes.retain(|size| shape != Shape::Lag || *size >= 3);
         let is_usual = shape != Shape::Mix || rng.random_bool(0.4);
         let mut draft = Draft {
             strategy: Strategy::Swarm,
-            settings: settings(space, &workload, shape, avoided, rng),
+            settings: settings(space, &workload, (shape, is_first), avoided, rng),
             workload,
             nodes: *if is_usual { sizes.first() } else { sizes.choose(rng) }?,
             load: match shape {
@@ -118,10 +119,10 @@ impl Swarm {
         };
         match shape {
             Shape::Mix => schedule.mix(rng),
-            Shape::Lag => schedule.lag(rng),
+            Shape::Lag => schedule.lag(is_first, rng),
             Shape::Rush | Shape::Upkeep => {}
         }
-        if shape != Shape::Lag {
+        if shape != Shape::Lag && !(shape == Shape::Rush && is_first) {
             schedule.maintain(if shape == Shape::Upkeep { 1.0 } else { 0.4 }, rng);
         }
         let families = Vec::from_iter(schedule.families);
@@ -161,15 +162,18 @@ impl Swarm {
     }
 }
 
+/// The first run of a shape with a workload has the settings that suit it best.
 fn settings(
     space: &Space,
     workload: &str,
-    shape: Shape,
+    (shape, is_first): (Shape, bool),
     avoided: &Avoided<'_>,
     rng: &mut ChaCha8Rng,
 ) -> Vec<String> {
     // Stress slows a store down, and a node needs a copy only after a snapshot.
     let probability = match shape {
+        Shape::Rush if is_first => 0.0,
+        Shape::Lag if is_first => 1.0,
         Shape::Rush => 0.3,
         Shape::Mix | Shape::Upkeep => 0.6,
         Shape::Lag => 0.8,
@@ -177,6 +181,7 @@ fn settings(
     let mut settings = space.stress(workload, probability, rng);
     for (name, option) in &space.matrix.options {
         if let Some(value) = option.safe().get(1..).and_then(|others| others.choose(rng))
+            && !is_first
             && option.stress.is_empty()
             && option.affects(workload)
             && rng.random_bool(0.25)
@@ -322,14 +327,14 @@ impl Schedule<'_> {
         format!("{}:{}", kind.request, victims.choose(rng).unwrap_or(&"one"))
     }
 
-    fn lag(&mut self, rng: &mut ChaCha8Rng) {
+    fn lag(&mut self, is_first: bool, rng: &mut ChaCha8Rng) {
         let felt = self.space.felt_ms();
         let lasts = LAG_MS_MIN.max(felt * 3 / 2);
         self.draft.length_ms = FIRST_FAULT_MS + lasts + felt.max(4_000);
         // Behind a partition, the node keeps its clients and its memory.
-        let mut families = vec!["partition", "partition", "partition", "pause", "kill"];
+        let mut families = vec!["partition", "partition", "pause", "kill"];
         families.retain(|family| self.space.allows(family));
-        if let Some(family) = families.choose(rng) {
+        if let Some(family) = if is_first { families.first() } else { families.choose(rng) } {
             self.add(format!("{family}:one at {FIRST_FAULT_MS}ms for {lasts}ms"));
         }
     }

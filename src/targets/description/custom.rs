@@ -302,6 +302,8 @@ impl Description {
         }
         self.custom_faults()?;
         self.survived()?;
+        let named = self.check_workloads_named(&self.weak_workloads);
+        named.map_err(|problem| format!("`weak-workloads`: {problem}"))?;
         for check in &self.check {
             check.problem(self).map_or(Ok(()), |problem| {
                 Err(format!("check {:?}: {problem}", check.name))

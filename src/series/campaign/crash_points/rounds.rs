@@ -222,7 +222,8 @@ impl Rounds {
 
     fn length_ms(&self) -> u64 {
         let rounds = if self.is_start_up() { 0 } else { self.crashes.len() as u64 };
-        FIRST_ROUND_MS + rounds * self.round_ms() + 500
+        let least_ms = if self.cause == Cause::Load { RUN_MS / 2 } else { 0 };
+        least_ms.max(FIRST_ROUND_MS + rounds * self.round_ms() + 500)
     }
 
     /// The expected time of the run.
@@ -274,7 +275,8 @@ impl Rounds {
             |on: &str, at: u64| format!("{fault} on {on} {when} at {at}ms within {window}ms");
         match self.cause {
             Cause::StartUp => vec![format!("{fault} on {node} {when} at {START_UP}")],
-            Cause::Load => vec![crash(node, at)],
+            // The load goes on, so a rare operation may come in a later round.
+            Cause::Load => vec![format!("{fault} on {node} {when} at {at}ms")],
             Cause::Outage | Cause::Loss => vec![
                 format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
                 crash(node, at + STOPPING_MS),
