@@ -164,7 +164,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         space: &space,
         strategies: &strategies,
         seeds: args.seeds(),
-        is_endless: args.seeds.is_none() && args.only != [Only::CrashPoints],
+        passes: args.passes(),
         until_fails: args.until_fails,
         spec: &|args| spec(args).map_err(|failure| failure.message),
         watch: &mut |campaign, run| {
@@ -194,6 +194,11 @@ fn spec(args: &[String]) -> Result<RunSpec, Failure> {
 impl CampaignArgs {
     fn seeds(&self) -> &[u64] {
         self.seeds.as_ref().map_or(&SEEDS, |seeds| &seeds.0)
+    }
+
+    fn passes(&self) -> Option<usize> {
+        let by_seeds = self.seeds.as_ref().map(|seeds| seeds.0.len());
+        by_seeds.or((self.only == [Only::CrashPoints]).then_some(1))
     }
 
     /// The strategies that are asked for and possible. Needs a process with a single thread.

@@ -231,6 +231,9 @@ fn notes(campaign: &Campaign) -> Vec<String> {
     let reasons = Vec::from_iter(reasons.into_iter().flatten());
     notes.push(if !reasons.is_empty() {
         format!("Not tried: {}. Go on with --resume.", reasons.join("; "))
+    } else if messages[3] == 0 {
+        "The nodes logged nothing, so there is no sign of whether more runs would reach more code."
+            .to_owned()
     } else if 100 * new > GROWING_PERCENT * messages[3] {
         format!(
             "The last runs still brought {}, so more runs may reach more code.",

@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
 use super::matrix::FIRST_WORKLOADS;
-use super::space::{Draft, Load, Space};
+use super::space::{Draft, Load, Space, weight};
 use super::{Combination, is_decided};
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side};
 use crate::plan::schedule::PlannedFault;
@@ -77,7 +77,7 @@ pub struct CrashPoints {
     recordings: usize,
     #[serde(skip)]
     timing: Timing,
-    /// The planned time of the runs so far, by `alone` and `during`.
+    /// The planned time of the runs so far, times their [`weight`], by `alone` and `during`.
     #[serde(skip)]
     spent_ms: BTreeMap<(bool, String), u64>,
 }
@@ -146,15 +146,16 @@ impl CrashPoints {
             .find(|nodes| (*nodes == 1) == first.alone)?;
         order.retain(|at| {
             let point = &self.all[*at];
-            let has_setting = !point.is_new() || point.is_plain == first.is_plain;
+            let has_setting =
+                !point.is_new() || point.is_plain == first.is_plain || point.during != LOAD;
             (point.alone, &point.during) == (first.alone, &first.during) && has_setting
         });
         let workloads = workloads(space, &first.during);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
-        // A new point is looked for under the settings of its recording.
+        // Stress can also hide a bug, for example by writing data sooner.
         rounds.draft.settings = match (first.is_new(), first.is_plain) {
-            (true, true) if first.misses == 0 => Vec::new(),
+            (true, true) if (first.during == LOAD) == (first.misses == 0) => Vec::new(),
             (true, _) => space.full_stress(workload),
             (false, _) => space.stress(workload, 0.8, rng),
         };
@@ -170,9 +171,9 @@ impl CrashPoints {
             .spent_ms
             .entry((first.alone, first.during.clone()))
             .or_default();
-        // Crashes at new points are worth more than repeats, and start-up hardly varies.
-        *spent += rounds.cost_ms()
-            * if first.is_new() { 1 } else { 1 + 3 * u64::from(rounds.is_start_up()) };
+        // A start-up hardly varies, so repeating it is worth little.
+        let is_stale = rounds.is_start_up() && !first.is_new();
+        *spent += (rounds.cost_ms() as f64 * if is_stale { 4.0 } else { weight(rate) }) as u64;
         Some(rounds)
     }
 
@@ -253,7 +254,7 @@ impl CrashPoints {
     /// Adds the points that a recording run has shown.
     fn add(&mut self, space: &Space, results: &Results, is_plain: bool) {
         let alone = results.setting.nodes == 1;
-        let has_power = !power_cuts(space).is_empty();
+        let has_power = !power_cuts(space, alone).is_empty();
         // A file that is created and removed without ever being filled is tried in one activity.
         let is_marker = |files: &str| {
             let all = results
@@ -356,26 +357,34 @@ fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
     all
 }
 
-/// Under a light load, a node's file operations are those of the maintenance. A node that was away
-/// has more to catch up on after a heavy one.
+/// On an idle node, nothing covers up what the maintenance has left. A node that was away has more
+/// to catch up on after a heavy load.
 fn load(space: &Space, during: &str, rng: &mut ChaCha8Rng) -> Load {
     let other = match space.target.maintenance.contains_key(during) {
-        true => Load::Light,
+        true => Load::Idle,
         false => Load::Heavy,
     };
-    if rng.random_bool(0.6) { other } else { Load::Usual }
+    if rng.random_bool(0.7) { other } else { Load::Usual }
 }
 
-fn power_cuts(space: &Space) -> Vec<&'static str> {
-    let families = space.survived().into_iter().map(|request| request.family());
+/// A promise such as `power:minority` says nothing about a node that is alone.
+fn power_cuts(space: &Space, alone: bool) -> Vec<&'static str> {
+    let all = space.survived().into_iter();
+    let all = all.filter(|request| !alone || request.to_string() == request.family());
+    let families = all.map(|request| request.family());
     families
         .filter(|family| family.ends_with("power"))
         .collect()
 }
 
 fn crash(point: &CrashPoint, space: &Space, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
-    let count = point.counts.get(&rate).copied().unwrap_or(point.count());
-    let fault = power_cuts(space)
+    // An operation that comes with the calls is rarer at a lower rate.
+    let scaled = |(at, count): (&u32, &u32)| {
+        (u64::from(*count) * u64::from(rate.max(at / 4)) / u64::from(*at)) as u32
+    };
+    let nearest = point.counts.iter().min_by_key(|(at, _)| at.abs_diff(rate));
+    let count = nearest.map_or(1, scaled).max(1);
+    let fault = power_cuts(space, point.alone)
         .choose(rng)
         .copied()
         .filter(|_| point.power);

@@ -82,10 +82,10 @@ impl Exercised {
         }
     }
 
-    /// The number of distinct log messages after each quarter of the runs.
+    /// The number of distinct log messages after each quarter of the runs, if there are any.
     pub fn messages_by_quarter(&self) -> Option<[usize; 4]> {
         let runs = self.log_messages.len();
         let after = |quarter: usize| self.log_messages[(runs * quarter).div_ceil(4) - 1];
-        (runs > 0).then(|| [1, 2, 3, 4].map(after))
+        (!self.messages.is_empty()).then(|| [1, 2, 3, 4].map(after))
     }
 }

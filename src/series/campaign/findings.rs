@@ -130,9 +130,9 @@ fn failure(cause: Option<Cause>, problem: &str) -> String {
     let is_fatal = |line: &&&str| line.to_lowercase().contains("fatal");
     let line = quoted.iter().find(|line| log::is_failure(line));
     // After the cause, a program often logs that it is giving up, and that it exits.
-    let line = line
-        .or(quoted.iter().rfind(is_fatal))
-        .or(quoted.get(quoted.len().saturating_sub(3)));
+    let is_error = |line: &&&str| !line.to_lowercase().contains("info");
+    let cause_line = quoted.iter().rev().filter(is_error).take(3).last();
+    let line = line.or(quoted.iter().rfind(is_fatal)).or(cause_line);
     match (cause, line) {
         (Some(Cause::Crashed), Some(line)) => format!("crash: {}", pattern::message(line)),
         (Some(Cause::SetupFailed), Some(line)) => format!("no start: {}", pattern::message(line)),

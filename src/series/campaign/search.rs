@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rand::Rng;
 
 use super::crash_points::Rounds;
-use super::space::{Draft, Space};
+use super::space::{Draft, Space, weight};
 use super::swarm::{Avoided, Swarm};
 use super::{Campaign, Combination, Strategy, is_decided};
 use crate::backend::RunError;
@@ -26,13 +26,10 @@ use crate::verdict::{Cause, Exit};
 
 /// The shares of the time that the strategies get while all have runs left.
 const SHARES: [(Strategy, f64); 3] = [
-    (Strategy::Single, 0.12),
-    (Strategy::CrashPoints, 0.5),
-    (Strategy::Swarm, 0.38),
+    (Strategy::Single, 0.08),
+    (Strategy::CrashPoints, 0.52),
+    (Strategy::Swarm, 0.4),
 ];
-
-/// Above this rate, a run leaves less room for others.
-const BUSY_RATE_PER_S: f64 = 250.0;
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.2;
@@ -50,8 +47,8 @@ pub struct Exploration<'a> {
     pub strategies: &'a [Strategy],
     /// Single faults run with each seed. The first also seeds the other strategies.
     pub seeds: &'a [u64],
-    /// Whether to go on until the time is up. Otherwise there is one pass for each seed.
-    pub is_endless: bool,
+    /// How often to go through the swarm's runs and the crash points; `None` until the time is up.
+    pub passes: Option<usize>,
     /// Whether to stop at the first finding.
     pub until_fails: bool,
     /// Parses the arguments of `faultbench run`.
@@ -106,7 +103,7 @@ impl<'a> Exploration<'a> {
             .iter()
             .flat_map(move |&seed| (0..count).map(move |at| (seed, at)));
         let mut search = Search {
-            swarms_left: if self.is_endless { usize::MAX } else { count * seeds.len() },
+            swarms_left: self.passes.map_or(usize::MAX, |passes| count * passes),
             of: self,
             singles: Box::new(singles),
             swarm: Swarm::default(),
@@ -234,7 +231,10 @@ impl Search<'_> {
             return Some(self.add(&draft, None));
         }
         let crashes: usize = points.all.iter().map(|point| point.crashes as usize).sum();
-        let repeats = self.of.is_endless || crashes < points.tried() * self.of.seeds.len();
+        let repeats = self
+            .of
+            .passes
+            .is_none_or(|passes| crashes < points.tried() * passes);
         let rounds = points.draw(self.of.space, repeats, rng)?;
         Some(self.add(&rounds.written(), Some(rounds)))
     }
@@ -362,8 +362,7 @@ impl Search<'_> {
 
 /// A run's seconds of load, weighted by how much of the machine it takes.
 fn cost(spec: &RunSpec) -> f64 {
-    let weight = (f64::from(spec.rate.unwrap_or_default()) / BUSY_RATE_PER_S).clamp(1.0, 3.0);
-    weight * spec.time_limit.unwrap_or_default().as_secs_f64()
+    weight(spec.rate.unwrap_or_default()) * spec.time_limit.unwrap_or_default().as_secs_f64()
 }
 
 impl Source for Search<'_> {

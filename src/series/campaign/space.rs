@@ -14,6 +14,8 @@ use crate::targets::description::{Choices, ClientKind, Description};
 /// The cluster sizes to try besides the target's default.
 const SIZES: [usize; 3] = [1, 3, 5];
 
+const USUAL_RATE_PER_S: u32 = 60;
+
 pub struct Space {
     pub target: Description,
     /// Has the options that may vary, and the workloads that can run.
@@ -28,6 +30,8 @@ pub struct Space {
 /// How hard the clients work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Load {
+    /// Often, no call comes during a whole piece of maintenance.
+    Idle,
     /// Most of the time, no call is in progress.
     Light,
     Usual,
@@ -50,6 +54,13 @@ pub struct Draft {
     pub fault: String,
     pub during: Option<String>,
     pub length_ms: u64,
+}
+
+/// What a run takes of the machine, relative to one with the usual load.
+pub fn weight(rate_per_s: u32) -> f64 {
+    (f64::from(rate_per_s) / f64::from(USUAL_RATE_PER_S))
+        .sqrt()
+        .clamp(0.3, 4.0)
 }
 
 impl Space {
@@ -100,7 +111,10 @@ impl Space {
             .iter()
             .filter(|(_, it)| it.affects(workload));
         let stressed = options.filter_map(|(name, option)| {
-            let value = option.stress.choose(rng)?;
+            // The first value is the strongest.
+            let is_strongest = rng.random_bool(0.5);
+            let value =
+                if is_strongest { option.stress.first() } else { option.stress.choose(rng) }?;
             rng.random_bool(probability)
                 .then(|| format!("{name}={value}"))
         });
@@ -136,9 +150,10 @@ impl Space {
         // Each client program is a process.
         let is_program = matches!(self.target.client, ClientKind::Command(_));
         match (load, is_program) {
+            (Load::Idle, _) => (4, nodes),
             (Load::Light, _) => (12, nodes),
             (Load::Usual, true) => (40, 2 * nodes),
-            (Load::Usual, false) => (60, 2 * nodes),
+            (Load::Usual, false) => (USUAL_RATE_PER_S, 2 * nodes),
             (Load::Heavy, true) => (150, 2 * nodes),
             (Load::Heavy, false) => (500, 12.max(4 * nodes)),
             (Load::Saturating, true) => (1000, 8.max(3 * nodes)),
