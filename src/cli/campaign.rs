@@ -2,7 +2,9 @@
 
 mod files;
 
+use std::panic::resume_unwind;
 use std::path::Path;
+use std::thread;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -33,6 +35,8 @@ const PROGRAM_OP_TIMEOUT: &str = "3s";
 const SEEDS: [u64; 3] = [1, 2, 3];
 /// Most runs wait most of the time.
 const RUNS_PER_CORE_MAX: usize = 5;
+/// The number of findings that are shrunk at once.
+const SHRUNK_PER_CORE: usize = 2;
 
 /// Search a target for bugs, and write one report
 ///
@@ -147,10 +151,9 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let backend = backend::of(&like.setting);
     let strategies = args.strategies(backend, &options, &mut space, &mut campaign)?;
     let is_paced = output.jobs.is_none() && backend.parallelism() != Parallelism::Never;
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let jobs = output
         .jobs
-        .or(is_paced.then_some(JOBS_MAX.min(RUNS_PER_CORE_MAX * cores)));
+        .or(is_paced.then_some(JOBS_MAX.min(RUNS_PER_CORE_MAX * cores())));
     let mut series = output.start_with(&[like], options, jobs)?;
     let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
     let broken = |error| matrix::broken(&folder, error);
@@ -341,29 +344,52 @@ impl CampaignArgs {
         }
     }
 
-    /// Divides the remaining time among the findings.
+    /// Divides the remaining time among the findings, the smallest runs first. Shrinking mostly
+    /// waits for short runs, so several findings are shrunk at once.
     fn shrink(&self, campaign: &mut Campaign, series: &Series) {
-        let shrinking = Shrinking::after(series, &self.output.series);
-        let best = campaign
-            .findings
-            .distinct()
-            .into_iter()
-            .map(|it| &it.runs[0]);
-        let best = best.filter(|run| run.is_main && run.has_load);
-        let mut dirs = Vec::from_iter(best.filter_map(|run| run.dir.clone()));
+        let mut best = Vec::from_iter(
+            campaign
+                .findings
+                .distinct()
+                .into_iter()
+                .map(|it| &it.runs[0]),
+        );
+        best.retain(|run| run.is_main && run.calls > 0);
+        best.sort_by_key(|run| run.calls);
+        let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
         dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
-        for (done, dir) in dirs.iter().enumerate() {
+        let mut shrinking = Shrinking::after(series, &self.output.series);
+        let at_once = if shrinking.jobs.is_none() { SHRUNK_PER_CORE * cores() } else { 1 };
+        if at_once > 1 && dirs.len() > 1 {
+            // Their progress would be mixed up.
+            shrinking.quiet = true;
+            shrinking.jobs = Some(RUNS_PER_CORE_MAX * cores() / dirs.len().min(at_once) + 1);
+            if !self.output.series.quiet {
+                errln!("shrinking {}", names::counted(dirs.len(), "finding"));
+            }
+        }
+        for (done, some) in dirs.chunks(at_once).enumerate() {
             let left = self
                 .time_limit
                 .saturating_sub(series.options.started.elapsed());
-            if left.is_zero() {
-                return;
-            }
-            let within = left / (dirs.len() - done) as u32;
-            if let Err(failure) = shrinking.find(Path::new(dir), within) {
-                let note = format!("faultbench shrink {dir}: {}", failure.message);
-                campaign.notes.insert(note);
-            }
+            // The larger runs, which come later, are less likely to shrink in time.
+            let is_last = (done + 1) * at_once >= dirs.len();
+            let (within, shrinking) = (if is_last { left } else { left * 3 / 4 }, &shrinking);
+            let note = move |dir: &String| {
+                let failure = shrinking.find(Path::new(dir), within).err()?;
+                Some(format!("faultbench shrink {dir}: {}", failure.message))
+            };
+            thread::scope(|scope| {
+                let some = some.iter().filter(|_| !left.is_zero());
+                for thread in Vec::from_iter(some.map(|dir| scope.spawn(move || note(dir)))) {
+                    let note = thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+                    campaign.notes.extend(note);
+                }
+            });
         }
     }
+}
+
+fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
 }

@@ -83,7 +83,12 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn minimize(&mut self) -> Option<()> {
-        self.adopt(edit::with_room(&self.best))?;
+        if self.best.faults.iter().any(|fault| fault.when.is_some()) {
+            // The search starts from a whole run, in which most faults are bystanders.
+            self.fewer_faults()?;
+        } else {
+            self.adopt(edit::with_room(&self.best))?;
+        }
         self.without_idling()?;
         self.shortest_prefix()?;
         loop {

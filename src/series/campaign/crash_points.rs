@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space, weight};
 use super::{Combination, is_decided};
-use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side};
+use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, START_UP, Side};
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::Record;
 use crate::verdict::results::Results;
@@ -37,6 +37,8 @@ const MOMENTS: [(Operation, Side, bool); 9] = [
     (Operation::Remove, Side::After, false),
 ];
 
+/// An activity gets this many times its share while it has untried points that no other one has.
+const URGENCY: u64 = 6;
 /// A point is given up after this many runs in which its operation did not happen.
 const MISSES_MAX: u32 = 2;
 /// The highest count at which a repeated operation is picked. A later one may come too late.
@@ -64,6 +66,9 @@ pub struct CrashPoint {
     /// Its count in one stretch of the activity, by the rate of calls.
     #[serde(skip)]
     counts: BTreeMap<u32, u32>,
+    /// The number of activities that have its event.
+    #[serde(skip)]
+    activities: usize,
     /// It was seen in a run without stress settings.
     #[serde(skip)]
     is_plain: bool,
@@ -138,7 +143,8 @@ impl CrashPoints {
         let spent = |at: &usize| {
             let point = &self.all[*at];
             let spent = self.spent_ms.get(&(point.alone, point.during.clone()));
-            spent.copied().unwrap_or_default()
+            let is_urgent = point.is_new() && point.activities == 1 && point.during != START_UP;
+            spent.copied().unwrap_or_default() / if is_urgent { URGENCY } else { 1 }
         };
         let first = self.all[order.iter().copied().min_by_key(spent)?].clone();
         let nodes = sizes(space)
@@ -178,21 +184,19 @@ impl CrashPoints {
     }
 
     /// The points that can be drawn, the most promising first. New points come before repeats, and
-    /// among them the operations that the steady load lacks, the rarest first.
+    /// among them the rarest. A rename comes early, because it usually puts new data in force.
     fn order(&self, repeats: bool) -> Vec<usize> {
-        let steady = self
-            .all
-            .iter()
-            .filter(|it| it.during == LOAD && it.count() >= NTH_MAX);
-        let steady = Vec::from_iter(steady.map(|point| &point.event));
         let is_open = |point: &CrashPoint| point.is_new() || repeats && point.crashes > 0;
         let mut order = Vec::from_iter((0..self.all.len()).filter(|at| is_open(&self.all[*at])));
         order.sort_by_cached_key(|at| {
             let point = &self.all[*at];
             let wear = if point.is_new() { f64::from(point.misses) } else { 10.0 + point.wear() };
+            let is_rename =
+                matches!(&point.event, Event::File(it) if it.operation == Operation::Rename);
             (
                 (100.0 * wear) as u64,
-                steady.contains(&&point.event),
+                point.activities,
+                !is_rename,
                 point.count(),
             )
         });
@@ -209,7 +213,8 @@ impl CrashPoints {
         let alone = results.setting.nodes == 1;
         self.timing.learn(results);
         let Some(during) = &combination.during else {
-            return self.add(space, results, combination.setting.is_none());
+            self.add(space, results, combination.setting.is_none());
+            return self.count_activities();
         };
         for seen in &results.file_operations {
             for point in self
@@ -300,6 +305,7 @@ impl CrashPoints {
                     misses: 0,
                     drawn: 0,
                     counts: BTreeMap::new(),
+                    activities: 1,
                     is_plain,
                 }));
                 self.all[at].is_plain |= is_plain;
@@ -307,6 +313,20 @@ impl CrashPoints {
                     .counts
                     .insert(results.setting.rate_per_s, seen.count);
             }
+        }
+    }
+
+    fn count_activities(&mut self) {
+        let key = |point: &CrashPoint| (point.alone, point.event.to_string());
+        let mut activities = BTreeMap::<_, BTreeSet<String>>::new();
+        for point in &self.all {
+            activities
+                .entry(key(point))
+                .or_default()
+                .insert(point.during.clone());
+        }
+        for point in &mut self.all {
+            point.activities = activities[&key(point)].len();
         }
     }
 

@@ -32,12 +32,11 @@ pub struct Sighting {
     /// Whether this is the run's main symptom, which shrinking preserves.
     #[serde(skip)]
     pub is_main: bool,
-    /// False if the cluster failed as it started, so that there is nothing to shrink.
     #[serde(skip)]
-    pub has_load: bool,
-    /// The numbers of faults and calls.
+    faults: usize,
+    /// The successful calls. There are none if the cluster failed as it started.
     #[serde(skip)]
-    size: (usize, u64),
+    pub calls: u64,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -71,10 +70,10 @@ impl Findings {
                 dir: run.dir.clone(),
                 found_after_s,
                 is_main: n == 0,
-                has_load: run.ok_ops > 0,
-                size: (results.map_or(usize::MAX, |it| it.faults.len()), run.ok_ops),
+                faults: results.map_or(usize::MAX, |it| it.faults.len()),
+                calls: run.ok_ops,
             });
-            runs.sort_by_key(|it| (!it.is_main, it.size));
+            runs.sort_by_key(|it| (!it.is_main, it.faults, it.calls));
         }
         is_new
     }

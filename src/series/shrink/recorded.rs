@@ -167,6 +167,10 @@ impl Recorded {
 
     /// Returns small plans that are likely to reproduce the findings. The full plan comes last.
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
+        // A trigger counts events, so it would fire elsewhere among fewer calls.
+        if self.plan.faults.iter().any(|fault| fault.when.is_some()) {
+            return vec![self.plan.clone()];
+        }
         let mut starts = Vec::new();
         for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
             let excerpt = self.excerpt(finding);

@@ -193,7 +193,7 @@ impl Rounds {
             window_ms: match cause {
                 Cause::StartUp | Cause::Load => RECOVERY_MS_MIN,
                 Cause::Outage => AWAY_MS + recovery_ms,
-                Cause::Loss => took_ms + recovery_ms,
+                Cause::Loss => took_ms.min(4 * recovery_ms) + recovery_ms,
                 Cause::Maintenance { .. } => took_ms.min(4 * recovery_ms),
             },
             recovery_ms,
@@ -215,14 +215,18 @@ impl Rounds {
             // Each node starts once.
             Cause::StartUp => self.draft.nodes,
             _ => {
-                ((RUN_MS.max(6 * self.recovery_ms) / self.round_ms()) as usize).clamp(1, ROUNDS_MAX)
+                ((RUN_MS.max(6 * self.recovery_ms) / self.round_ms()) as usize).clamp(2, ROUNDS_MAX)
             }
         }
     }
 
     fn length_ms(&self) -> u64 {
         let rounds = if self.is_start_up() { 0 } else { self.crashes.len() as u64 };
-        let least_ms = if self.cause == Cause::Load { RUN_MS / 2 } else { 0 };
+        let least_ms = match self.cause {
+            Cause::Load => RUN_MS / 2,
+            Cause::Loss => RUN_MS,
+            _ => 0,
+        };
         least_ms.max(FIRST_ROUND_MS + rounds * self.round_ms() + 500)
     }
 
@@ -277,7 +281,12 @@ impl Rounds {
             Cause::StartUp => vec![format!("{fault} on {node} {when} at {START_UP}")],
             // The load goes on, so a rare operation may come in a later round.
             Cause::Load => vec![format!("{fault} on {node} {when} at {at}ms")],
-            Cause::Outage | Cause::Loss => vec![
+            // The others may take their time to let the node back in.
+            Cause::Loss => vec![
+                format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
+                format!("{fault} on {node} {when} at {}ms", at + STOPPING_MS),
+            ],
+            Cause::Outage => vec![
                 format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
                 crash(node, at + STOPPING_MS),
             ],
