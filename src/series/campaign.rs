@@ -116,7 +116,7 @@ impl Campaign {
         all.filter(|it| it.strategy != Strategy::Control)
     }
 
-    /// The safe settings that have caused a violation under a single fault. They are not used again.
+    /// The safe settings that have caused a violation under a single fault, and are dropped.
     pub fn broken_settings(&self) -> BTreeSet<&str> {
         let single = self.counted().filter(|it| !it.is_drawn());
         let broken = single.filter(|it| it.runs.iter().any(|run| run.exit() == Exit::Safety));
@@ -154,7 +154,7 @@ impl Campaign {
         let is_thin = undecided.clone().count() >= decided || !self.untested().is_empty();
         let failed = self
             .runs()
-            .filter(|run| run.is_finding() || !run.harness.is_empty());
+            .filter(|run| run.is_finding() || run.exit() == Exit::Harness);
         let exits = failed
             .chain(undecided.filter(|_| is_thin))
             .map(Record::exit);

@@ -83,7 +83,7 @@ pub struct Description {
     /// list is empty, the user must choose the models with `--consistency`.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
-    /// The workloads that check more than the makers promise. A campaign runs each once, as a control.
+    /// The workloads that check more than the makers promise. A campaign runs them as controls.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub weak_workloads: Vec<String>,

@@ -27,8 +27,9 @@ use streams::{Event, Stream, Streams, Watcher};
 pub const FUNCTIONS: &[&str] = &["write", "watch", "delete", "rewind", "revision"];
 
 /// Checks watch event streams. Each key is one register. A successful `write` returns its value or
-/// the pair `[value revision]`, and a successful `delete` its revision or nil. A `watch` or `rewind`
-/// returns the events it saw, even if it ended in an error. `revision` returns that of the store.
+/// the pair `[value revision]`, and a successful `delete` its revision or nil. A `watch` or
+/// `rewind` returns the events it saw, even if it ended in an error. `revision` returns that of the
+/// store.
 #[derive(Default)]
 pub struct Watch {
     keys: Interner,

@@ -217,15 +217,15 @@ impl CrashPoints {
             return self.count_activities();
         };
         for seen in &results.file_operations {
-            for point in self
-                .all
-                .iter_mut()
-                .filter(|it| it.alone == alone && it.during == seen.during)
-            {
-                if matches!(&point.event, Event::File(it) if it.operation == seen.operation && it.pattern == seen.files)
-                {
-                    point.counts.insert(results.setting.rate_per_s, seen.count);
-                }
+            let is_seen = |point: &&mut CrashPoint| {
+                let Event::File(event) = &point.event else {
+                    return false;
+                };
+                (point.alone, &point.during) == (alone, &seen.during)
+                    && (event.operation, &event.pattern) == (seen.operation, &seen.files)
+            };
+            for point in self.all.iter_mut().filter(is_seen) {
+                point.counts.insert(results.setting.rate_per_s, seen.count);
             }
         }
         for planned in faults {

@@ -357,7 +357,7 @@ mod tests {
 
     #[test]
     fn every_draft_is_a_plan_and_together_they_vary() {
-        for target in ["etcd", "quorum"] {
+        for target in ["etcd", "raft"] {
             let (space, mut swarm) = (Space::of_built_in(target), Swarm::default());
             let (mut seen, mut overlapping) = (BTreeSet::new(), 0);
             for seed in 0..80 {

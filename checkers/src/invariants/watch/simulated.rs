@@ -249,7 +249,8 @@ fn value(value: Option<i64>) -> Value {
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let f = prop::sample::select(&["write", "write", "delete", "revision"][..]);
     let step = prop_oneof![
-        20 => (0..CLIENTS, f, 0..KEYS).prop_map(|(client, f, key)| Step::Advance { client, f, key }),
+        20 => (0..CLIENTS, f, 0..KEYS)
+            .prop_map(|(client, f, key)| Step::Advance { client, f, key }),
         2 => (0..CLIENTS).prop_map(|client| Step::TimeOut { client }),
         1 => Just(Step::Straggle),
         1 => Just(Step::Compact),
