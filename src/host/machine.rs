@@ -74,12 +74,16 @@ impl Headroom {
 fn ticks() -> Option<(u64, u64)> {
     let stat = std::fs::read_to_string("/proc/stat").ok()?;
     let columns = stat.lines().next()?.split_whitespace().skip(1);
-    // The later columns are included in the first eight. The fourth is the idle time.
+    // The later columns are included in the first eight. Time at a low priority (the second) can
+    // be had as well as idle time (the fourth and fifth).
     let ticks: Vec<u64> = columns
         .take(8)
         .map(|it| it.parse().ok())
         .collect::<Option<_>>()?;
-    Some((ticks.get(3)? + ticks.get(4)?, ticks.iter().sum()))
+    Some((
+        ticks.get(1)? + ticks.get(3)? + ticks.get(4)?,
+        ticks.iter().sum(),
+    ))
 }
 
 fn memory_kib(text: &str, field: &str) -> Option<u64> {

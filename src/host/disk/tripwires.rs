@@ -95,7 +95,8 @@ impl Tripwires {
         (WireGuard(Arc::clone(self), number), receiver)
     }
 
-    /// Calls `rest` now, unless this event trips a wire. A rename has two paths.
+    /// Calls `rest` now, unless this event trips a wire. A rename has two paths, and is known by
+    /// the first. Otherwise one into a name could not be told from one out of it.
     pub(super) fn pass(
         &self,
         (side, operation): (Side, Operation),
@@ -109,9 +110,8 @@ impl Tripwires {
             }
             for wire in state.wires.values_mut() {
                 let event = &wire.event;
-                let is_named = |path: &String| matches_path(&event.pattern, path);
-                if (event.side, event.operation) != (side, operation) || !paths.iter().any(is_named)
-                {
+                let is_kind = (event.side, event.operation) == (side, operation);
+                if !is_kind || !matches_path(&event.pattern, path) {
                     continue;
                 }
                 wire.left = wire.left.saturating_sub(1);

@@ -32,8 +32,8 @@ enum Shape {
 
 /// Each shape with its weight, and the workloads that it suits best.
 const SHAPES: [(Shape, u32, &[&str]); 4] = [
+    (Shape::Rush, 3, &["list-append"]),
     (Shape::Mix, 3, &FIRST_WORKLOADS),
-    (Shape::Rush, 3, &["list-append", "bank"]),
     (Shape::Upkeep, 2, &["set", "watch"]),
     (Shape::Lag, 2, &["queue", "watch"]),
 ];
@@ -42,7 +42,8 @@ const SUITED_WEIGHT: u32 = 5;
 /// The first fault comes after the store has some data.
 const FIRST_FAULT_MS: u64 = 1_000;
 const MIX_MS_MIN: u64 = 12_000;
-const CALM_MS: u64 = 8_000;
+const RUSH_MS: u64 = 20_000;
+const UPKEEP_MS: u64 = 8_000;
 const LAG_MS_MIN: u64 = 20_000;
 const FAMILIES_MAX: usize = 4;
 
@@ -109,7 +110,7 @@ impl Swarm {
             schedule: Vec::new(),
             fault: String::new(),
             during: None,
-            length_ms: CALM_MS,
+            length_ms: if shape == Shape::Rush { RUSH_MS } else { UPKEEP_MS },
         };
         let mut schedule = Schedule {
             space,
@@ -141,8 +142,8 @@ impl Swarm {
 
     fn least_tried(&mut self, space: &Space, sizes: &[usize]) -> Option<(Shape, String)> {
         let mut all = Vec::new();
-        for workload in &space.matrix.workloads {
-            for (shape, weight, suited) in SHAPES {
+        for (shape, weight, suited) in SHAPES {
+            for workload in &space.matrix.workloads {
                 let is_possible = match shape {
                     Shape::Upkeep => !space.maintenance(workload).is_empty(),
                     Shape::Lag => sizes.iter().any(|size| *size >= 3),
