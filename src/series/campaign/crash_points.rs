@@ -213,6 +213,10 @@ impl CrashPoints {
         let alone = results.setting.nodes == 1;
         self.timing.learn(results);
         let Some(during) = &combination.during else {
+            // A store may be unable to serve with this number of nodes.
+            if run.ok_ops == 0 {
+                return;
+            }
             self.add(space, results, combination.setting.is_none());
             return self.count_activities();
         };
