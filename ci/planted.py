@@ -30,7 +30,8 @@ def is_found(name: str, time_limit: str) -> bool:
     """Runs the campaign, and prints its row of the table."""
     target, bug = name.split("/")
     options = ["--until-fails", "--no-shrink", "--json", "--quiet", f"--time-limit={time_limit}"]
-    command = ["faultbench", "campaign", target, *options, f"--store=store/planted/{name}", "--", "--bug", bug]
+    store = f"--store=store/planted/{name}"
+    command = ["faultbench", "campaign", target, *options, store, "--", "--bug", bug]
     ended = subprocess.run(command, stdout=subprocess.PIPE, check=False)
     findings = json.loads(ended.stdout)["findings"] if ended.stdout else []
     if not findings:
