@@ -145,10 +145,12 @@ fn mistakes_in_faults_and_checks_do_not_blame_the_store() -> Outcome {
 fn shop(workload: &str) -> Outcome {
     let lab = lab(&["redis-server", "python3"])?;
     let run =
-        run(&lab, &example("shop.toml"), workload, 8).args(["--schedule=kill at 4s for 200ms"]);
-    run.check();
+        |seconds, schedule| run(&lab, &example("shop.toml"), workload, seconds).args([schedule]);
+    run(8, "--schedule=kill at 4s for 200ms").check();
+    // Refuting a history takes longer with each call, and much longer with each unknown outcome. So
+    // this run is short, and no calls are made while Redis restarts.
     expect(
-        run.args(["--with=durable=no"]),
+        run(2, "--schedule=kill at 1990ms for 10ms").args(["--with=durable=no"]),
         Exit::Safety,
         "the model could only have had",
     );
