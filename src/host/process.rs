@@ -311,8 +311,13 @@ impl Process {
 
     /// Sends SIGTERM to the process and its descendants.
     pub fn ask_to_end(&self) -> Result<(), ProcessError> {
+        self.signal(Signal::SIGTERM)
+    }
+
+    /// Sends a signal to the process and its descendants, without waiting for its effect.
+    pub fn signal(&self, signal: Signal) -> Result<(), ProcessError> {
         for member in self.scan()? {
-            let signalled = member.signal(Signal::SIGTERM);
+            let signalled = member.signal(signal);
             signalled.map_err(|error| self.system(error))?;
         }
         Ok(())

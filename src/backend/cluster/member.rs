@@ -138,6 +138,14 @@ impl State {
         self.running().try_for_each(|process| process.ask_to_end())
     }
 
+    /// Sends SIGKILL, after which no process runs any more of its code. A later `kill` waits for
+    /// them, and reports errors.
+    pub fn begin_to_kill(&mut self) {
+        for process in self.running() {
+            let _ = process.signal(nix::sys::signal::Signal::SIGKILL);
+        }
+    }
+
     /// Whether any process is still running after SIGTERM.
     fn is_ending(&mut self) -> Result<bool, ProcessError> {
         let mut runs = false;
