@@ -133,7 +133,9 @@ async fn maintain(
     }
     match work.await {
         Ok(done) => Evidence::installed(format!("{node} finished, reporting {}", excerpt(&done))),
-        Err(_) if is_down() => Evidence::installed(format!("{node} went down before it finished")),
+        Err(_) if is_down() => {
+            Evidence::indeterminate(format!("{node} went down before it finished"))
+        }
         Err(why) => Evidence::indeterminate(format!("it {why}")),
     }
 }

@@ -56,6 +56,9 @@ pub struct FaultRecord {
     /// The trigger that the fault waited for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
+    /// Whether this is maintenance, which a store does in its normal course.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
     pub evidence: Evidence,
 }
 
@@ -77,6 +80,7 @@ impl FaultRecord {
             minority_side: Vec::new(),
             stopped: Vec::new(),
             when: planned.when.as_ref().map(Trigger::to_string),
+            maintenance: false,
             evidence: Evidence::Skipped { reason },
         }
     }
@@ -87,6 +91,16 @@ impl FaultRecord {
 
     pub fn observed(&self) -> bool {
         matches!(self.evidence, Evidence::Installed { .. })
+    }
+
+    /// Whether this is maintenance that `other` cut short at one of the node's file operations.
+    pub fn was_cut_short_by(&self, other: &FaultRecord) -> bool {
+        let side = other.when.as_ref().and_then(|it| it.split(' ').nth(1));
+        self.maintenance
+            && other.observed()
+            && matches!(side, Some("before" | "after"))
+            && other.stopped.iter().any(|node| self.nodes.contains(node))
+            && (self.begin_ns..=self.end_ns).contains(&other.begin_ns)
     }
 }
 
@@ -122,6 +136,8 @@ async fn run_fault(
         return None;
     }
     let mut record = FaultRecord::skipped(planned, String::new());
+    let own = testbed.custom_faults();
+    record.maintenance = own.is_ok_and(|own| own.is_maintenance(record.family));
     let injection = match &planned.when {
         None => inject_by(context, testbed, planned, end, past).await,
         Some(trigger) => {

@@ -106,14 +106,18 @@ pub fn ends(part: &mut Part, facts: &RunFacts) {
     part.add(Cause::FaultNotObserved, facts.ends_failed.iter().cloned());
 }
 
-/// An observed fault of each kind. A random mix asks for no kind in particular.
+/// An observed fault of each kind. A random mix asks for no kind in particular, but its maintenance
+/// does not stand in for its faults.
 pub fn faults(part: &mut Part, setting: Option<&Setting>, facts: &RunFacts) {
-    let kinds = observed_kinds(&facts.faults);
-    if setting.is_some_and(|setting| setting.mixed) && !kinds.is_empty() {
+    let all = facts.faults.iter();
+    let has_faults = all.clone().any(|it| !it.maintenance);
+    let mut counted = all.clone().filter(|it| !(has_faults && it.maintenance));
+    if setting.is_some_and(|setting| setting.mixed) && counted.any(FaultRecord::observed) {
         return;
     }
     // A fault at another time or event does not stand in for one with a trigger.
-    let observed = facts.faults.iter().filter(|fault| fault.observed());
+    let was_cut_short = |it: &FaultRecord| all.clone().any(|other| it.was_cut_short_by(other));
+    let observed = all.clone().filter(|it| it.observed() || was_cut_short(it));
     let seen = BTreeSet::from_iter(observed.map(|fault| (&fault.kind, &fault.when)));
     let unseen = facts.faults.iter();
     let unseen = unseen.filter(|fault| !seen.contains(&(&fault.kind, &fault.when)));
