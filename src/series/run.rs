@@ -1,7 +1,7 @@
 //! The one loop over plans. It alone handles interrupts, deadlines, workers, the journal, and the
 //! removal of runs.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
@@ -45,9 +45,9 @@ type Done = thread::Result<Ran>;
 
 /// The runs that have started and are not yet handed over.
 struct Window {
-    runs: VecDeque<Started>,
-    /// The number of the first run in `runs`.
-    first: usize,
+    /// By the number of runs that started before.
+    runs: BTreeMap<usize, Started>,
+    started: usize,
     sender: Sender<(usize, Done)>,
     receiver: Receiver<(usize, Done)>,
     abandon: (Stopper, Stop),
@@ -138,8 +138,8 @@ impl Series {
     pub fn run(&mut self, source: &mut dyn Source) -> Result<Ending, RunError> {
         let (sender, receiver) = mpsc::channel();
         let mut window = Window {
-            runs: VecDeque::new(),
-            first: 0,
+            runs: BTreeMap::new(),
+            started: 0,
             sender,
             receiver,
             abandon: stop_pair(),
@@ -152,7 +152,7 @@ impl Series {
         }
         let abandoned = window
             .runs
-            .into_iter()
+            .into_values()
             .filter_map(|run| run.done?.ok()?.judged?.ok());
         let mut abandoned = abandoned.filter_map(|judged| judged.dir());
         abandoned.try_for_each(|dir| self.discard(&dir))?;
@@ -172,7 +172,7 @@ impl Series {
         let workers = self.workers.unwrap_or(1);
         let mut ending = Ending::Finished;
         loop {
-            while let Some(ran) = window.next_in_order() {
+            while let Some(ran) = window.next_done(source.needs_order()) {
                 if self.hand_over(ran, source)?.is_break() {
                     return Ok(ending);
                 }
@@ -226,7 +226,7 @@ impl Series {
             Parallelism::Threads => Running::new(plan, None, &options, &stop).execute(),
             _ => worker::execute(plan, &options, &stop, &abandoned),
         };
-        let (number, sender) = (window.first + window.runs.len(), window.sender.clone());
+        let (number, sender) = (window.started, window.sender.clone());
         let work = move || {
             let done = panic::catch_unwind(AssertUnwindSafe(|| timed(job, execute)));
             sender.send((number, done)).is_ok()
@@ -314,28 +314,31 @@ fn timed(job: Job, execute: impl FnOnce(Plan) -> Result<Judged, RunError>) -> Ra
 
 impl Window {
     fn push(&mut self, stopper: Stopper, done: Option<Done>) {
-        self.runs.push_back(Started { stopper, done });
+        self.runs.insert(self.started, Started { stopper, done });
+        self.started += 1;
     }
 
     fn running(&self) -> usize {
-        self.runs.iter().filter(|run| run.done.is_none()).count()
+        self.runs.values().filter(|run| run.done.is_none()).count()
     }
 
     fn stop(&self) {
-        self.runs.iter().for_each(|run| run.stopper.request());
+        self.runs.values().for_each(|run| run.stopper.request());
     }
 
     /// Waits briefly for a run to end.
     fn wait(&mut self) {
-        if let Ok((number, done)) = self.receiver.recv_timeout(POLL_EVERY) {
-            self.runs[number - self.first].done = Some(done);
+        if let Ok((number, done)) = self.receiver.recv_timeout(POLL_EVERY)
+            && let Some(run) = self.runs.get_mut(&number)
+        {
+            run.done = Some(done);
         }
     }
 
-    fn next_in_order(&mut self) -> Option<Ran> {
-        let done = self.runs.front_mut()?.done.take()?;
-        self.runs.pop_front();
-        self.first += 1;
+    fn next_done(&mut self, in_order: bool) -> Option<Ran> {
+        let mut runs = self.runs.iter().take(if in_order { 1 } else { usize::MAX });
+        let number = *runs.find(|(_, run)| run.done.is_some())?.0;
+        let done = self.runs.remove(&number)?.done?;
         Some(done.unwrap_or_else(|panic| panic::resume_unwind(panic)))
     }
 }

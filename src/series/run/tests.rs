@@ -58,6 +58,46 @@ fn the_number_of_workers_changes_neither_results_nor_kept_runs() {
     }
 }
 
+/// Two runs. The first cannot begin until the result of the second has been taken.
+struct Overtaking {
+    jobs: Vec<Job>,
+    release: Option<Sender<()>>,
+    seen: Vec<u64>,
+}
+
+impl Source for Overtaking {
+    fn next(&mut self) -> Option<Job> {
+        self.jobs.pop()
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        self.seen.push(ran.record.seed);
+        self.release = None;
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn needs_order(&self) -> bool {
+        false
+    }
+}
+
+#[test]
+fn a_slow_run_holds_up_no_result_unless_order_is_needed() {
+    let store = tempfile::tempdir().unwrap();
+    let (release, released) = mpsc::channel();
+    let slow = Job::drawn(RunId::of_seed(1), move |seed| {
+        let _ = released.recv_timeout(Duration::from_secs(300));
+        Ok(plan(seed, false))
+    });
+    let mut source = Overtaking {
+        jobs: vec![plan(2, false).into(), slow],
+        release: Some(release),
+        seen: Vec::new(),
+    };
+    series(store.path(), 2).0.run(&mut source).unwrap();
+    assert_eq!(source.seen, [2, 1]);
+}
+
 #[test]
 fn an_interrupted_series_never_passes() {
     let store = tempfile::tempdir().unwrap();
