@@ -34,7 +34,9 @@ const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const SEEDS: [u64; 3] = [1, 2, 3];
 /// Most runs wait most of the time.
-const RUNS_PER_CORE_MAX: usize = 5;
+const RUNS_PER_CORE_MAX: usize = 10;
+/// Shrinking does not watch how busy the machine is, and so starts fewer.
+const SHRINKING_RUNS_PER_CORE: usize = 4;
 /// The number of findings that are shrunk at once.
 const SHRUNK_PER_CORE: usize = 2;
 
@@ -239,6 +241,9 @@ impl CampaignArgs {
             .into_iter()
             .filter(|(it, _)| self.only.is_empty() || self.only.contains(it));
         let strategies = Vec::from_iter(asked.filter_map(|(_, strategy)| strategy));
+        if !self.only.is_empty() {
+            campaign.only.clone_from(&strategies);
+        }
         campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
         Ok(strategies)
     }
@@ -304,9 +309,10 @@ impl CampaignArgs {
             if combinations.is_empty() || !has_workload || !has_fault {
                 return Err(failure);
             }
-            campaign
-                .notes
-                .insert(format!("Left out: {}", failure.message));
+            if self.only != [Only::CrashPoints] {
+                let note = format!("Left out: {}", failure.message);
+                campaign.notes.insert(note);
+            }
         }
         if combinations.is_empty() {
             return Err(Failure::usage("the target file needs `workloads`"));
@@ -363,7 +369,7 @@ impl CampaignArgs {
         if at_once > 1 && dirs.len() > 1 {
             // Their progress would be mixed up.
             shrinking.quiet = true;
-            shrinking.jobs = Some(RUNS_PER_CORE_MAX * cores() / dirs.len().min(at_once) + 1);
+            shrinking.jobs = Some(SHRINKING_RUNS_PER_CORE * cores() / dirs.len().min(at_once) + 1);
             if !self.output.series.quiet {
                 errln!("shrinking {}", names::counted(dirs.len(), "finding"));
             }

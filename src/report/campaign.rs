@@ -161,7 +161,7 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         ("events", listed(events.into_iter().chain(counts))),
     ];
     if !points.all.is_empty() {
-        let crashes: usize = points.all.iter().map(|it| it.crashes as usize).sum();
+        let crashes = points.crashes();
         let (tried, known) = (points.tried(), points.all.len());
         let mut text = format!("tried: {tried} of {known}, with {crashes} crashes in all");
         if points.unreached() > 0 {
@@ -207,7 +207,7 @@ fn notes(campaign: &Campaign) -> Vec<String> {
         notes.push(coverage);
     }
     let points = &campaign.crash_points;
-    let untried = points.all.len() - points.tried() - points.unreached();
+    let untried = points.untried();
     let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();
     let new = messages[3] - messages[2];
     let workloads = campaign

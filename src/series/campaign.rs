@@ -69,6 +69,9 @@ pub struct Campaign {
     /// The workloads and faults that the user named. Each must have a run with a verdict.
     #[serde(skip)]
     pub asked: Vec<String>,
+    /// The strategies that the user named. Each must have a run with a verdict.
+    #[serde(skip)]
+    pub only: Vec<Strategy>,
     #[serde(skip)]
     pub skips_single_faults: bool,
 }
@@ -129,7 +132,7 @@ impl Campaign {
         next.runs.iter().any(Record::is_finding) || next.setting.as_deref().is_some_and(is_broken)
     }
 
-    /// The workloads and faults that the user named, but that no run has tested.
+    /// What the user named, but no run has tested.
     pub fn untested(&self) -> Vec<&str> {
         let tested = self.counted().filter(|it| it.runs.iter().any(is_decided));
         let is_tested = |name| {
@@ -138,11 +141,33 @@ impl Campaign {
                 .any(|it| it.workload == name || it.fault == name)
         };
         let asked = self.asked.iter().map(String::as_str);
-        asked.filter(|name| !is_tested(*name)).collect()
+        let points = &self.crash_points;
+        let strategies = self.only.iter().filter_map(|strategy| match strategy {
+            Strategy::CrashPoints if points.tried() == 0 => Some("crash points"),
+            // Alone, this strategy promises to try each point.
+            Strategy::CrashPoints => {
+                (self.only.len() == 1 && points.untried() > 0).then_some("some crash points")
+            }
+            _ if tested.clone().any(|it| it.strategy == *strategy) => None,
+            Strategy::Swarm => Some("the swarm"),
+            Strategy::Single | Strategy::Control => Some("single faults"),
+        });
+        Vec::from_iter(asked.filter(|name| !is_tested(*name)).chain(strategies))
     }
 
-    /// The worst finding or harness failure. Otherwise a campaign passes if it was not interrupted,
-    /// has tested everything that the user named, and has a verdict for most of its attempts.
+    /// The runs that served no call even in a second try, although other clusters of their size did.
+    fn failed_starts(&self) -> impl Iterator<Item = &Record> {
+        let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
+        let served = self.counted().filter(move |it| has_served(it));
+        let sizes = BTreeSet::from_iter(served.map(|it| it.case.option("nodes")));
+        let failed = self.counted().filter(move |it| {
+            it.runs.len() > 1 && !has_served(it) && sizes.contains(&it.case.option("nodes"))
+        });
+        failed.flat_map(|it| &it.runs)
+    }
+
+    /// The worst finding, harness failure or failed start. Otherwise a campaign passes if it was not
+    /// interrupted, has tested everything that the user named, and has a verdict for most attempts.
     pub fn exit(&self) -> Exit {
         let undecided = self.counted().flat_map(|combination| {
             // A run that was repeated with its seed is one attempt.
@@ -156,6 +181,7 @@ impl Campaign {
             .runs()
             .filter(|run| run.is_finding() || run.exit() == Exit::Harness);
         let exits = failed
+            .chain(self.failed_starts())
             .chain(undecided.filter(|_| is_thin))
             .map(Record::exit);
         let worst = exits.fold(Exit::Valid, Exit::worse);
@@ -191,6 +217,33 @@ mod tests {
         assert_eq!(campaign.exit(), Exit::Valid);
         campaign.asked.push("kill:all".to_owned());
         assert_eq!(campaign.exit(), Exit::Coverage);
+    }
+
+    #[test]
+    fn a_strategy_that_was_named_must_be_run() {
+        let mut campaign = campaign(&[&[Exit::Valid]]);
+        for (strategy, expected) in [
+            (Strategy::Single, Exit::Valid),
+            (Strategy::Swarm, Exit::Coverage),
+            (Strategy::CrashPoints, Exit::Coverage),
+        ] {
+            campaign.only = vec![strategy];
+            assert_eq!(campaign.exit(), expected, "{strategy:?}");
+        }
+    }
+
+    #[test]
+    fn a_cluster_that_twice_fails_to_start_spoils_a_pass() {
+        use Exit::*;
+        let mut campaign = campaign(&[&[Valid], &[Valid], &[Valid], &[Unknown, Unknown]]);
+        assert_eq!(campaign.exit(), Valid);
+        for run in &mut campaign.combinations[3].runs {
+            run.ok_ops = 0;
+        }
+        assert_eq!(campaign.exit(), Unknown);
+        // A store may be unable to serve with some number of nodes.
+        campaign.combinations[3].case.args.push("--nodes=1".into());
+        assert_eq!(campaign.exit(), Valid);
     }
 
     #[test]

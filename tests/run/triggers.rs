@@ -59,6 +59,9 @@ fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
         "{flawed}"
     );
 
+    let hurried = campaign(&["--time-limit=1s"]);
+    assert_eq!(hurried.code, Some(4), "{hurried}");
+
     let correct = campaign(&[]);
     assert_eq!(correct.code, Some(0), "{correct}");
     let points = correct.json()["crash_points"].clone();

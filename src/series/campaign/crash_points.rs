@@ -114,6 +114,21 @@ impl CrashPoints {
         untried.filter(|point| point.misses >= MISSES_MAX).count()
     }
 
+    pub fn crashes(&self) -> usize {
+        self.all.iter().map(|point| point.crashes as usize).sum()
+    }
+
+    /// How many times less another crash is worth than the first ones. It grows once the points
+    /// have had two crashes each.
+    pub(super) fn staleness(&self) -> f64 {
+        (self.crashes() as f64 / (2 * self.all.len().max(1)) as f64).max(1.0)
+    }
+
+    /// The points that more runs would try.
+    pub fn untried(&self) -> usize {
+        self.all.len() - self.tried() - self.unreached()
+    }
+
     /// The next recording run, while there is one.
     pub(super) fn recording(&mut self, space: &Space) -> Option<Draft> {
         let workload = space.matrix.workloads.first()?;
@@ -177,9 +192,13 @@ impl CrashPoints {
             .spent_ms
             .entry((first.alone, first.during.clone()))
             .or_default();
-        // A start-up hardly varies, so repeating it is worth little.
-        let is_stale = rounds.is_start_up() && !first.is_new();
-        *spent += (rounds.cost_ms() as f64 * if is_stale { 4.0 } else { weight(rate) }) as u64;
+        // A start-up hardly varies, so repeating it is worth little. Catching up varies the most.
+        let price = match rounds.is_start_up() && !first.is_new() {
+            true => 4.0,
+            false if rounds.is_catch_up() => weight(rate) / 3.0,
+            false => weight(rate),
+        };
+        *spent += (rounds.cost_ms() as f64 * price) as u64;
         Some(rounds)
     }
 

@@ -24,11 +24,12 @@ use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 
-/// The shares of the time that the strategies get while all have runs left.
+/// The shares of the time that the strategies get while all have runs left. The swarm begins,
+/// because its first run may need the machine to itself.
 const SHARES: [(Strategy, f64); 3] = [
+    (Strategy::Swarm, 0.4),
     (Strategy::Single, 0.08),
     (Strategy::CrashPoints, 0.52),
-    (Strategy::Swarm, 0.4),
 ];
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
@@ -69,6 +70,7 @@ struct Attempt {
     at: usize,
     id: RunId,
     is_repeat: bool,
+    is_exclusive: bool,
     rounds: Option<Rounds>,
     /// The failed combination from which it takes one crash.
     part_of: Option<usize>,
@@ -82,7 +84,7 @@ struct Search<'a> {
     swarms_left: usize,
     /// The runs that follow up on results. They come first.
     due: VecDeque<Attempt>,
-    running: VecDeque<Attempt>,
+    running: Vec<Attempt>,
     /// The [`cost`] of the runs so far.
     spent: BTreeMap<Strategy, f64>,
     /// The cluster sizes with which the target has served, or else how often it has failed to.
@@ -108,7 +110,7 @@ impl<'a> Exploration<'a> {
             singles: Box::new(singles),
             swarm: Swarm::default(),
             due: VecDeque::new(),
-            running: VecDeque::new(),
+            running: Vec::new(),
             spent: BTreeMap::new(),
             failed_starts: BTreeMap::new(),
         };
@@ -230,11 +232,10 @@ impl Search<'_> {
         if let Some(draft) = points.recording(self.of.space) {
             return Some(self.add(&draft, None));
         }
-        let crashes: usize = points.all.iter().map(|point| point.crashes as usize).sum();
         let repeats = self
             .of
             .passes
-            .is_none_or(|passes| crashes < points.tried() * passes);
+            .is_none_or(|passes| points.crashes() < points.tried() * passes);
         let rounds = points.draw(self.of.space, repeats, rng)?;
         Some(self.add(&rounds.written(), Some(rounds)))
     }
@@ -255,7 +256,10 @@ impl Search<'_> {
             combinations.iter().filter(|it| it.is_drawn()).count(),
         );
         combinations.push(self.of.space.combination(draft, number + 1, seed));
-        self.attempt(at, seed, rounds)
+        Attempt {
+            is_exclusive: draft.is_exclusive,
+            ..self.attempt(at, seed, rounds)
+        }
     }
 
     fn attempt(&self, at: usize, seed: u64, rounds: Option<Rounds>) -> Attempt {
@@ -263,6 +267,7 @@ impl Search<'_> {
             at,
             id: self.of.campaign.combinations[at].case.run_id(seed),
             is_repeat: false,
+            is_exclusive: false,
             part_of: None,
             rounds,
         }
@@ -306,6 +311,7 @@ impl Search<'_> {
                 seed,
             },
             is_repeat: true,
+            is_exclusive: false,
             part_of: None,
             rounds: None,
         });
@@ -368,12 +374,9 @@ fn cost(spec: &RunSpec) -> f64 {
 impl Source for Search<'_> {
     fn next(&mut self) -> Option<Job> {
         let running = self.running.len();
-        if self
-            .of
-            .headroom
-            .as_mut()
-            .is_some_and(|it| !it.has_room(running))
-        {
+        let is_taken = self.running.iter().any(|it| it.is_exclusive);
+        let headroom = self.of.headroom.as_mut();
+        if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
             return None;
         }
         // The parts of a run take turns, because one that fails makes the others needless.
@@ -392,14 +395,21 @@ impl Source for Search<'_> {
             Strategy::Control => Strategy::Single,
             other => other,
         };
-        *self.spent.entry(strategy).or_default() += cost;
+        let factor = match strategy {
+            Strategy::CrashPoints => self.of.campaign.crash_points.staleness(),
+            _ => 1.0,
+        };
+        *self.spent.entry(strategy).or_default() += cost * factor;
         let job = Job::drawn(attempt.id.clone(), move |seed| Ok(spec?.plan(seed)?));
-        self.running.push_back(attempt);
+        self.running.push(attempt);
         Some(job)
     }
 
     fn take(&mut self, ran: Ran) -> Next {
-        let attempt = self.running.pop_front().expect("each run was started");
+        let is_its =
+            |it: &Attempt| (&it.id.case, it.id.seed) == (&ran.record.case, ran.record.seed);
+        let at = self.running.iter().position(is_its);
+        let attempt = self.running.remove(at.expect("each run was started"));
         if ran.is_interrupted() {
             return Ok(ControlFlow::Continue(()));
         }
@@ -426,16 +436,22 @@ impl Source for Search<'_> {
         if self.of.until_fails && !campaign.findings.0.is_empty() {
             return Ok(ControlFlow::Break(()));
         }
-        // The first runs double as a smoke test, so no separate probe is needed.
+        // The first runs double as a smoke test, so no separate probe is needed. A failure may well
+        // come sooner than the success of an earlier run.
         let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
         let has_failed =
             campaign.runs().count() >= FAILED_STARTS_MAX && (attempt.is_repeat || !is_waiting);
-        if run.harness.is_empty() && !has_failed || campaign.runs().any(|run| run.ok_ops > 0) {
+        let has_served = campaign.runs().any(|run| run.ok_ops > 0);
+        if run.harness.is_empty() && !has_failed || has_served || at != Some(0) {
             return Ok(ControlFlow::Continue(()));
         }
         let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
         campaign.notes.insert(note.to_owned());
         Ok(ControlFlow::Break(()))
+    }
+
+    fn needs_order(&self) -> bool {
+        false
     }
 
     /// Assumes that the next run takes as long as the longest that passed.

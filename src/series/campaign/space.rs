@@ -54,6 +54,8 @@ pub struct Draft {
     pub fault: String,
     pub during: Option<String>,
     pub length_ms: u64,
+    /// Whether it needs the machine to itself.
+    pub is_exclusive: bool,
 }
 
 /// What a run takes of the machine, relative to one with the usual load.

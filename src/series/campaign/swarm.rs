@@ -1,8 +1,9 @@
 //! Draws runs that differ in everything at once: size, load, workload, settings, maintenance, and
 //! a few kinds of fault that follow and overlap each other.
 
+mod schedule;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -11,17 +12,16 @@ use rand_chacha::ChaCha8Rng;
 use super::Strategy;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
-use crate::faults::in_place::Members;
-use crate::faults::{FAMILIES, Scope};
-use crate::plan::script::Script;
 use crate::seed::Seed;
-use crate::topology::Topology;
+use schedule::Schedule;
 
 /// The kinds of run. Each reaches code that the others rarely do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Shape {
     /// Several faults, in sequence and overlapping.
     Mix,
+    /// A second fault hits the nodes that have just taken over from one that is away.
+    Failover,
     /// As many calls as the store can take, without faults.
     Rush,
     /// Frequent maintenance, without faults.
@@ -31,48 +31,17 @@ enum Shape {
 }
 
 /// Each shape with its weight, and the workloads that it suits best.
-const SHAPES: [(Shape, u32, &[&str]); 4] = [
+const SHAPES: [(Shape, u32, &[&str]); 5] = [
     (Shape::Rush, 3, &["list-append"]),
     (Shape::Mix, 3, &FIRST_WORKLOADS),
+    (Shape::Failover, 2, &["set", "register", "broadcast"]),
     (Shape::Upkeep, 2, &["set", "watch"]),
     (Shape::Lag, 2, &["queue", "watch"]),
 ];
 const SUITED_WEIGHT: u32 = 5;
 
-/// The first fault comes after the store has some data.
-const FIRST_FAULT_MS: u64 = 1_000;
-const MIX_MS_MIN: u64 = 12_000;
-const RUSH_MS: u64 = 20_000;
+const RUSH_MS: u64 = 15_000;
 const UPKEEP_MS: u64 = 8_000;
-const LAG_MS_MIN: u64 = 20_000;
-const FAMILIES_MAX: usize = 4;
-
-/// Some are listed twice to make them more likely. Those that do not fit the cluster are dropped.
-const NODE_VICTIMS: [&str; 11] = [
-    "leader",
-    "leader",
-    "one",
-    "one",
-    "recovered",
-    "spared",
-    "lagging",
-    "minority",
-    "majority",
-    "majority-side",
-    "all",
-];
-const LINK_VICTIMS: [&str; 10] = [
-    "leader",
-    "leader",
-    "leader",
-    "one",
-    "recovered",
-    "spared",
-    "minority",
-    "bridge",
-    "one-way",
-    "majority-ring",
-];
 
 #[derive(Default)]
 pub struct Swarm {
@@ -94,7 +63,7 @@ impl Swarm {
         sizes.retain(|size| !avoided.sizes.contains(size));
         let (shape, workload) = self.least_tried(space, &sizes)?;
         let is_first = self.drawn[&(shape, workload.clone())] == 1;
-        sizes.retain(|size| shape != Shape::Lag || *size >= 3);
+        sizes.retain(|size| !matches!(shape, Shape::Lag | Shape::Failover) || *size >= 3);
         let is_usual = shape != Shape::Mix || rng.random_bool(0.4);
         let mut draft = Draft {
             strategy: Strategy::Swarm,
@@ -103,6 +72,7 @@ impl Swarm {
             nodes: *if is_usual { sizes.first() } else { sizes.choose(rng) }?,
             load: match shape {
                 Shape::Mix => *[Load::Light, Load::Usual, Load::Usual, Load::Heavy].choose(rng)?,
+                Shape::Failover => Load::Usual,
                 Shape::Upkeep => *[Load::Light, Load::Usual, Load::Heavy].choose(rng)?,
                 Shape::Rush | Shape::Lag => Load::Saturating,
             },
@@ -111,6 +81,8 @@ impl Swarm {
             fault: String::new(),
             during: None,
             length_ms: if shape == Shape::Rush { RUSH_MS } else { UPKEEP_MS },
+            // Some races need calls that really run at the same time. One such run is affordable.
+            is_exclusive: shape == Shape::Rush && self.drawn.len() == 1 && is_first,
         };
         let mut schedule = Schedule {
             space,
@@ -120,6 +92,7 @@ impl Swarm {
         };
         match shape {
             Shape::Mix => schedule.mix(rng),
+            Shape::Failover => schedule.failover(rng),
             Shape::Lag => schedule.lag(is_first, rng),
             Shape::Rush | Shape::Upkeep => {}
         }
@@ -146,7 +119,7 @@ impl Swarm {
             for workload in &space.matrix.workloads {
                 let is_possible = match shape {
                     Shape::Upkeep => !space.maintenance(workload).is_empty(),
-                    Shape::Lag => sizes.iter().any(|size| *size >= 3),
+                    Shape::Lag | Shape::Failover => sizes.iter().any(|size| *size >= 3),
                     Shape::Mix | Shape::Rush => true,
                 };
                 let weight = weight * if suited.contains(&&**workload) { SUITED_WEIGHT } else { 1 };
@@ -176,7 +149,7 @@ fn settings(
         Shape::Rush if is_first => 0.0,
         Shape::Lag if is_first => 1.0,
         Shape::Rush => 0.3,
-        Shape::Mix | Shape::Upkeep => 0.6,
+        Shape::Mix | Shape::Failover | Shape::Upkeep => 0.6,
         Shape::Lag => 0.8,
     };
     let mut settings = space.stress(workload, probability, rng);
@@ -192,164 +165,6 @@ fn settings(
     }
     settings.retain(|setting| !avoided.settings.contains(setting.as_str()));
     settings
-}
-
-/// A schedule that is being written.
-struct Schedule<'a> {
-    space: &'a Space,
-    draft: &'a mut Draft,
-    seed: u64,
-    families: BTreeSet<String>,
-}
-
-/// A fault that a mix can use.
-struct Kind {
-    /// In `--nemesis` syntax.
-    request: String,
-    /// What its victims are, unless the request names them.
-    scope: Option<Scope>,
-    /// The store needs the other nodes to get over it.
-    needs_calm: bool,
-    weight: u32,
-}
-
-impl Schedule<'_> {
-    /// Adds an entry, unless it conflicts with the cluster or with the other entries.
-    fn add(&mut self, entry: String) -> bool {
-        let members = Members {
-            nodes: &Topology::of(self.draft.nodes),
-            leaderless: self.space.target.is_leaderless(),
-        };
-        let custom = self.space.target.custom_faults().unwrap_or_default();
-        let text = [&self.draft.schedule[..], std::slice::from_ref(&entry)]
-            .concat()
-            .join(";");
-        let load = Duration::from_millis(self.draft.length_ms);
-        let faults =
-            Script::parse(&text, &custom).and_then(|it| it.faults(members, load, Seed(self.seed)));
-        if let Ok(faults) = &faults {
-            self.families = faults
-                .iter()
-                .map(|it| it.fault.family().to_owned())
-                .collect();
-            self.draft.schedule.push(entry);
-        }
-        faults.is_ok()
-    }
-
-    fn kinds(&self) -> Vec<Kind> {
-        let (target, has_peers) = (&self.space.target, self.draft.nodes > 1);
-        let kind = |request: String, family: &str, weight| {
-            let built_in = FAMILIES.iter().find(|it| it.name == family);
-            let is_power = family.ends_with("power");
-            let is_borne = built_in.is_some_and(|it| it.bearable) || is_power;
-            let is_open = is_borne && request == family;
-            let scope = built_in.filter(|_| is_open).map(|it| it.strikes);
-            let needs_calm = built_in.is_some() && !is_borne;
-            let needs_peers = needs_calm || scope == Some(Scope::Links);
-            (self.space.allows(family) && (has_peers || !needs_peers)).then_some(Kind {
-                request,
-                scope,
-                needs_calm,
-                weight,
-            })
-        };
-        let usual = FAMILIES
-            .iter()
-            .filter(|it| it.bearable && it.name != "power");
-        let usual = usual.map(|family| {
-            let weight = match family.name {
-                "partition" | "kill" => 12,
-                "pause" => 6,
-                "clock" => 4,
-                _ => 1,
-            };
-            kind(family.name.to_owned(), family.name, weight)
-        });
-        let survived = self.space.survived().into_iter();
-        let survived = survived.map(|request| kind(request.to_string(), request.family(), 6));
-        let own = target.fault.iter().filter(|(_, fault)| fault.in_all);
-        let own = own.map(|(name, _)| kind(name.clone(), name, 6));
-        usual.chain(survived).chain(own).flatten().collect()
-    }
-
-    fn mix(&mut self, rng: &mut ChaCha8Rng) {
-        let felt = self.space.felt_ms();
-        self.draft.length_ms = MIX_MS_MIN.max(5 * felt / 2);
-        let (all, count) = (self.kinds(), rng.random_range(2..=FAMILIES_MAX));
-        let Ok(kinds) = all.choose_multiple_weighted(rng, count, |kind| kind.weight) else {
-            return;
-        };
-        let kinds = Vec::from_iter(kinds);
-        // `busy` is the end of the last fault so far.
-        let (mut at, mut busy) = (FIRST_FAULT_MS, 0);
-        while at + felt / 2 < self.draft.length_ms
-            && let Ok(kind) = kinds.choose_weighted(rng, |kind| kind.weight)
-        {
-            if kind.needs_calm {
-                at = at.max(busy + felt);
-            }
-            let is_brief = kind.scope == Some(Scope::Nodes) && rng.random_bool(0.5);
-            let lasts = if is_brief {
-                rng.random_range(100..600)
-            } else {
-                rng.random_range(felt..felt * 3 / 2)
-            };
-            let fault = self.aimed(kind, felt, rng);
-            if !self.add(format!("{fault} at {at}ms for {lasts}ms")) {
-                at += 50;
-                continue;
-            }
-            busy = busy.max(at + lasts);
-            at = match rng.random_range(0..4) {
-                _ if kind.needs_calm => busy + 2 * felt,
-                0 | 1 => at + rng.random_range(lasts / 4..lasts),
-                2 => at + lasts + rng.random_range(10..400),
-                _ => busy + rng.random_range(felt / 3..felt),
-            };
-        }
-    }
-
-    /// The fault with its victims, and sometimes with a trigger.
-    fn aimed(&self, kind: &Kind, felt_ms: u64, rng: &mut ChaCha8Rng) -> String {
-        let victims: &[&str] = match kind.scope {
-            None => return kind.request.clone(),
-            Some(Scope::Nodes) => &NODE_VICTIMS,
-            Some(Scope::Links) => &LINK_VICTIMS,
-        };
-        let has_elections = self.draft.nodes > 1 && !self.space.target.is_leaderless();
-        if has_elections && !self.draft.schedule.is_empty() && rng.random_bool(0.15) {
-            let hold = rng.random_range(0..200);
-            return format!(
-                "{} on same when leader hold {hold}ms within {felt_ms}ms",
-                kind.request
-            );
-        }
-        format!("{}:{}", kind.request, victims.choose(rng).unwrap_or(&"one"))
-    }
-
-    fn lag(&mut self, is_first: bool, rng: &mut ChaCha8Rng) {
-        let felt = self.space.felt_ms();
-        let lasts = LAG_MS_MIN.max(felt * 3 / 2);
-        self.draft.length_ms = FIRST_FAULT_MS + lasts + felt.max(4_000);
-        // Behind a partition, the node keeps its clients and its memory.
-        let mut families = vec!["partition", "partition", "pause", "kill"];
-        families.retain(|family| self.space.allows(family));
-        if let Some(family) = if is_first { families.first() } else { families.choose(rng) } {
-            self.add(format!("{family}:one at {FIRST_FAULT_MS}ms for {lasts}ms"));
-        }
-    }
-
-    /// Repeats each kind of maintenance with this probability.
-    fn maintain(&mut self, probability: f64, rng: &mut ChaCha8Rng) {
-        for name in self.space.maintenance(&self.draft.workload) {
-            let (at, every) = (rng.random_range(500..1_500), rng.random_range(600..2_500));
-            let every = every * self.draft.length_ms.max(MIX_MS_MIN) / MIX_MS_MIN;
-            if rng.random_bool(probability) {
-                self.add(format!("{name} at {at}ms every {every}ms"));
-            }
-        }
-    }
 }
 
 #[cfg(test)]

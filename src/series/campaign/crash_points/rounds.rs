@@ -121,6 +121,7 @@ fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
         fault,
         during: None,
         length_ms: 0,
+        is_exclusive: false,
     }
 }
 
@@ -202,6 +203,10 @@ impl Rounds {
 
     pub fn is_start_up(&self) -> bool {
         self.cause == Cause::StartUp
+    }
+
+    pub fn is_catch_up(&self) -> bool {
+        self.draft.nodes > 1 && matches!(self.cause, Cause::Outage | Cause::Loss)
     }
 
     /// In a cluster, the next round hits another node while this one recovers.

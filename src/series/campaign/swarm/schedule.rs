@@ -1,0 +1,248 @@
+//! Writes the faults and the maintenance of each shape of run.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+
+use crate::faults::in_place::Members;
+use crate::faults::{FAMILIES, Scope};
+use crate::plan::script::Script;
+use crate::seed::Seed;
+use crate::series::campaign::space::{Draft, Space};
+use crate::topology::Topology;
+
+/// The first fault comes after the store has some data.
+const FIRST_FAULT_MS: u64 = 1_000;
+/// Clocks are skewed this long before a failover.
+const SKEW_AHEAD_MS: u64 = 300;
+const MIX_MS_MIN: u64 = 12_000;
+const LAG_MS_MIN: u64 = 20_000;
+const FAMILIES_MAX: usize = 4;
+/// The weight of a kind of fault. Partitions and kills have more, and packet faults less.
+const USUAL_WEIGHT: u32 = 6;
+
+/// Some are listed twice to make them more likely. Those that do not fit the cluster are dropped.
+const NODE_VICTIMS: [&str; 11] = [
+    "leader",
+    "leader",
+    "one",
+    "one",
+    "recovered",
+    "spared",
+    "lagging",
+    "minority",
+    "majority",
+    "majority-side",
+    "all",
+];
+const LINK_VICTIMS: [&str; 10] = [
+    "leader",
+    "leader",
+    "leader",
+    "one",
+    "recovered",
+    "spared",
+    "minority",
+    "bridge",
+    "one-way",
+    "majority-ring",
+];
+
+/// A schedule that is being written.
+pub struct Schedule<'a> {
+    pub space: &'a Space,
+    pub draft: &'a mut Draft,
+    pub seed: u64,
+    pub families: BTreeSet<String>,
+}
+
+/// A fault that a mix can use.
+struct Kind {
+    /// In `--nemesis` syntax.
+    request: String,
+    /// What its victims are, unless the request names them.
+    scope: Option<Scope>,
+    /// The store needs the other nodes to get over it.
+    needs_calm: bool,
+    weight: u32,
+}
+
+impl Schedule<'_> {
+    /// Adds an entry, unless it conflicts with the cluster or with the other entries.
+    fn add(&mut self, entry: String) -> bool {
+        let members = Members {
+            nodes: &Topology::of(self.draft.nodes),
+            leaderless: self.space.target.is_leaderless(),
+        };
+        let custom = self.space.target.custom_faults().unwrap_or_default();
+        let text = [&self.draft.schedule[..], std::slice::from_ref(&entry)]
+            .concat()
+            .join(";");
+        let load = Duration::from_millis(self.draft.length_ms);
+        let faults =
+            Script::parse(&text, &custom).and_then(|it| it.faults(members, load, Seed(self.seed)));
+        if let Ok(faults) = &faults {
+            self.families = faults
+                .iter()
+                .map(|it| it.fault.family().to_owned())
+                .collect();
+            self.draft.schedule.push(entry);
+        }
+        faults.is_ok()
+    }
+
+    fn kinds(&self) -> Vec<Kind> {
+        let (target, has_peers) = (&self.space.target, self.draft.nodes > 1);
+        let kind = |request: String, family: &str, weight| {
+            let built_in = FAMILIES.iter().find(|it| it.name == family);
+            let is_power = family.ends_with("power");
+            let is_borne = built_in.is_some_and(|it| it.bearable) || is_power;
+            let is_open = is_borne && request == family;
+            let scope = built_in.filter(|_| is_open).map(|it| it.strikes);
+            let needs_calm = built_in.is_some() && !is_borne;
+            let needs_peers = needs_calm || scope == Some(Scope::Links);
+            (self.space.allows(family) && (has_peers || !needs_peers)).then_some(Kind {
+                request,
+                scope,
+                needs_calm,
+                weight,
+            })
+        };
+        let usual = FAMILIES
+            .iter()
+            .filter(|it| it.bearable && it.name != "power");
+        let usual = usual.map(|family| {
+            let weight = match family.name {
+                "partition" | "kill" => 2 * USUAL_WEIGHT,
+                "pause" => USUAL_WEIGHT,
+                "clock" => 4,
+                _ => 1,
+            };
+            kind(family.name.to_owned(), family.name, weight)
+        });
+        let survived = self.space.survived().into_iter();
+        let survived =
+            survived.map(|request| kind(request.to_string(), request.family(), USUAL_WEIGHT));
+        let own = target.fault.iter().filter(|(_, fault)| fault.in_all);
+        let own = own.map(|(name, _)| kind(name.clone(), name, USUAL_WEIGHT));
+        usual.chain(survived).chain(own).flatten().collect()
+    }
+
+    pub fn mix(&mut self, rng: &mut ChaCha8Rng) {
+        let felt = self.space.felt_ms();
+        self.draft.length_ms = MIX_MS_MIN.max(5 * felt / 2);
+        let (all, count) = (self.kinds(), rng.random_range(2..=FAMILIES_MAX));
+        let Ok(kinds) = all.choose_multiple_weighted(rng, count, |kind| kind.weight) else {
+            return;
+        };
+        let kinds = Vec::from_iter(kinds);
+        // `busy` is the end of the last fault so far.
+        let (mut at, mut busy) = (FIRST_FAULT_MS, 0);
+        while at + felt / 2 < self.draft.length_ms
+            && let Ok(kind) = kinds.choose_weighted(rng, |kind| kind.weight)
+        {
+            if kind.needs_calm {
+                at = at.max(busy + felt);
+            }
+            let is_brief = kind.scope == Some(Scope::Nodes) && rng.random_bool(0.5);
+            let lasts = if is_brief {
+                rng.random_range(100..600)
+            } else {
+                rng.random_range(felt..felt * 3 / 2)
+            };
+            let fault = self.aimed(kind, felt, rng);
+            if !self.add(format!("{fault} at {at}ms for {lasts}ms")) {
+                at += 50;
+                continue;
+            }
+            busy = busy.max(at + lasts);
+            at = match rng.random_range(0..4) {
+                _ if kind.needs_calm => busy + 2 * felt,
+                0 | 1 => at + rng.random_range(lasts / 4..lasts),
+                2 => at + lasts + rng.random_range(10..400),
+                _ => busy + rng.random_range(felt / 3..felt),
+            };
+        }
+    }
+
+    /// The fault with its victims, and sometimes with a trigger.
+    fn aimed(&self, kind: &Kind, felt_ms: u64, rng: &mut ChaCha8Rng) -> String {
+        let victims: &[&str] = match kind.scope {
+            None => return kind.request.clone(),
+            Some(Scope::Nodes) => &NODE_VICTIMS,
+            Some(Scope::Links) => &LINK_VICTIMS,
+        };
+        let has_elections = self.draft.nodes > 1 && !self.space.target.is_leaderless();
+        if has_elections && !self.draft.schedule.is_empty() && rng.random_bool(0.15) {
+            let hold = rng.random_range(0..200);
+            return format!(
+                "{} on same when leader hold {hold}ms within {felt_ms}ms",
+                kind.request
+            );
+        }
+        format!("{}:{}", kind.request, victims.choose(rng).unwrap_or(&"one"))
+    }
+
+    /// The old leader returns while the others are still getting over the second fault.
+    pub fn failover(&mut self, rng: &mut ChaCha8Rng) {
+        let felt = self.space.felt_ms();
+        self.draft.length_ms = MIX_MS_MIN.max(FIRST_FAULT_MS + 3 * felt);
+        let mut kinds = self.kinds();
+        kinds.retain(|kind| kind.scope == Some(Scope::Nodes) && kind.weight >= USUAL_WEIGHT);
+        let mut firsts = vec!["partition", "partition", "partition", "pause", "kill"];
+        firsts.retain(|family| self.space.allows(family));
+        let leader = if self.space.target.is_leaderless() { "one" } else { "leader" };
+        let mut at = FIRST_FAULT_MS;
+        while at + 3 * felt <= self.draft.length_ms
+            && let Some(first) = firsts.choose(rng)
+            && let Ok(second) = kinds.choose_weighted(rng, |kind| kind.weight)
+        {
+            let (after, brief) = (
+                rng.random_range(felt..felt * 3 / 2),
+                rng.random_range(100..600),
+            );
+            let lasts = after + rng.random_range(0..brief + felt / 3);
+            let is_cut_off = *first == "partition";
+            let victims = if is_cut_off && rng.random_bool(0.7) { "majority-side" } else { leader };
+            // A store that trusts its clocks needs them most when the leader changes.
+            if self.space.allows("clock") && rng.random_bool(0.5) {
+                let skewed = if rng.random_bool(0.7) { leader } else { "minority" };
+                let at = at - SKEW_AHEAD_MS;
+                self.add(format!("clock:jump:{skewed} at {at}ms for {lasts}ms"));
+            }
+            self.add(format!("{first}:{leader} at {at}ms for {lasts}ms"));
+            self.add(format!(
+                "{}:{victims} at {}ms for {brief}ms",
+                second.request,
+                at + after
+            ));
+            at += lasts + brief + felt;
+        }
+    }
+
+    pub fn lag(&mut self, is_first: bool, rng: &mut ChaCha8Rng) {
+        let felt = self.space.felt_ms();
+        let lasts = LAG_MS_MIN.max(felt * 3 / 2);
+        self.draft.length_ms = FIRST_FAULT_MS + lasts + felt.max(4_000);
+        // Behind a partition, the node keeps its clients and its memory.
+        let mut families = vec!["partition", "partition", "pause", "kill"];
+        families.retain(|family| self.space.allows(family));
+        if let Some(family) = if is_first { families.first() } else { families.choose(rng) } {
+            self.add(format!("{family}:one at {FIRST_FAULT_MS}ms for {lasts}ms"));
+        }
+    }
+
+    /// Repeats each kind of maintenance with this probability.
+    pub fn maintain(&mut self, probability: f64, rng: &mut ChaCha8Rng) {
+        for name in self.space.maintenance(&self.draft.workload) {
+            let (at, every) = (rng.random_range(500..1_500), rng.random_range(600..2_500));
+            let every = every * self.draft.length_ms.max(MIX_MS_MIN) / MIX_MS_MIN;
+            if rng.random_bool(probability) {
+                self.add(format!("{name} at {at}ms every {every}ms"));
+            }
+        }
+    }
+}
