@@ -13,6 +13,7 @@ import argparse
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -21,20 +22,25 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-SECONDS_MAX = 15 * 60
+TIMEOUT = ["timeout", "--foreground", "15m"]
 
 Json = dict[str, Any]
 
 
-def run_campaign(server: Json, installed: Path, into: Path) -> None:
+def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -> None:
     """Runs one campaign in a new directory, and records its exit code and its times."""
     into.mkdir(parents=True)
     binary = f"{server['program']}={installed / server['name'] / server['path']}"
-    command = ["timeout", str(SECONDS_MAX), "faultbench", "campaign", server["target"], "--binary", binary]
-    print(f"{into}: {' '.join(command[2:])}", flush=True)
+    command = ["faultbench", "campaign", server["target"], "--binary", binary]
+    print(f"{into}: {' '.join(command)}", flush=True)
     start = time.monotonic()
     with (into / "output.txt").open("w") as output:
-        child = subprocess.Popen(command, cwd=into, stdout=output, stderr=output)
+        child = subprocess.Popen([*TIMEOUT, *command], cwd=into, stdout=output, stderr=output)
+        while until_found and not os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            time.sleep(1)
+            if all(sightings(bug, findings_of(server, into)) for bug in server["bug"]):
+                child.send_signal(signal.SIGINT)
+                break
         _, status, usage = os.wait4(child.pid, 0)
     ended = {
         "exit": os.waitstatus_to_exitcode(status),
@@ -44,20 +50,21 @@ def run_campaign(server: Json, installed: Path, into: Path) -> None:
     (into / "ended.json").write_text(json.dumps(ended))
 
 
+def findings_of(server: Json, into: Path) -> list[Json]:
+    report = into / "store/gate" / f"campaign-{server['target']}" / "report.json"
+    return list(json.loads(report.read_text())["findings"]) if report.exists() else []
+
+
 def finished_campaigns(server: Json, store: Path) -> list[Json]:
-    campaigns = []
-    for ended in sorted((store / server["name"]).glob("*/ended.json")):
-        report = ended.parent / "store/gate" / f"campaign-{server['target']}" / "report.json"
-        findings = json.loads(report.read_text())["findings"] if report.exists() else []
-        campaigns.append({**json.loads(ended.read_text()), "findings": findings})
-    return campaigns
+    ended = sorted((store / server["name"]).glob("*/ended.json"))
+    return [{**json.loads(it.read_text()), "findings": findings_of(server, it.parent)} for it in ended]
 
 
-def sightings(bug: Json, campaign: Json) -> list[Json]:
+def sightings(bug: Json, findings: list[Json]) -> list[Json]:
     """The failed runs that have the bug's symptom and its circumstances."""
     return [
         run
-        for finding in campaign["findings"]
+        for finding in findings
         for run in finding["runs"]
         if re.search(bug["symptom"], f"{finding['signature']} {run['text']}", re.DOTALL)
         and re.search(bug.get("command", ""), run["command"])
@@ -75,7 +82,7 @@ def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
     """The bug's row of the table, and whether at least two of three campaigns found the bug."""
     minutes, sizes = [], []
     for campaign in campaigns:
-        if runs := sightings(bug, campaign):
+        if runs := sightings(bug, campaign["findings"]):
             share = min(run["found_after_s"] for run in runs) / campaign["seconds"]
             minutes.append(f"{share * campaign['cpu_seconds'] / 60:.1f}")
             sizes += [plan_size(run) for run in runs]
@@ -99,7 +106,7 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
             if not is_found and bug.get("counts", True):
                 missed.append(bug["name"])
         for campaign in campaigns if server.get("fixed") else []:
-            known = [run for bug in server.get("bug", []) for run in sightings(bug, campaign)]
+            known = [run for bug in server.get("bug", []) for run in sightings(bug, campaign["findings"])]
             # A cluster that is killed while it is first set up has no data to lose.
             runs = [run for finding in campaign["findings"] for run in finding["runs"]]
             known += [run for run in runs if " at start-up" in run["command"]]
@@ -117,6 +124,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("servers", nargs="*", metavar="SERVER", help="names from zoo.toml [default: all]")
     parser.add_argument("--tries", type=int, default=1, help="new campaigns for each server")
+    parser.add_argument("--until-found", action="store_true", help="stop when a server's bugs have shown")
     parser.add_argument("--installed", type=Path, default=HERE.parent / "target/zoo", help="for the servers")
     parser.add_argument("--store", type=Path, default=HERE.parent / "store/zoo", help="for the campaigns")
     args = parser.parse_args()
@@ -128,7 +136,8 @@ def main() -> None:
     for server in servers * args.tries:
         # A server that cannot be installed is reported below.
         if subprocess.run([HERE / "zoo-install.sh", installed, server["name"]], check=False).returncode == 0:
-            run_campaign(server, installed, args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S"))
+            into = args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S")
+            run_campaign(server, installed, into, args.until_found and "bug" in server)
     if problems := judge(zoo, servers, args.store):
         sys.exit("\n".join(problems))
 
