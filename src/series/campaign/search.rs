@@ -32,6 +32,10 @@ const SHARES: [(Strategy, f64); 3] = [
     (Strategy::CrashPoints, 0.52),
 ];
 
+/// This many single faults come on top of their share. A slow store has time for few runs, and
+/// these find the most.
+const FIRST_SINGLES: usize = 6;
+
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.2;
 
@@ -397,6 +401,11 @@ impl Source for Search<'_> {
         };
         let factor = match strategy {
             Strategy::CrashPoints => self.of.campaign.crash_points.staleness(),
+            Strategy::Single
+                if attempt.at < FIRST_SINGLES && attempt.id.seed == self.of.seeds[0] =>
+            {
+                0.0
+            }
             _ => 1.0,
         };
         *self.spent.entry(strategy).or_default() += cost * factor;
