@@ -104,7 +104,7 @@ fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
     let plan = Plan::load(&dir.plan()).map_err(RunError::Refused)?;
     options.store = dir.path().to_owned();
     backend::enter(backend::of(&plan.setting), &mut options)?;
-    options.log = log::init(options.verbose);
+    options.log = log::init_worker(options.verbose);
     let (stopper, stop) = stop_pair();
     let stopper = Arc::new(stopper);
     let listening = signals::listen(Arc::clone(&stopper), None).and_then(|()| {

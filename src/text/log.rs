@@ -52,10 +52,17 @@ impl<'a> MakeWriter<'a> for RunLog {
 /// Later calls return the first log.
 pub fn init(verbose: u8) -> RunLog {
     static LOG: OnceLock<RunLog> = OnceLock::new();
-    LOG.get_or_init(|| start(verbose)).clone()
+    LOG.get_or_init(|| start(verbose, "")).clone()
 }
 
-fn start(verbose: u8) -> RunLog {
+/// Starts logging in a worker. It does not warn of crashes as they happen, because the reader could
+/// not tell in which run they are. Its result has them.
+pub fn init_worker(verbose: u8) -> RunLog {
+    let quieter = ",faultbench::backend::cluster::exits=off";
+    start(verbose, if verbose == 0 { quieter } else { "" })
+}
+
+fn start(verbose: u8, more_levels: &str) -> RunLog {
     // Silence fuser, which logs every unimplemented call and every call aborted by a power cut.
     let level = match verbose {
         0 => "warn,fuser=off",
@@ -66,7 +73,7 @@ fn start(verbose: u8) -> RunLog {
     let terminal = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(colours())
-        .with_filter(env_filter_or(level));
+        .with_filter(env_filter_or(&format!("{level}{more_levels}")));
     let file = tracing_subscriber::fmt::layer()
         .with_writer(log.clone())
         .with_ansi(false)

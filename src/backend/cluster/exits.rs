@@ -2,6 +2,7 @@
 //! the failures that a process reported without ending.
 
 use std::os::unix::process::ExitStatusExt;
+use std::time::Instant;
 
 use super::member::Exit;
 use super::nodes::Nodes;
@@ -36,7 +37,8 @@ impl Cluster {
                 if is_excused {
                     tracing::info!("{crash}");
                 } else {
-                    self.members[node.0].lock().crashes.push(crash.clone());
+                    let noticed = (Instant::now(), crash.clone());
+                    self.members[node.0].lock().crashes.push(noticed);
                 }
                 all.push((crash, is_excused));
             }
@@ -83,6 +85,9 @@ impl Cluster {
 
     pub fn crashes(&self) -> Vec<String> {
         let members = self.members.iter();
-        members.flat_map(|m| m.lock().crashes.clone()).collect()
+        let mut all = Vec::from_iter(members.flat_map(|m| m.lock().crashes.clone()));
+        // The first crash is usually the cause of the others.
+        all.sort_by_key(|(noticed, _)| *noticed);
+        all.into_iter().map(|(_, crash)| crash).collect()
     }
 }

@@ -57,7 +57,7 @@ pub struct State {
     pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
-    pub crashes: Vec<String>,
+    pub crashes: Vec<(Instant, String)>,
 }
 
 impl Member {
