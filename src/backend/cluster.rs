@@ -192,8 +192,8 @@ impl Cluster {
     fn kill_node(&self, node: NodeId) -> Result<Option<String>, String> {
         let mut state = self.members[node.0].lock();
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
-            // The node must not see the operation fail. A pause would not do, because its signal may
-            // go to the thread that is held.
+            // The node must not see the operation fail. A pause would not do, because its signal
+            // may go to the thread that is held.
             state.begin_to_kill();
             tripwires.release(false);
         }

@@ -155,7 +155,7 @@ impl Campaign {
         Vec::from_iter(asked.filter(|name| !is_tested(*name)).chain(strategies))
     }
 
-    /// The runs that served no call even in a second try, although other clusters of their size did.
+    /// The runs that served no call even in a second try, although others of their size did.
     fn failed_starts(&self) -> impl Iterator<Item = &Record> {
         let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
         let served = self.counted().filter(move |it| has_served(it));
@@ -166,8 +166,8 @@ impl Campaign {
         failed.flat_map(|it| &it.runs)
     }
 
-    /// The worst finding, harness failure or failed start. Otherwise a campaign passes if it was not
-    /// interrupted, has tested everything that the user named, and has a verdict for most attempts.
+    /// The worst finding, harness failure or failed start. Otherwise a campaign passes if it was
+    /// not interrupted, has tested all that the user named, and has a verdict for most attempts.
     pub fn exit(&self) -> Exit {
         let undecided = self.counted().flat_map(|combination| {
             // A run that was repeated with its seed is one attempt.

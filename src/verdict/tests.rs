@@ -1,3 +1,5 @@
+//! Tests how the findings of a run become its verdict.
+
 use faultbench_checkers::check::report::Claim;
 use faultbench_checkers::consistency::Model;
 

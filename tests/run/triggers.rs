@@ -12,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     crash_points_find_a_flaw_and_clear_the_correct_store,
     a_held_write_shows_an_early_answer,
     a_held_write_repeats_in_virtual_time,
+    a_killed_node_never_sees_its_held_write_fail,
     a_trigger_that_never_fires_names_the_files_and_fails_coverage,
     a_node_is_killed_in_its_first_start,
     faults_follow_log_lines_and_elections,
@@ -117,6 +118,45 @@ fn a_held_write_repeats_in_virtual_time() -> Outcome {
     );
     assert_eq!(run.code, Some(1), "{run}");
     assert_eq!(run.results()["virtual_time"]["repeatable"], true, "{run}");
+    Ok(())
+}
+
+/// Its main thread writes, and so gets the signals for the process while it is held.
+const WRITER: &str = r#"
+[[process]]
+name = "writer"
+command = ["python3", "-c", """
+import os, threading, time
+threading.Thread(target=time.sleep, args=[999], daemon=True).start()
+file = os.open("ticks", os.O_WRONLY | os.O_CREAT)
+while True:
+    try:
+        os.write(file, b"x")
+    except OSError:
+        os.write(2, b"panic: the write failed\\n")
+    time.sleep(0.05)
+"""]
+"#;
+
+fn a_killed_node_never_sees_its_held_write_fail() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let dir = STORE.trim_end_matches("/store.toml");
+    let file = fs::read_to_string(STORE).unwrap().replace("{dir}", dir);
+    let file = file.replace("[[process]]", "[[process]]\nname = 'store'");
+    fs::write(lab.path("writer.toml"), file + WRITER).unwrap();
+    let run = lab.run(&[
+        "--target=writer.toml",
+        "--workload=set",
+        "--time-limit=4s",
+        "--schedule=kill when write:ticks hold 20ms for 100ms",
+    ]);
+    let results = run.results();
+    assert_eq!(
+        results["faults"][0]["evidence"]["state"], "installed",
+        "{run}"
+    );
+    let problems = &results["verdict"]["liveness"]["problems"];
+    assert_eq!(*problems, serde_json::json!([]), "{run}");
     Ok(())
 }
 

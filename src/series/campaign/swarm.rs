@@ -210,6 +210,22 @@ mod tests {
     }
 
     #[test]
+    fn the_nodes_that_take_over_are_hit_while_the_old_leader_is_away() {
+        let (space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
+        let drafts = (0..40).map(|seed| swarm.draw(&space, &Avoided::default(), seed).unwrap());
+        let drafts = Vec::from_iter(drafts);
+        let is_failover = |entries: &[String]| {
+            entries[0].starts_with("partition:leader") && entries[1].contains(":majority-side")
+        };
+        let failovers = drafts
+            .iter()
+            .filter(|it| it.schedule.windows(2).any(is_failover));
+        assert!(failovers.count() >= 3);
+        // Only the first run can have the machine to itself without waiting for others.
+        assert!(drafts[0].is_exclusive && drafts[1..].iter().all(|it| !it.is_exclusive));
+    }
+
+    #[test]
     fn excluded_faults_and_sizes_are_never_drawn() {
         let mut space = Space::of_built_in("etcd");
         space.excluded = vec!["power", "partition"];
