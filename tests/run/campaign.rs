@@ -2,6 +2,7 @@
 //! liveness failures.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use crate::lab::{Ended, Lab};
 use crate::real::lab;
@@ -9,6 +10,7 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     a_campaign_skips_a_broken_setting_and_resumes,
+    a_campaign_stops_when_the_harness_keeps_failing,
     a_crash_on_restart_is_shrunk,
     watches_of_etcd_resume_and_reveal_data_loss,
     a_missing_target_names_its_install_command,
@@ -58,6 +60,22 @@ fn a_campaign_skips_a_broken_setting_and_resumes() -> Outcome {
     let (_, row) = page.split_once("<td>server=own</td>").unwrap();
     let (_, link) = row.split_once("href=\"").unwrap();
     assert!(folder.join(link.split('"').next().unwrap()).is_file());
+    Ok(())
+}
+
+fn a_campaign_stops_when_the_harness_keeps_failing() -> Outcome {
+    let lab = lab(&["redis-server"])?;
+    let script = "#!/bin/sh\nrm $0\nexec redis-server --bind $1 --protected-mode no\n";
+    fs::write(lab.path("once"), script).unwrap();
+    fs::set_permissions(lab.path("once"), fs::Permissions::from_mode(0o755)).unwrap();
+    let file = "nodes = 1\nport = 6379\nworkloads = ['set']\nclient = 'resp'\n\
+                [[process]]\ncommand = ['{dir}/once', '{ip}']\nready.tcp = '{ip}:{port}'";
+    fs::write(lab.path("once.toml"), file).unwrap();
+    let args = "campaign once.toml --nemesis=pause:n1 --seeds=1-50 --jobs=1 --json";
+    let campaign = faultbench(&lab, args);
+    assert_eq!(campaign.code, Some(255), "{campaign}");
+    let runs = &campaign.json()["combinations"][0]["runs"];
+    assert_eq!(runs.as_array().unwrap().len(), 11, "{campaign}");
     Ok(())
 }
 

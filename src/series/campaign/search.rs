@@ -42,6 +42,9 @@ const SHRINKING_SHARE: f64 = 0.2;
 /// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
 const FAILED_STARTS_MAX: usize = 3;
 
+/// A campaign stops after this many harness failures in a row, as when the disk is full.
+const BROKEN_RUNS_MAX: usize = 10;
+
 /// A run without a verdict is repeated once, with this much more load or time to start.
 const REPEAT_FACTOR: u32 = 4;
 
@@ -93,6 +96,7 @@ struct Search<'a> {
     spent: BTreeMap<Strategy, f64>,
     /// The cluster sizes with which the target has served, or else how often it has failed to.
     failed_starts: BTreeMap<usize, Option<usize>>,
+    broken_in_a_row: usize,
 }
 
 impl<'a> Exploration<'a> {
@@ -117,6 +121,7 @@ impl<'a> Exploration<'a> {
             running: Vec::new(),
             spent: BTreeMap::new(),
             failed_starts: BTreeMap::new(),
+            broken_in_a_row: 0,
         };
         search.resume(earlier, drawn);
         let ending = series.run(&mut search);
@@ -443,6 +448,15 @@ impl Source for Search<'_> {
         let campaign = &mut *self.of.campaign;
         (self.of.watch)(campaign, &run)?;
         if self.of.until_fails && !campaign.findings.0.is_empty() {
+            return Ok(ControlFlow::Break(()));
+        }
+        self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
+        if self.broken_in_a_row == BROKEN_RUNS_MAX {
+            let note = format!(
+                "Stopped: {BROKEN_RUNS_MAX} runs in a row failed. {}",
+                run.problem()
+            );
+            campaign.notes.insert(note);
             return Ok(ControlFlow::Break(()));
         }
         // The first runs double as a smoke test, so no separate probe is needed. A failure may well
