@@ -132,7 +132,7 @@ impl Campaign {
         next.runs.iter().any(Record::is_finding) || next.setting.as_deref().is_some_and(is_broken)
     }
 
-    /// What the user named, but no run has tested.
+    /// What no run has tested, of what the user named and of faults as such.
     pub fn untested(&self) -> Vec<&str> {
         let tested = self.counted().filter(|it| it.runs.iter().any(is_decided));
         let is_tested = |name| {
@@ -152,7 +152,10 @@ impl Campaign {
             Strategy::Swarm => Some("the swarm"),
             Strategy::Single | Strategy::Control => Some("single faults"),
         });
-        Vec::from_iter(asked.filter(|name| !is_tested(*name)).chain(strategies))
+        let has_met_a_fault = |run: &Record| is_decided(run) && run.faults_observed > 0;
+        let faults = (!self.runs().any(has_met_a_fault)).then_some("faults");
+        let named = asked.filter(|name| !is_tested(*name));
+        Vec::from_iter(named.chain(strategies).chain(faults))
     }
 
     /// The runs that served no call even in a second try, although others of their size did.
@@ -167,7 +170,7 @@ impl Campaign {
     }
 
     /// The worst finding, harness failure or failed start. Otherwise a campaign passes if it was
-    /// not interrupted, has tested all that the user named, and has a verdict for most attempts.
+    /// not interrupted, has left nothing [`Self::untested`], and has a verdict for most attempts.
     pub fn exit(&self) -> Exit {
         let undecided = self.counted().flat_map(|combination| {
             // A run that was repeated with its seed is one attempt.
@@ -216,6 +219,13 @@ mod tests {
         campaign.asked.push("partition:leader".to_owned());
         assert_eq!(campaign.exit(), Exit::Valid);
         campaign.asked.push("kill:all".to_owned());
+        assert_eq!(campaign.exit(), Exit::Coverage);
+    }
+
+    #[test]
+    fn runs_without_faults_are_not_enough() {
+        let mut campaign = campaign(&[&[Exit::Valid]]);
+        campaign.combinations[0].runs[0].faults_observed = 0;
         assert_eq!(campaign.exit(), Exit::Coverage);
     }
 
