@@ -24,7 +24,7 @@ pub trait Source {
     /// runs are abandoned, so the number of workers does not change what a source sees.
     fn take(&mut self, ran: Ran) -> Next;
 
-    /// If false, [`Source::take`] gets each result as soon as it is there.
+    /// If false, [`Source::take`] instead gets each result as soon as it is there.
     fn needs_order(&self) -> bool {
         true
     }
