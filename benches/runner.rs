@@ -46,6 +46,7 @@ impl System for NoOp {
 
 fn plan() -> Plan {
     let setting = Setting {
+        roles: Vec::new(),
         version: PLAN_VERSION,
         seed: 1,
         target: "no-op".into(),

@@ -202,6 +202,12 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
             backend.name()
         )));
     }
+    if plan.faults_clients() && !backend.has_packets() {
+        return Err(RunError::Refused(format!(
+            "faults on the links of clients need a local cluster or --virtual, not this backend ({})",
+            backend.name()
+        )));
+    }
     let mut families = plan.faults.iter().map(|planned| planned.fault.family());
     let refusal = families.find_map(|family| backend.refusal(family));
     refusal.map_or(Ok(()), |why| Err(RunError::Refused(why)))

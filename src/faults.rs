@@ -24,6 +24,7 @@ mod packets;
 mod partition;
 pub mod past;
 mod pause;
+pub mod places;
 mod plain;
 mod power;
 pub mod request;
@@ -45,6 +46,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
 pub use crate::compat::faults::*;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use evidence::{Injected, Injection};
 use link_fault::Effect;
@@ -209,6 +211,14 @@ impl Fault {
         self.on.named()
     }
 
+    /// The text of `Display`, with the cluster's names for its nodes.
+    pub fn in_words(&self, topology: &Topology) -> String {
+        match self.action.family().strikes {
+            Scope::Nodes => format!("{} {}", self.action, self.on.in_words(topology)),
+            Scope::Links => format!("{} {}", self.action, self.on.links_in_words(topology)),
+        }
+    }
+
     /// Resolves roles such as "leader" to nodes, then injects the fault. Fails if no node currently
     /// has the role or the fault cannot be injected.
     pub async fn inject(
@@ -254,9 +264,6 @@ impl Needs {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.action.family().strikes {
-            Scope::Nodes => write!(f, "{} {}", self.action, self.on),
-            Scope::Links => write!(f, "{} {}", self.action, self.on.as_links()),
-        }
+        f.write_str(&self.in_words(&Topology::default()))
     }
 }

@@ -25,16 +25,16 @@ use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::plan::*;
-use crate::faults::Needs;
 use crate::faults::in_place::Members;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
 use crate::faults::trigger::Event;
+use crate::faults::{Needs, Scope};
 use crate::seed::Seed;
 use crate::text::names;
 use crate::text::names::counted;
-use crate::topology::Topology;
 use crate::topology::node::NodeId;
+use crate::topology::{Role, Topology};
 pub use op::PlannedOp;
 use origin::Origin;
 use schedule::{FaultTiming, PlannedFault};
@@ -42,6 +42,9 @@ use script::Script;
 use virtual_time::VirtualTime;
 
 pub const PLAN_VERSION: u32 = 2;
+
+/// The workload of a target without a client, and its only function.
+pub const HEALTH: &str = "health";
 
 /// The inputs from which a plan is generated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +66,9 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
     pub nodes: usize,
+    /// Empty if all nodes are alike.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<Role>,
     /// True if the target does not report a leader.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaderless: bool,
@@ -121,8 +127,16 @@ impl Setting {
     }
 
     pub fn topology(&self) -> Topology {
+        if !self.roles.is_empty() {
+            return Topology::with_roles(&self.roles);
+        }
         // Maelstrom nodes rely on names from `n0`, and reports must agree with the nodes' own logs.
         Topology::numbered_from(usize::from(!self.is_maelstrom()), self.nodes)
+    }
+
+    /// Whether the target has no client, so that each call only asks whether a node is healthy.
+    pub fn checks_only_health(&self) -> bool {
+        self.workload == HEALTH && self.custom_workload.is_none()
     }
 
     pub fn op_timeout(&self) -> Duration {
@@ -145,6 +159,16 @@ impl Setting {
 
     fn validate(&self) -> Result<(), PlanError> {
         in_range("--nodes", self.nodes as u64, 1, NODES_MAX)?;
+        let in_roles: usize = self.roles.iter().map(|role| role.nodes.len()).sum();
+        let is_in_order = self.roles.is_sorted_by_key(|role| role.once);
+        let is_whole = in_roles == self.nodes && is_in_order;
+        if !self.roles.is_empty() && (!is_whole || self.topology().servers().next().is_none()) {
+            return Err(PlanError::Options(format!(
+                "the target's roles have {}, not {}; set `nodes` in a role instead of --nodes",
+                counted(in_roles, "node"),
+                self.nodes
+            )));
+        }
         in_range("--concurrency", self.concurrency as u64, 1, CONCURRENCY_MAX)?;
         in_range("--rate", u64::from(self.rate_per_s), 1, RATE_PER_S_MAX)?;
         in_range("--time-limit in ms", self.time_limit_ms, 1, TIME_MS_MAX)?;
@@ -182,6 +206,12 @@ impl Setting {
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
         match &self.custom_workload {
             Some(custom) => custom.build().map_err(PlanError::Workload),
+            None if self.checks_only_health() => {
+                let call = serde_json::json!([{ "f": HEALTH }]);
+                let health = serde_json::json!({ "ops": call, "final-reads": call });
+                let health = CustomWorkload::deserialize(health).expect("the table is valid");
+                health.build().map_err(PlanError::Workload)
+            }
             None => workload_kind(&self.workload).map(|kind| (kind.build)()),
         }
     }
@@ -305,6 +335,12 @@ impl Plan {
         needs
     }
 
+    /// Whether a fault is on a link between the clients and a node.
+    pub fn faults_clients(&self) -> bool {
+        let mut named = self.faults.iter().flat_map(PlannedFault::nodes);
+        named.any(|node| node == NodeId::CLIENTS)
+    }
+
     /// Whether a fault waits for a file operation.
     pub fn watches_files(&self) -> bool {
         let mut triggers = self.faults.iter().flat_map(|planned| &planned.when);
@@ -335,7 +371,10 @@ impl Plan {
             planned
                 .check(self.setting.leaderless)
                 .map_err(PlanError::Nemesis)?;
-            if let Some(node) = planned.nodes().into_iter().find(is_missing) {
+            let is_link = planned.fault.action.family().strikes == Scope::Links;
+            let named = planned.nodes().into_iter();
+            let mut named = named.filter(|node| !is_link || *node != NodeId::CLIENTS);
+            if let Some(node) = named.find(is_missing) {
                 return Err(PlanError::Nemesis(format!(
                     "fault {} ({}) names {node}, but the cluster has only {}",
                     planned.id,

@@ -9,6 +9,7 @@ pub mod client;
 pub mod faults;
 mod final_reads;
 mod final_updates;
+mod health;
 pub mod overload;
 mod queue;
 pub mod recorder;
@@ -79,6 +80,7 @@ impl RunContext {
         recorder: Recorder,
         stop: Stop,
     ) -> Result<RunContext, PlanError> {
+        recorder.name_nodes(plan.setting.topology());
         Ok(RunContext {
             workload: plan.setting.workload()?,
             topology: plan.setting.topology(),

@@ -61,7 +61,7 @@ use place::Place;
 pub use programs::assume_found;
 use sql::client::SqlClient;
 use sql::error::SqlError;
-pub use status::{NodeStatus, newest_leader, one_leads};
+pub use status::{NodeStatus, newest_leader, one_leads, one_leads_in};
 pub use table::{TARGETS, TargetKind};
 use template::Template;
 
@@ -201,6 +201,11 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
             return Err(format!("target {name}: {missing}"));
         }
     }
+    if description.roles() != setting.roles {
+        return Err(format!(
+            "target {name} has other roles or nodes than when the plan was made; restore its file"
+        ));
+    }
     let (min, max) = (description.nodes.min, description.nodes.max);
     if !(min..=max).contains(&setting.nodes) {
         let nodes = setting.nodes;
@@ -217,7 +222,14 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     let faultbench = std::env::current_exe()
         .map_err(|error| format!("cannot find the faultbench executable: {error}"))?;
     let driver = match kind.and_then(|kind| kind.driver) {
-        Some(make) => Some(make(setting, &options)?),
+        Some(make) => {
+            let nodes = setting.topology().servers().count();
+            let servers = Setting {
+                nodes,
+                ..setting.clone()
+            };
+            Some(make(&servers, &options)?)
+        }
         None => None,
     };
     description.check_offered(driver.as_ref().map_or(&[], |driver| driver.offers()))?;
@@ -309,14 +321,33 @@ impl Target {
                 Box::new(http_kv::HttpClient::new(location, api, render)?)
             }
             (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => {
-                driver.connect(location)
+                driver.connect(self.among_servers(&location))
             }
             _ => return Err("this target has no embedded client".to_owned()),
         })
     }
 
+    /// A driver knows only the nodes that serve clients. They come first.
+    fn among_servers(&self, location: &ClientLocation) -> ClientLocation {
+        let servers = self
+            .description
+            .role_of(NodeId(0), location.addresses.len());
+        ClientLocation {
+            addresses: location.addresses[servers].into(),
+            ..location.clone()
+        }
+    }
+
+    /// The driver, if it can talk to the location's node.
+    fn driver_at(&self, location: &ClientLocation) -> Option<(&dyn Driver, ClientLocation)> {
+        let driver = self.driver.as_deref()?;
+        let serves = self.description.serves_clients(location.node);
+        serves.then(|| (driver, self.among_servers(location)))
+    }
+
     fn sql_client(&self, location: &ClientLocation) -> Option<SqlClient> {
-        let (dialect, database) = sql::spoken(&self.description.client)?;
+        let serves = self.description.serves_clients(location.node);
+        let (dialect, database) = sql::spoken(&self.description.client).filter(|_| serves)?;
         let place = self.place(location.node, &location.addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
         Some(SqlClient::new(location.clone(), dialect, database, render))
@@ -326,8 +357,8 @@ impl Target {
     /// visible on `location.node` yet.
     pub async fn prepare(&self, location: &ClientLocation) -> Result<(), String> {
         let Some(mut client) = self.sql_client(location) else {
-            return match &self.driver {
-                Some(driver) => driver.prepare(location).await,
+            return match self.driver_at(location) {
+                Some((driver, at)) => driver.prepare(&at).await,
                 None => Ok(()),
             };
         };
@@ -343,14 +374,15 @@ impl Target {
 
     /// See [`Driver::status`].
     pub async fn status(&self, location: &ClientLocation) -> Option<NodeStatus> {
-        self.driver.as_ref()?.status(location).await
+        let (driver, at) = self.driver_at(location)?;
+        driver.status(&at).await
     }
 
     /// See [`Driver::has_caught_up`].
     pub async fn has_caught_up(&self, location: &ClientLocation) -> bool {
-        match (&self.driver, self.sql_client(location)) {
+        match (self.driver_at(location), self.sql_client(location)) {
             (_, Some(mut client)) => client.has_caught_up().await,
-            (Some(driver), None) => driver.has_caught_up(location).await,
+            (Some((driver, at)), None) => driver.has_caught_up(&at).await,
             (None, None) => true,
         }
     }
@@ -362,25 +394,22 @@ impl Target {
         node: NodeId,
         add_back: bool,
     ) -> Result<String, String> {
-        match &self.driver {
-            Some(driver) => driver.remove(location, node, add_back).await,
+        match self.driver_at(location) {
+            Some((driver, at)) => driver.remove(&at, node, add_back).await,
             None => Err("the target file has no `replace` command".to_owned()),
         }
     }
 
     /// See [`Driver::maintain`].
     pub async fn maintain(&self, location: &ClientLocation, name: &str) -> Result<String, String> {
-        let driver = self.driver.as_ref().ok_or("it has no `command`")?;
-        driver.maintain(location, name).await
+        let (driver, at) = self.driver_at(location).ok_or("it has no `command`")?;
+        driver.maintain(&at, name).await
     }
 
     /// See [`Driver::digest`].
     pub async fn digest(&self, location: &ClientLocation) -> Result<String, String> {
-        self.driver
-            .as_ref()
-            .ok_or(NO_DIGEST)?
-            .digest(location)
-            .await
+        let (driver, at) = self.driver_at(location).ok_or(NO_DIGEST)?;
+        driver.digest(&at).await
     }
 
     /// See [`Driver::says_leader`].
@@ -415,6 +444,24 @@ impl Target {
                 .chain(own)
                 .collect(),
         })
+    }
+
+    /// Like [`Target::command`], with the environment of the node's role.
+    pub fn command_on_node(
+        &self,
+        argv: &[Template],
+        place: &Place<'_>,
+    ) -> Result<NodeCommand, String> {
+        let mut command = self.command(argv, place)?;
+        let own = self
+            .description
+            .layout
+            .get(place.node.0)
+            .into_iter()
+            .flat_map(|it| &it.env);
+        let own = own.map(|(name, value)| (name.into(), self.render(value, place).into()));
+        command.env.extend(own);
+        Ok(command)
     }
 
     /// The command that opens a root shell on a node's host.

@@ -17,6 +17,7 @@ mod network;
 mod nodes;
 mod probe;
 mod replace;
+mod start_order;
 mod testbed;
 
 use std::net::Ipv4Addr;
@@ -43,6 +44,7 @@ use crate::targets::description::{ClientKind, ClientPlacement};
 use crate::targets::location::{ClientLocation, Network};
 use crate::targets::template::Template;
 use crate::text::shell::Output;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 use clocks::Clocks;
@@ -59,6 +61,7 @@ pub struct Cluster {
     disks: Disks,
     target: Target,
     members: Vec<Member>,
+    topology: Topology,
     /// What start-up is waiting for.
     awaited: Mutex<Option<String>>,
     /// How long the cluster took to start.
@@ -73,7 +76,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates a cluster without starting it. Node `n1` keeps its data and logs in `dir/n1`.
+    /// Creates a cluster without starting it. Each node has a directory of its name in `dir`.
     /// `needs` decides whether nodes get fake clocks and virtual disks.
     pub fn new(
         fabric: Arc<Fabric>,
@@ -81,15 +84,23 @@ impl Cluster {
         dir: &Path,
         needs: Needs,
     ) -> Result<Cluster, String> {
-        let processes = target.description.process.len();
+        let description = &target.description;
+        fabric.leave_out(&description.missing_links())?;
         let nodes = NodeId::all(fabric.nodes());
-        let member = |node: NodeId| Member::new(node, dir.join(node.to_string()), processes);
+        let member = |node| {
+            Member::new(
+                description.name_of(node),
+                dir,
+                description.processes(node).len(),
+            )
+        };
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
+        let topology = description.topology(members.len());
         let network = |placement| -> Arc<dyn Network> {
             Arc::new(Clients {
                 fabric: Arc::clone(&fabric),
                 placement,
-                logs: dir.to_owned(),
+                logs: members.iter().map(|it| it.dir().to_owned()).collect(),
             })
         };
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
@@ -103,6 +114,7 @@ impl Cluster {
             fabric,
             target,
             members,
+            topology,
             awaited: Mutex::default(),
             started_in: Mutex::default(),
             membership: Arc::default(),
@@ -123,7 +135,7 @@ impl Cluster {
     }
 
     fn start_process(&self, node: NodeId, process: usize) -> Result<(), String> {
-        if !self.is_member(node) || self.members[node.0].lock().runs(process) {
+        if !self.is_member(node) || !self.members[node.0].lock().must_start(process) {
             return Ok(());
         }
         // Let the clients continue on other threads while this thread blocks.
@@ -139,7 +151,7 @@ impl Cluster {
         let data = member.data();
         let mut place = self.target.place(node, &self.addresses, &data);
         place.removed = &removed;
-        let kind = &self.target.description.process[process];
+        let kind = &self.target.description.processes(node)[process];
         let command = self.target.start_command(kind, &place, state.mode)?;
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
@@ -156,7 +168,7 @@ impl Cluster {
             stdout: Some(stdout),
             stderr: Some(stderr),
             clock: self.clocks.of(node),
-            user: self.user(process)?,
+            user: self.user(node, process)?,
         }
         .start()
         .map_err(|error| format!("cannot start {}: {error}", self.name(node, process)))?;
@@ -165,14 +177,19 @@ impl Cluster {
     }
 
     /// The user that the process appears to run as.
-    fn user(&self, process: usize) -> Result<Option<User>, String> {
-        let user = self.target.description.process[process].user.as_deref();
+    fn user(&self, node: NodeId, process: usize) -> Result<Option<User>, String> {
+        let user = self.target.description.processes(node)[process]
+            .user
+            .as_deref();
         user.map_or(Ok(None), User::named)
     }
 
     /// Paths of the process's stdout and stderr logs.
     fn logs(&self, node: NodeId, process: usize) -> [PathBuf; 2] {
-        let prefix = match self.target.description.process[process].name.as_str() {
+        let prefix = match self.target.description.processes(node)[process]
+            .name
+            .as_str()
+        {
             "" => String::new(),
             name => format!("{name}-"),
         };
@@ -182,8 +199,10 @@ impl Cluster {
 
     /// The name of a process in messages: `NAME of n1`, or just `n1` for an unnamed process.
     fn name(&self, node: NodeId, process: usize) -> String {
-        match self.target.description.process[process].name.as_str() {
-            "" => node.to_string(),
+        let kind = &self.target.description.processes(node)[process];
+        let node = self.topology.name(node);
+        match kind.name.as_str() {
+            "" => node,
             name => format!("{name} of {node}"),
         }
     }
@@ -197,7 +216,7 @@ impl Cluster {
             state.begin_to_kill();
             tripwires.release(false);
         }
-        state.kill(node)
+        state.kill()
     }
 
     pub fn stop(&self) {
@@ -243,7 +262,14 @@ impl System for Cluster {
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.until_settled(within))
+        Box::pin(async move {
+            self.until_other_roles_serve(within).await?;
+            self.until_settled(within).await
+        })
+    }
+
+    fn health(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.is_healthy(node, Duration::MAX))
     }
 }
 

@@ -199,6 +199,7 @@ fn explain(dir: &RunDir, results: &mut Results) {
         words: &Words::default(),
         statistics,
         faults: &results.faults,
+        topology: results.setting.topology(),
     };
     let history = dir
         .history_reader()

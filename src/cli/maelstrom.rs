@@ -144,6 +144,7 @@ impl TestOptions {
             consistency.push("strict-serializable".to_owned());
         }
         let setting = Setting {
+            roles: Vec::new(),
             version: PLAN_VERSION,
             seed,
             target: maelstrom::TARGET.to_owned(),

@@ -11,7 +11,8 @@ const LEADER_POLL: Duration = Duration::from_millis(20);
 impl Trigger {
     /// Starts to watch the nodes. `named` are the nodes of the fault.
     pub fn arm<'a>(&self, testbed: &'a dyn Testbed, named: &[NodeId]) -> Result<Armed<'a>, String> {
-        let nodes = match (&self.of[..], named) {
+        let named = Vec::from_iter(named.iter().copied().filter(|it| *it != NodeId::CLIENTS));
+        let nodes = match (&self.of[..], &named[..]) {
             ([], []) => testbed.topology().nodes().collect(),
             ([], nodes) | (nodes, _) => nodes.to_vec(),
         };

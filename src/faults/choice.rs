@@ -165,6 +165,11 @@ impl NodeChoice {
         matches!(self.victims, Victims::Role(_))
     }
 
+    /// Whether the choice is among all nodes, also in a cluster with roles.
+    pub fn spans_roles(&self) -> bool {
+        self.name == "all" || matches!(self.victims, Victims::State(_))
+    }
+
     /// Whether this choice requires an active partition.
     pub fn needs_partition(&self) -> bool {
         [MAJORITY_SIDE, LAGGING].contains(&self.name)

@@ -182,13 +182,14 @@ impl SkewedClocks {
         let mut unseen = Vec::new();
         let clocks = self.testbed.clocks();
         for &node in &self.nodes {
+            let name = self.testbed.name(node);
             match clocks.clone().and_then(|clocks| clocks.read_clock(node)) {
                 // This usually means that another fault has taken the node down.
                 Ok(seen) if seen.processes == 0 => {
-                    unseen.push(format!("no process on {node} was using the fake clock"));
+                    unseen.push(format!("no process on {name} was using the fake clock"));
                 }
                 Ok(seen) => {
-                    let offset = format!("{node} {}", duration::signed_ms(seen.offset_ns));
+                    let offset = format!("{name} {}", duration::signed_ms(seen.offset_ns));
                     if is_skewed(seen.offset_ns, self.wrong.offset_ns(self.begun.elapsed())) {
                         read.push(offset)
                     } else {
@@ -198,7 +199,7 @@ impl SkewedClocks {
                     processes += seen.processes;
                 }
                 Err(error) => {
-                    unseen.push(format!("the clock of {node} could not be read: {error}"))
+                    unseen.push(format!("the clock of {name} could not be read: {error}"))
                 }
             }
             if let Err(error) = clocks

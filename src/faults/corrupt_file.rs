@@ -63,6 +63,7 @@ impl Action for CorruptFile {
             let data = testbed.files()?.data(node)?;
             let flips =
                 flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
+            let node = testbed.name(node);
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
         // The evidence should describe the flipped bits rather than the kill.

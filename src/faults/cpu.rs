@@ -58,9 +58,9 @@ impl Action for Quota {
         let hold = |&node: &NodeId| {
             // Fail early if the node's CPU usage cannot be read.
             testbed.resources()?.cpu_time(node)?;
-            let testbed = Arc::clone(testbed);
+            let (name, testbed) = (testbed.name(node), Arc::clone(testbed));
             let held = FaultTask::begin(|fault| Throttled::hold(testbed, node, quota, fault));
-            Ok((node, held))
+            Ok((name, held))
         };
         let nodes: Result<_, String> = selected.nodes.iter().map(hold).collect();
         let what = format!("{self} {}", selected.nodes_in_words);
@@ -68,7 +68,7 @@ impl Action for Quota {
     }
 }
 
-async fn heal(nodes: Vec<(NodeId, FaultTask<Result<Throttled, String>>)>) -> Evidence {
+async fn heal(nodes: Vec<(String, FaultTask<Result<Throttled, String>>)>) -> Evidence {
     let (mut held_back, mut not) = (Vec::new(), Vec::new());
     for (node, held) in nodes {
         match held.end().await {

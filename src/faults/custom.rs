@@ -65,6 +65,7 @@ impl super::Action for Commands {
 }
 
 async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
+    let name = testbed.name(node);
     let step = async |step| {
         testbed
             .custom_faults()?
@@ -89,7 +90,7 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
         .await
         .is_ok_and(|again| again != before)
     {
-        let reason = format!("the output of `evidence` on {node} changes even without the fault");
+        let reason = format!("the output of `evidence` on {name} changes even without the fault");
         return Evidence::Skipped { reason };
     }
     if let Err(why) = step(FaultStep::Begin).await {
@@ -110,10 +111,10 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
     let from = excerpt(&before);
     match after {
         Ok(after) if after != before => {
-            Evidence::installed(format!("{node} changed from {from} to {}", excerpt(&after)))
+            Evidence::installed(format!("{name} changed from {from} to {}", excerpt(&after)))
         }
         Ok(_) => Evidence::indeterminate(format!(
-            "`evidence` printed {from} on {node} both before and after `begin`"
+            "`evidence` printed {from} on {name} both before and after `begin`"
         )),
         Err(why) => Evidence::indeterminate(format!("`evidence` {why}")),
     }
@@ -124,17 +125,18 @@ async fn maintain(
     node: NodeId,
     work: impl Future<Output = Result<String, String>>,
 ) -> Evidence {
+    let name = testbed.name(node);
     let is_down = || {
         let running = blocking(|| testbed.restarts()?.commands(node));
         running.is_ok_and(|running| running.is_empty())
     };
     if is_down() {
-        return Evidence::indeterminate(format!("{node} was down"));
+        return Evidence::indeterminate(format!("{name} was down"));
     }
     match work.await {
-        Ok(done) => Evidence::installed(format!("{node} finished, reporting {}", excerpt(&done))),
+        Ok(done) => Evidence::installed(format!("{name} finished, reporting {}", excerpt(&done))),
         Err(_) if is_down() => {
-            Evidence::indeterminate(format!("{node} went down before it finished"))
+            Evidence::indeterminate(format!("{name} went down before it finished"))
         }
         Err(why) => Evidence::indeterminate(format!("it {why}")),
     }
@@ -147,7 +149,7 @@ async fn undo(
     node: NodeId,
     faulty: Option<&str>,
 ) -> Result<(), String> {
-    let faults = testbed.custom_faults()?;
+    let (faults, name) = (testbed.custom_faults()?, testbed.name(node));
     let deadline = Instant::now() + testbed.recovery_deadline();
     let retry = async |problem: String| {
         if Instant::now() >= deadline {
@@ -169,7 +171,7 @@ async fn undo(
         {
             Ok(now) if now != faulty => return Ok(()),
             Ok(now) => format!(
-                "`evidence` still printed {} on {node} after `end`; correct `end`, or set \
+                "`evidence` still printed {} on {name} after `end`; correct `end`, or set \
                  `evidence-stays = true` if this output never changes back",
                 excerpt(&now)
             ),

@@ -17,7 +17,9 @@ pub struct Members<'a> {
 
 /// The active faults and their end times.
 pub struct InPlace {
+    /// The nodes to choose from.
     pub topology: Topology,
+    cluster: Topology,
     faults: Vec<(u64, Fault)>,
 }
 
@@ -26,8 +28,20 @@ impl InPlace {
     pub fn nothing(topology: &Topology) -> InPlace {
         InPlace {
             topology: topology.clone(),
+            cluster: topology.clone(),
             faults: Vec::new(),
         }
+    }
+
+    /// The faults as one role feels them.
+    pub fn within(&self, role: &str) -> Option<InPlace> {
+        let mut faults = self.faults.clone();
+        faults.retain(|(_, fault)| fault.on.within().is_none_or(|it| it == role));
+        Some(InPlace {
+            topology: self.cluster.only(role)?,
+            cluster: self.cluster.clone(),
+            faults,
+        })
     }
 
     /// All nodes, including stopped nodes.
@@ -66,7 +80,7 @@ impl InPlace {
     pub fn stopped_by_role(&self) -> usize {
         let stopped = self.selected(Outage::Nodes);
         stopped
-            .map(|selector| selector.by_role(&self.topology))
+            .map(|selector| selector.by_role(&self.cluster))
             .sum()
     }
 
@@ -74,7 +88,7 @@ impl InPlace {
     pub fn has_quorum(&self) -> bool {
         let running = self.running();
         let hear = self.connectivity();
-        let voters = || self.topology.voters().filter(|node| running.contains(node));
+        let voters = || running.iter().copied();
         let heard = |leader: &NodeId| voters().filter(|node| hear(*leader, *node)).count();
         let most = running.iter().map(heard).max().unwrap_or(0);
         let missing = self.stopped_by_role() + self.isolated_leaders();
@@ -91,7 +105,7 @@ impl InPlace {
     fn connectivity(&self) -> impl Fn(NodeId, NodeId) -> bool + use<> {
         let links = self
             .selected(Outage::Links)
-            .map(|selector| selector.links(&self.topology));
+            .map(|selector| selector.links(&self.cluster));
         let cut: Vec<Link> = links.flatten().collect();
         let whole = move |from, to| !cut.contains(&Link { from, to });
         move |a, b| whole(a, b) && whole(b, a)

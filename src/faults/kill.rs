@@ -8,7 +8,7 @@ use super::evidence::{Evidence, Injected, Injection};
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Family, Mode, Outage, Scope};
-use crate::topology::node::{NodeId, names};
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "kill",
@@ -55,7 +55,7 @@ impl Down {
         }
         Ok(Down {
             testbed: Arc::clone(testbed),
-            what: format!("{family} {}", names(&nodes)),
+            what: format!("{family} {}", testbed.topology().names(&nodes)),
             nodes,
             evidence: Evidence::installed(exits.join(", ")),
         })

@@ -24,6 +24,12 @@ pub struct Link {
     pub to: NodeId,
 }
 
+impl Link {
+    pub fn is_of_clients(&self) -> bool {
+        [self.from, self.to].contains(&NodeId::CLIENTS)
+    }
+}
+
 impl fmt::Display for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}>{}", self.from, self.to)

@@ -10,7 +10,6 @@ use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::{Contents, Testbed};
 use super::{Family, Mode, Outage, Scope};
-use crate::topology::node::names;
 
 pub const FAMILY: Family = Family {
     name: "lose-disk",
@@ -39,6 +38,6 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         0 => Evidence::indeterminate("the disk was already empty"),
         _ => Evidence::installed(format!("{lost} lost")),
     };
-    let what = format!("{} {}", FAMILY.name, names(&nodes));
+    let what = format!("{} {}", FAMILY.name, testbed.topology().names(&nodes));
     Ok(active(what, async { evidence }))
 }

@@ -93,7 +93,7 @@ async fn shrink(testbed: Arc<dyn Testbed>, mut nodes: Vec<NodeId>, end: FaultEnd
             .commands(*node)
             .is_ok_and(|running| !running.is_empty())
     });
-    if nodes.len() == testbed.topology().size() {
+    if nodes.len() == testbed.topology().servers().count() {
         return Err("a cluster cannot remove all its members".to_owned());
     }
     let left = leave(&*testbed, &nodes).await;
@@ -139,7 +139,7 @@ pub async fn join(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
         changes.push(
             join_one(testbed, node)
                 .await
-                .map(|joined| format!("{node} was wiped {joined}")),
+                .map(|joined| format!("{} was wiped {joined}", testbed.name(node))),
         );
     }
     changes.into_iter().collect()

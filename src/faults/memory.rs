@@ -47,7 +47,8 @@ async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence
             Err(reason) => return Evidence::Indeterminate { reason },
         };
         observed.push(format!(
-            "{node} was limited to {:.1} MiB and {result}",
+            "{} was limited to {:.1} MiB and {result}",
+            testbed.name(node),
             limit as f64 / MIB
         ));
         if let Err(error) = testbed.start(node) {

@@ -32,18 +32,22 @@ impl Past {
     ) -> Result<NodeSelector, String> {
         let times = |all: &[NodeId], node: &NodeId| all.iter().filter(|it| *it == node).count();
         let is_in = |node: &NodeId| times(&self.hit, node) == times(&self.recovered, node);
-        let node = match selector {
+        let group = selector.group(topology);
+        let node = match selector.inner() {
             NodeSelector::Same => same.ok_or("no event has chosen a node")?,
             NodeSelector::Recovered => {
-                let latest = self.recovered.iter().copied().rfind(is_in);
+                let recovered = self.recovered.iter().copied();
+                let latest = recovered
+                    .filter(|it| group.position(*it).is_some())
+                    .rfind(is_in);
                 latest.ok_or("no node has recovered from a fault")?
             }
             NodeSelector::Spared => {
-                let nodes = topology.nodes().filter(is_in);
+                let nodes = group.nodes().filter(is_in);
                 let least_hit = nodes.min_by_key(|node| times(&self.hit, node));
                 least_hit.ok_or("every node is in a fault")?
             }
-            other => return Ok(other.clone()),
+            _ => return Ok(selector.clone()),
         };
         Ok(NodeSelector::Nodes(vec![node]))
     }

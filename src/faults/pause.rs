@@ -8,7 +8,7 @@ use super::evidence::{Evidence, Injected, Injection};
 use super::selector::SelectedNodes;
 use super::testbed::{Pause as Stopped, Testbed};
 use super::{Family, Mode, Outage, Scope};
-use crate::topology::node::{NodeId, names};
+use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
     name: "pause",
@@ -47,7 +47,7 @@ struct Paused {
 impl Injected for Paused {
     fn what(&self) -> String {
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
-        format!("pause {}", names(&nodes))
+        format!("pause {}", self.testbed.topology().names(&nodes))
     }
 
     fn silenced(&self) -> Vec<NodeId> {
@@ -70,6 +70,7 @@ impl Injected for Paused {
                         false
                     }
                 };
+                let node = self.testbed.name(*node);
                 let killed = if was_killed { ", then killed" } else { "" };
                 observed.push(format!(
                     "every thread of {node} was stopped (processes: {processes}, threads: \

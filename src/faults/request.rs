@@ -6,6 +6,8 @@
 //!
 //! ` on NODES` is equivalent to `:NODES`.
 
+mod aims;
+
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -15,15 +17,14 @@ use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::choice::{CHOICES, NodeChoice, choice_named};
 use super::custom::{self, Commands};
 use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
+use super::places::{Aim, Places};
 use super::plain::Plain;
-use super::selector::NodeSelector;
-use super::{Action, FAMILIES, Family, Fault, GROW, Mode, Outage, Scope, Strength};
-use crate::faults::link::Link;
+use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Strength};
 use crate::text::names::{self, same};
+use crate::topology::Topology;
 
 /// One `--nemesis` entry: a family with an optional mode, strength and choice of nodes.
 #[derive(Debug, Clone, Serialize)]
@@ -37,29 +38,23 @@ pub struct Request {
     /// The action with the requested strength. `None` picks a random strength.
     action: Option<Arc<dyn Action>>,
     /// The nodes or links to target. `None` uses the family's defaults.
-    on: Option<Asked>,
+    on: Option<Places>,
     /// The mean duration, if the fault overrides the run's default.
     pub duration: Option<Duration>,
 }
 
-#[derive(Debug, Clone)]
-enum Asked {
-    Choice(&'static NodeChoice),
-    Named(NodeSelector),
-}
-
 /// A mode combined with a choice of nodes.
-type Variant = (&'static Mode, Asked);
+type Variant = (&'static Mode, Aim);
 
 impl Request {
-    /// A request for a fault from a target file.
+    /// A request for a fault from a target file. See [`Request::check_names`] for `on`.
     pub fn custom(
         name: &str,
         on: Option<&str>,
         duration: Option<Duration>,
     ) -> Result<Request, String> {
         let request = Request::of(custom::family(name));
-        let on = on.map(|on| request.asked(on)).transpose()?;
+        let on = on.map(|on| Places::parse(on, request.family.strikes));
         Ok(Request {
             on,
             duration,
@@ -104,10 +99,7 @@ impl Request {
             }
             let mut places = (0..round.len()).rev();
             let (place, on) = places.find_map(|place| {
-                let on = match &variants[round[place]].1 {
-                    Asked::Choice(choice) => choice.draw(scope, in_place, &mut rng),
-                    Asked::Named(selector) => Some(selector.clone()),
-                };
+                let on = variants[round[place]].1.draw(scope, in_place, &mut rng);
                 Some((place, on?))
             })?;
             let (mode, _) = &variants[round.remove(place)];
@@ -131,7 +123,7 @@ impl Request {
 
     /// Whether the requested faults require an active partition.
     pub fn needs_partition(&self) -> bool {
-        matches!(&self.on, Some(Asked::Choice(choice)) if choice.needs_partition())
+        matches!(&self.on, Some(Places::Choice(choice, _)) if choice.needs_partition())
     }
 
     /// The action that this request always generates; `None` if the strength is random.
@@ -149,54 +141,14 @@ impl Request {
             Some(mode) => vec![mode],
             None => self.family.modes.iter().collect(),
         };
-        let victims = self.victims(members)?;
+        let victims = self.aims(members)?;
         let of = |mode| victims.iter().map(move |asked| (mode, asked.clone()));
         Ok(modes.into_iter().flat_map(of).collect())
     }
 
-    /// The node choices that are possible in this cluster.
-    fn victims(&self, members: Members<'_>) -> Result<Vec<Asked>, String> {
-        let (topology, nodes) = (members.nodes, members.nodes.size());
-        let mut choices: Vec<&'static NodeChoice> = match &self.on {
-            None if self.is_of(&GROW) && nodes > 1 => {
-                let last = NodeSelector::Nodes(Vec::from_iter(topology.nodes().next_back()));
-                return Ok(vec![Asked::Named(last)]);
-            }
-            None | Some(Asked::Choice(_)) if self.is_of(&GROW) => {
-                return Err(
-                    "grow needs a spare node; in a cluster of two or more nodes, write `grow` to \
-                     use the last node, or name the spares, as in `grow:n4+n5`"
-                        .to_owned(),
-                );
-            }
-            Some(Asked::Choice(choice)) => vec![choice],
-            Some(Asked::Named(selector)) => {
-                for node in selector.named() {
-                    let there = topology.check(node);
-                    there.map_err(|problem| format!("{self} names {node}, but {problem}"))?;
-                }
-                return Ok(vec![Asked::Named(selector.clone())]);
-            }
-            None => {
-                let usual = self.family.usual.iter();
-                usual.filter_map(|name| choice_named(name)).collect()
-            }
-        };
-        // Only an explicit request for a role can leave the list empty, because the defaults always
-        // include a choice that needs no leader.
-        choices.retain(|choice| !(members.leaderless && choice.needs_leader()));
-        if choices.is_empty() {
-            return Err(format!("{self} needs a target that reports its leader"));
-        }
-        let scope = self.family.strikes;
-        let least = choices.iter().map(|choice| choice.nodes_min(scope)).min();
-        choices.retain(|choice| choice.nodes_min(scope) <= nodes);
-        match least {
-            Some(least) if choices.is_empty() => Err(format!(
-                "{self} needs at least {least} nodes, but this cluster has {nodes}"
-            )),
-            _ => Ok(choices.into_iter().map(Asked::Choice).collect()),
-        }
+    /// Fails if the request names a role or node that the cluster cannot have.
+    pub fn check_names(&self, topology: &Topology) -> Result<(), String> {
+        self.aim(topology).map(drop)
     }
 }
 
@@ -252,18 +204,8 @@ impl fmt::Display for Request {
             }
             _ => f.write_str(self.family.name)?,
         }
-        match &self.on {
-            None => Ok(()),
-            Some(Asked::Choice(choice)) => write!(f, ":{}", choice.name),
-            Some(Asked::Named(NodeSelector::Links(links))) => write!(f, ":{}", joined(links)),
-            Some(Asked::Named(selector)) => write!(f, ":{}", joined(&selector.named())),
-        }
+        self.on.iter().try_for_each(|on| write!(f, ":{on}"))
     }
-}
-
-fn joined(names: &[impl ToString]) -> String {
-    let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-    names.join("+")
 }
 
 impl FromStr for Request {
@@ -279,13 +221,27 @@ impl Request {
     /// validated before the run starts.
     fn stored(text: &str) -> Result<Request, String> {
         let name = text.split([':', '=', ' ']).next().unwrap_or_default();
-        text.parse().or_else(|problem| {
-            Request::parse(text, &[Request::custom(name, None, None)?]).or(Err(problem))
+        Request::unchecked(text, &[]).or_else(|problem| {
+            Request::unchecked(text, &[Request::custom(name, None, None)?]).or(Err(problem))
         })
     }
 
     /// Parses a request for a built-in fault, or for one of the `custom` faults.
     pub fn parse(text: &str, custom: &[Request]) -> Result<Request, String> {
+        Request::parse_in(text, custom, &Topology::default())
+    }
+
+    /// Like [`Request::parse`], for a cluster that may have roles.
+    pub fn parse_in(
+        text: &str,
+        custom: &[Request],
+        topology: &Topology,
+    ) -> Result<Request, String> {
+        let request = Request::unchecked(text, custom)?;
+        request.check_names(topology).map(|()| request)
+    }
+
+    fn unchecked(text: &str, custom: &[Request]) -> Result<Request, String> {
         let (what, on) = match text.split_once(" on ") {
             Some((what, on)) => (what.trim(), Some(on.trim())),
             None => (text.trim(), None),
@@ -314,7 +270,7 @@ impl Request {
             if request.on.is_some() {
                 return Err(format!("{text:?} names its nodes twice; name them once"));
             }
-            request.on = Some(request.asked(selector)?);
+            request.on = Some(Places::parse(selector, family.strikes));
         }
         request.on = request.on.or(default.on);
         Ok(request)
@@ -347,32 +303,6 @@ impl Request {
         }
         let read = self.mode().read(self.family, strength);
         read.map_err(|error| format!("{self}={strength}: {error}"))
-    }
-
-    fn asked(&self, selector: &str) -> Result<Asked, String> {
-        let scope = self.family.strikes;
-        if let Some(choice) = choice_named(selector).filter(|choice| choice.suits(scope)) {
-            return Ok(Asked::Choice(choice));
-        }
-        if scope == Scope::Links && selector.contains('>') {
-            let links = selector.split('+').map(|link| link.trim().parse::<Link>());
-            let links = links.collect::<Result<_, _>>()?;
-            return Ok(Asked::Named(NodeSelector::Links(links)));
-        }
-        let nodes = selector.split('+').map(|node| node.trim().parse());
-        if let Ok(nodes) = nodes.collect() {
-            return Ok(Asked::Named(NodeSelector::Nodes(nodes)));
-        }
-        let family = self.family.name;
-        let modes = self.family.modes.iter().map(|mode| mode.name);
-        let choices = CHOICES.iter().filter(|choice| choice.suits(scope));
-        let known = modes.chain(choices.map(|choice| choice.name));
-        let known: Vec<_> = known.filter(|name| !name.is_empty()).collect();
-        let known = known.join(", ");
-        Err(format!(
-            "{family} has no mode or selector named {selector:?}; use one of {known}, \
-             or nodes such as n1+n3"
-        ))
     }
 }
 

@@ -60,6 +60,7 @@ async fn roll(
         testbed.restarts()?.start_as(node, mode)?;
         testbed.restarts()?.until_serves(node).await?;
         let now = testbed.restarts()?.commands(node)?;
+        let node = testbed.name(node);
         observed.push(match (changed(&before, &now), mode) {
             ([], StartMode::Usual) => ended,
             ([], _) => return Err(format!("the command line of {node} did not change")),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::testbed::Testbed;
 use crate::faults::link::{Link, between, largest_side, one_way};
 use crate::topology::Topology;
-use crate::topology::node::{NodeId, names};
+use crate::topology::node::NodeId;
 
 /// Selects nodes or links. If a link fault selects nodes, it targets their links to other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +42,13 @@ pub enum NodeSelector {
         to: Vec<NodeId>,
     },
     Links(Vec<Link>),
+    /// Links between two sides, in both directions.
+    Between([Vec<NodeId>; 2]),
+    /// A selector that is resolved at run time, among the nodes of one of the target's roles.
+    Within {
+        role: String,
+        on: Box<NodeSelector>,
+    },
 }
 
 /// A pattern for the selectors that are resolved at run time.
@@ -54,6 +61,7 @@ macro_rules! roles {
             | NodeSelector::Recovered
             | NodeSelector::Spared
             | NodeSelector::Same
+            | NodeSelector::Within { .. }
     };
 }
 
@@ -78,6 +86,7 @@ impl NodeSelector {
                 sides: [a, b],
             } => [&a[..], b, &[*bridge]].concat(),
             NodeSelector::OneWay { from, to } => [&from[..], to].concat(),
+            NodeSelector::Between(sides) => sides.concat(),
             NodeSelector::Links(links) => links.iter().flat_map(|l| [l.from, l.to]).collect(),
         }
     }
@@ -110,6 +119,7 @@ impl NodeSelector {
                 from: some(from)?,
                 to: some(to)?,
             },
+            NodeSelector::Between([a, b]) => NodeSelector::Between([some(a)?, some(b)?]),
             NodeSelector::Links(links) => {
                 let links: Vec<Link> = links.iter().filter_map(link).collect();
                 NodeSelector::Links((!links.is_empty()).then_some(links)?)
@@ -122,11 +132,35 @@ impl NodeSelector {
         matches!(self, roles!())
     }
 
+    /// The target's role in which the selector chooses, if it has one.
+    pub fn within(&self) -> Option<&str> {
+        match self {
+            NodeSelector::Within { role, .. } => Some(role),
+            _ => None,
+        }
+    }
+
+    /// The selector without its [role](NodeSelector::within).
+    pub fn inner(&self) -> &NodeSelector {
+        match self {
+            NodeSelector::Within { on, .. } => on,
+            other => other,
+        }
+    }
+
+    /// The nodes among which the selector chooses.
+    pub fn group(&self, cluster: &Topology) -> Topology {
+        match self.within() {
+            Some(role) => cluster.only(role).unwrap_or_default(),
+            None => cluster.clone(),
+        }
+    }
+
     /// How many nodes the role selects. Zero for selectors without a role.
     pub fn by_role(&self, topology: &Topology) -> usize {
-        match self {
-            NodeSelector::Followers => topology.size() - 1,
-            NodeSelector::MajoritySide => topology.majority(),
+        match self.inner() {
+            NodeSelector::Followers => self.group(topology).size().saturating_sub(1),
+            NodeSelector::MajoritySide => self.group(topology).majority(),
             other => usize::from(other.is_role()),
         }
     }
@@ -137,7 +171,9 @@ impl NodeSelector {
             NodeSelector::Nodes(selected) => border(selected, topology),
             roles!() => Vec::new(),
             NodeSelector::MajorityRing(ring) => beyond_neighbours(ring),
-            NodeSelector::Bridge { sides: [a, b], .. } => between(a, b),
+            NodeSelector::Bridge { sides: [a, b], .. } | NodeSelector::Between([a, b]) => {
+                between(a, b)
+            }
             NodeSelector::OneWay { from, to } => one_way(from, to).collect(),
             NodeSelector::Links(links) => links.clone(),
         }
@@ -146,66 +182,122 @@ impl NodeSelector {
     /// Resolves the selection against the running cluster. Fails if no node has the role.
     pub async fn resolve(&self, testbed: &dyn Testbed) -> Result<SelectedNodes, String> {
         let all = &testbed.topology();
-        let who = match self {
-            NodeSelector::Leader => vec![leader(testbed).await?],
+        let group = &self.group(all);
+        let who = match self.inner() {
+            NodeSelector::Leader => vec![leader(testbed, group).await?],
             NodeSelector::Followers => {
-                let leader = leader(testbed).await?;
-                all.nodes().filter(|node| *node != leader).collect()
+                let leader = leader(testbed, group).await?;
+                group.nodes().filter(|node| *node != leader).collect()
             }
-            NodeSelector::MajoritySide => majority_side(testbed).await?,
+            NodeSelector::MajoritySide => majority_side(testbed, group).await?,
             NodeSelector::Lagging => {
-                let nodes = Some(minority_side(testbed));
-                let nodes = nodes.filter(|nodes| (1..all.size()).contains(&nodes.len()));
+                let sides = group.groups().into_iter().flat_map(|group| {
+                    let side = cut_off(testbed, &group);
+                    if side.len() < group.size() { side } else { Vec::new() }
+                });
+                let nodes = Some(Vec::from_iter(sides)).filter(|nodes| !nodes.is_empty());
                 nodes.ok_or("no node is cut off from a majority")?
             }
             role if role.is_role() => return Err(format!("only a run can choose {role}")),
-            named => {
-                let nodes = named.named();
-                let is_all = matches!(named, NodeSelector::Nodes(_)) && nodes.len() == all.size();
-                return Ok(SelectedNodes {
-                    nodes_in_words: names(&nodes),
-                    links_in_words: if is_all {
-                        "on every link".to_owned()
-                    } else {
-                        named.as_links()
-                    },
-                    nodes,
-                    links: named.links(all),
-                });
-            }
+            named => return Ok(named.as_named(all)),
         };
-        let named = names(&who);
+        let (named, selector) = (all.names(&who), self.in_words(all));
+        let others = if who.len() < group.size() { group } else { all };
+        let of = self.within().filter(|_| others != all);
+        let of = of.map(|role| format!(" of {role}")).unwrap_or_default();
         Ok(SelectedNodes {
-            links_in_words: format!("between {self} ({named}) and the other nodes"),
+            links_in_words: format!("between {selector} ({named}) and the other nodes{of}"),
             nodes_in_words: named,
-            links: border(&who, all),
+            links: border(&who, others),
             nodes: who,
         })
     }
 
+    fn as_named(&self, all: &Topology) -> SelectedNodes {
+        let mut nodes = self.named();
+        nodes.retain(|node| *node != NodeId::CLIENTS);
+        let is_all = matches!(self, NodeSelector::Nodes(_)) && nodes.len() == all.size();
+        SelectedNodes {
+            nodes_in_words: all.names(&nodes),
+            links_in_words: match is_all {
+                true => "on every link".to_owned(),
+                false => self.links_in_words(all),
+            },
+            nodes,
+            links: self.links(all),
+        }
+    }
+
     pub fn as_links(&self) -> String {
+        self.links_in_words(&Topology::default())
+    }
+
+    pub fn links_in_words(&self, topology: &Topology) -> String {
+        let selector = self.in_words(topology);
         if self.is_role() || matches!(self, NodeSelector::Nodes(_)) {
-            format!("between {self} and the other nodes")
+            format!("between {selector} and the other nodes")
         } else {
-            self.to_string()
+            selector
+        }
+    }
+
+    /// The text of `Display`, with the cluster's names for its nodes.
+    pub fn in_words(&self, topology: &Topology) -> String {
+        let names = |nodes| topology.names(nodes);
+        match self {
+            NodeSelector::Nodes(nodes) => names(nodes),
+            NodeSelector::Leader => "the leader".to_owned(),
+            NodeSelector::Followers => "the followers".to_owned(),
+            NodeSelector::MajoritySide => "the larger side of a partition".to_owned(),
+            NodeSelector::Lagging => "the lagging nodes".to_owned(),
+            NodeSelector::Recovered => "the node that recovered last".to_owned(),
+            NodeSelector::Spared => "the node that was hit least".to_owned(),
+            NodeSelector::Same => "the node of the event".to_owned(),
+            NodeSelector::Within { role, on } => format!("{on} of {role}"),
+            NodeSelector::MajorityRing(ring) => {
+                let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
+                format!("between {pairs} in the ring {}", names(ring))
+            }
+            NodeSelector::Between([a, b]) => format!("between {} and {}", names(a), names(b)),
+            NodeSelector::Bridge {
+                bridge,
+                sides: [a, b],
+            } => {
+                let (a, b, bridge) = (names(a), names(b), topology.name(*bridge));
+                format!("between {a} and {b}, with {bridge} reaching both")
+            }
+            NodeSelector::OneWay { from, to } => {
+                format!("one way from {} to {}", names(from), names(to))
+            }
+            NodeSelector::Links(links) => {
+                let link = |it: &Link| [it.from, it.to].map(|end| topology.name(end)).join(">");
+                Vec::from_iter(links.iter().map(link)).join(" ")
+            }
         }
     }
 }
 
-async fn leader(testbed: &dyn Testbed) -> Result<NodeId, String> {
-    let leader = testbed.leader().await;
+async fn leader(testbed: &dyn Testbed, group: &Topology) -> Result<NodeId, String> {
+    let leader = match testbed.leaders() {
+        Some(leaders) => leaders.leader_of(group).await,
+        None => None,
+    };
     leader.ok_or_else(|| "there is no leader".to_owned())
 }
 
-/// The nodes that cannot reach a majority because of a partition.
+/// The nodes that cannot reach a majority of their role because of a partition.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
-    let topology = testbed.topology();
-    let Some(side) = largest_side(&topology, |a, b| connected(testbed, a, b)) else {
+    let groups = testbed.topology().groups().into_iter();
+    groups.flat_map(|group| cut_off(testbed, &group)).collect()
+}
+
+fn cut_off(testbed: &dyn Testbed, group: &Topology) -> Vec<NodeId> {
+    let Some(side) = largest_side(group, |a, b| connected(testbed, a, b)) else {
         return Vec::new();
     };
-    let is_majority = topology.votes_of(&side) >= topology.majority();
+    let is_majority = side.len() >= group.majority();
     let is_cut_off = |node: &NodeId| !is_majority || !side.contains(node);
-    topology.nodes().filter(is_cut_off).collect()
+    group.nodes().filter(is_cut_off).collect()
 }
 
 fn connected(testbed: &dyn Testbed, a: NodeId, b: NodeId) -> bool {
@@ -218,10 +310,10 @@ const SERVES_ALONE_FOR: Duration = Duration::from_millis(300);
 /// Returns the nodes on the larger side of a partition, after letting them serve requests for a
 /// while. The smaller side cannot make progress, so stopping the larger side immediately would be
 /// equivalent to stopping the whole cluster.
-async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
-    let side = largest_side(&testbed.topology(), |a, b| connected(testbed, a, b))
+async fn majority_side(testbed: &dyn Testbed, group: &Topology) -> Result<Vec<NodeId>, String> {
+    let side = largest_side(group, |a, b| connected(testbed, a, b))
         .ok_or_else(|| "no partition divides the nodes".to_owned())?;
-    if !side.contains(&leader(testbed).await?) {
+    if !side.contains(&leader(testbed, group).await?) {
         return Err("the larger side of the partition has no leader yet".to_owned());
     }
     tokio::time::sleep(SERVES_ALONE_FOR).await;
@@ -230,36 +322,7 @@ async fn majority_side(testbed: &dyn Testbed) -> Result<Vec<NodeId>, String> {
 
 impl fmt::Display for NodeSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            NodeSelector::Nodes(nodes) => f.write_str(&names(nodes)),
-            NodeSelector::Leader => f.write_str("the leader"),
-            NodeSelector::Followers => f.write_str("the followers"),
-            NodeSelector::MajoritySide => f.write_str("the larger side of a partition"),
-            NodeSelector::Lagging => f.write_str("the lagging nodes"),
-            NodeSelector::Recovered => f.write_str("the node that recovered last"),
-            NodeSelector::Spared => f.write_str("the node that was hit least"),
-            NodeSelector::Same => f.write_str("the node of the event"),
-            NodeSelector::MajorityRing(ring) => {
-                let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
-                write!(f, "between {pairs} in the ring {}", names(ring))
-            }
-            NodeSelector::Bridge {
-                bridge,
-                sides: [a, b],
-            } => write!(
-                f,
-                "between {} and {}, with {bridge} reaching both",
-                names(a),
-                names(b)
-            ),
-            NodeSelector::OneWay { from, to } => {
-                write!(f, "one way from {} to {}", names(from), names(to))
-            }
-            NodeSelector::Links(links) => {
-                let links: Vec<_> = links.iter().map(Link::to_string).collect();
-                f.write_str(&links.join(" "))
-            }
-        }
+        f.write_str(&self.in_words(&Topology::default()))
     }
 }
 

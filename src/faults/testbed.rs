@@ -95,6 +95,11 @@ fn unsupported<T>(faults: &str) -> Result<T, String> {
 }
 
 impl dyn Testbed + '_ {
+    /// See [`Topology::name`].
+    pub fn name(&self, node: NodeId) -> String {
+        self.topology().name(node)
+    }
+
     /// The current leader, if the target reports one.
     pub async fn leader(&self) -> Option<NodeId> {
         self.leaders()?.leader().await
@@ -138,6 +143,11 @@ pub trait Links: Sync {
 /// Asks the nodes who leads.
 pub trait Leaders: Sync {
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>>;
+
+    /// The leader of one role. [`Self::leader`] is that of the first role that has one.
+    fn leader_of<'a>(&'a self, _group: &'a Topology) -> BoxFuture<'a, Option<NodeId>> {
+        self.leader()
+    }
 
     /// How often to poll [`Self::leads`]; `None` if the target does not report leaders.
     fn polled_every(&self) -> Option<Duration>;

@@ -11,7 +11,8 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::text::names::{self, same};
-use crate::topology::node::{NodeId, names};
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
 
 /// A longer hold is a stalled disk, which `disk:slow` and `pause` cover.
 pub const HOLD_MS_MAX: u64 = 10_000;
@@ -92,6 +93,9 @@ pub const LOAD: &str = "load";
 pub struct FileCount {
     /// `start-up`, `load`, or the family of the fault that the node was in or recovering from.
     pub during: String,
+    /// The node's role, if the target has roles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     pub operation: Operation,
     /// A pattern for the files, relative to the data directory.
     pub files: String,
@@ -134,22 +138,24 @@ impl Trigger {
     }
 }
 
+impl Trigger {
+    /// The text of `Display`, with the cluster's names for its nodes.
+    pub fn in_words(&self, topology: &Topology) -> String {
+        let of = topology.names(&self.of).replace(' ', "+");
+        let parts = [
+            Some(format!("when {}", self.event)),
+            (!of.is_empty()).then(|| format!("of {of}")),
+            (self.nth > 1).then(|| format!("#{}", self.nth)),
+            (self.hold_ms > 0).then(|| format!("hold {}ms", self.hold_ms)),
+            self.at_start_up.then(|| format!("at {START_UP}")),
+        ];
+        Vec::from_iter(parts.into_iter().flatten()).join(" ")
+    }
+}
+
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "when {}", self.event)?;
-        if !self.of.is_empty() {
-            write!(f, " of {}", names(&self.of).replace(' ', "+"))?;
-        }
-        if self.nth > 1 {
-            write!(f, " #{}", self.nth)?;
-        }
-        if self.hold_ms > 0 {
-            write!(f, " hold {}ms", self.hold_ms)?;
-        }
-        if self.at_start_up {
-            write!(f, " at {START_UP}")?;
-        }
-        Ok(())
+        f.write_str(&self.in_words(&Topology::default()))
     }
 }
 

@@ -174,6 +174,9 @@ impl Fabric {
     /// Fails without changing anything if the backend or the host does not support the conditions.
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         self.choice.backend.can_have(conditions)?;
+        if !self.choice.backend.is_in_user_space() && links.iter().any(Link::is_of_clients) {
+            return Err("faults on the links of clients need `--fabric user`".to_owned());
+        }
         let imposed = self
             .control
             .change(|impositions| impositions.impose(links, conditions));
@@ -201,6 +204,12 @@ impl Fabric {
         self.choice.backend.can_have(conditions)?;
         self.control
             .change(|impositions| impositions.always(conditions));
+        self.apply()
+    }
+
+    /// Cuts links for the whole run.
+    pub fn leave_out(&self, links: &[Link]) -> Result<(), String> {
+        self.control.change(|all| all.leave_out(links));
         self.apply()
     }
 

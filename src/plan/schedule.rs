@@ -41,6 +41,14 @@ impl PlannedFault {
         self.fault.nodes().into_iter().chain(watched).collect()
     }
 
+    /// The text of `Display`, with the cluster's names for its nodes.
+    pub fn in_words(&self, topology: &Topology) -> String {
+        let when = self.when.iter().map(|when| when.in_words(topology));
+        when.fold(self.fault.in_words(topology), |fault, when| {
+            format!("{fault} {when}")
+        })
+    }
+
     /// See [`NodeSelector::renamed`].
     pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<PlannedFault> {
         let mut renamed = self.clone();
@@ -62,7 +70,7 @@ impl PlannedFault {
     /// Fails if the fault and its trigger do not go together.
     pub(super) fn check(&self, leaderless: bool) -> Result<(), String> {
         let problem = match &self.when {
-            None if self.fault.on == NodeSelector::Same => {
+            None if *self.fault.on.inner() == NodeSelector::Same => {
                 "`same` needs an event, as in --schedule \"kill on same when leader\"".to_owned()
             }
             None => return Ok(()),
@@ -86,8 +94,7 @@ impl PlannedFault {
 
 impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.fault)?;
-        self.when.iter().try_for_each(|when| write!(f, " {when}"))
+        f.write_str(&self.in_words(&Topology::default()))
     }
 }
 

@@ -17,6 +17,7 @@ use super::schedule::PlannedFault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
 use crate::seed::Seed;
+use crate::topology::Topology;
 use entry::Entry;
 
 /// Guards against mistakes such as `every 1ms`.
@@ -112,9 +113,14 @@ impl FromStr for Script {
 impl Script {
     /// Parses a schedule that may use the `custom` faults.
     pub fn parse(text: &str, custom: &[Request]) -> Result<Script, String> {
+        Script::parse_in(text, custom, &Topology::default())
+    }
+
+    /// Like [`Script::parse`], for a cluster that may have roles.
+    pub fn parse_in(text: &str, custom: &[Request], topology: &Topology) -> Result<Script, String> {
         let entries: Vec<Entry> = entry::split(text, |c| c == ';')?
             .into_iter()
-            .map(|entry| Entry::parse(entry, custom))
+            .map(|entry| Entry::parse(entry, custom, topology))
             .collect::<Result<_, _>>()?;
         if entries.is_empty() {
             Err("expected at least one fault, such as `kill:one at 5s for 3s`".into())

@@ -11,6 +11,7 @@ pub(crate) fn setting() -> Setting {
         options: BTreeMap::new(),
         binaries: BTreeMap::new(),
         upgrades: BTreeMap::new(),
+        roles: Vec::new(),
         nodes: 5,
         leaderless: false,
         workload: "bank".into(),

@@ -105,7 +105,7 @@ fn cluster(plan: &Plan) -> String {
     }
     let leader = setting.origin.as_ref().and_then(|origin| origin.leader);
     if let Some(leader) = leader {
-        let _ = write!(text, "; {leader} leads");
+        let _ = write!(text, "; {} leads", setting.topology().name(leader));
     }
     if setting.network != Conditions::default() {
         let _ = write!(text, "; network {}", setting.network);

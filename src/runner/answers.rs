@@ -73,6 +73,7 @@ impl Answers {
             Outcome::Fail(Failure::Declined(_)) => return,
             Outcome::Fail(Failure::Unsupported(_)) => return noted.lacks(call),
             Outcome::Malformed(how) => {
+                let node = noted.nodes.topology.name(node);
                 let first = || Malformed {
                     count: 0,
                     first: format!("{node} sent a malformed reply to `{}`: {how}", call.f()),

@@ -13,7 +13,6 @@ use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use crate::text::shell::Output;
-use crate::topology::node::NodeId;
 pub use rules::{CheckNodes, CheckRules};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -64,8 +63,8 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let within = context.plan.setting.recovery_deadline();
     let mut checks = context.system.checks();
-    let is_alone = context.topology.size() == 1;
-    checks.retain(|check| !(is_alone && check.agree && check.may_have_peers));
+    let is_alone = |check: &CheckRules| check.group(&context.topology).size() == 1;
+    checks.retain(|check| !(is_alone(check) && check.agree && check.may_have_peers));
     let wanted = &[CommandResult::Passed, CommandResult::Violated];
     let last = |check| until(context, check, within, wanted);
     let results = join_all(checks.iter().map(last)).await.into_iter();
@@ -101,16 +100,21 @@ async fn run(context: &RunContext, check: &CheckRules) -> Result<CommandCheck, S
 async fn outputs(
     context: &RunContext,
     check: &CheckRules,
-) -> Result<Vec<(NodeId, Output)>, String> {
+) -> Result<Vec<(String, Output)>, String> {
     let on = |node| async move {
         let output = context.system.run_check(&check.name, node).await;
-        output.map(|output| (node, output))
+        output.map(|output| (context.topology.name(node), output))
     };
-    let all = context.topology.nodes();
-    match (check.on, &context.testbed) {
+    let group = check.group(&context.topology);
+    let all = group.nodes();
+    let leaders = context.testbed.as_ref().map(|testbed| testbed.leaders());
+    match (check.on, leaders) {
         (CheckNodes::Every, _) => try_join_all(all.map(on)).await,
-        (CheckNodes::Leader, Some(testbed)) => try_join_all(testbed.leader().await.map(on)).await,
-        (CheckNodes::First | CheckNodes::Leader, _) => Ok(vec![on(context.first_server()).await?]),
+        (CheckNodes::Leader, Some(Some(leaders))) => {
+            try_join_all(leaders.leader_of(&group).await.map(on)).await
+        }
+        (CheckNodes::Leader, Some(None)) => Ok(Vec::new()),
+        (CheckNodes::First | CheckNodes::Leader, _) => try_join_all(all.take(1).map(on)).await,
         (CheckNodes::Once, _) => {
             let mut last = Vec::new();
             for node in all {

@@ -85,6 +85,11 @@ pub trait System: Send + Sync {
         false
     }
 
+    /// Runs the node's readiness probes once. Fails if the node is down or paused.
+    fn health(&self, _node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Err("health checks need a local cluster".to_owned()) })
+    }
+
     /// `None` unless the node runs in real time on this machine.
     fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
         None

@@ -25,7 +25,8 @@ use crate::faults::trigger::{Armed, Event, Fired, Trigger};
 use crate::faults::{Fault, Outage};
 use crate::plan::schedule::PlannedFault;
 use crate::text::names::{Name, joined};
-use crate::topology::node::{NodeId, names};
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -64,7 +65,11 @@ pub struct FaultRecord {
 
 impl FaultRecord {
     /// The record of a fault that has not been injected.
-    pub(super) fn skipped(planned: &PlannedFault, reason: String) -> FaultRecord {
+    pub(super) fn skipped(
+        planned: &PlannedFault,
+        topology: &Topology,
+        reason: String,
+    ) -> FaultRecord {
         FaultRecord {
             id: planned.id,
             family: planned.fault.family(),
@@ -72,14 +77,14 @@ impl FaultRecord {
                 Some(request) => request.to_string(),
                 None => planned.fault.family().to_owned(),
             },
-            plan: planned.to_string(),
-            what: planned.to_string(),
+            plan: planned.in_words(topology),
+            what: planned.in_words(topology),
             begin_ns: None,
             end_ns: None,
             nodes: Vec::new(),
             minority_side: Vec::new(),
             stopped: Vec::new(),
-            when: planned.when.as_ref().map(Trigger::to_string),
+            when: planned.when.as_ref().map(|when| when.in_words(topology)),
             maintenance: false,
             evidence: Evidence::Skipped { reason },
         }
@@ -135,7 +140,7 @@ async fn run_fault(
     if planned.is_at_start_up() || !context.stop.sleep_until(start).await {
         return None;
     }
-    let mut record = FaultRecord::skipped(planned, String::new());
+    let mut record = FaultRecord::skipped(planned, &context.topology, String::new());
     let own = testbed.custom_faults();
     record.maintenance = own.is_ok_and(|own| own.is_maintenance(record.family));
     let injection = match &planned.when {
@@ -207,7 +212,7 @@ async fn keep_until(
         events.end_activity(&selected.nodes, record.family, !away.is_empty());
     }
     if !silenced.is_empty() {
-        record.evidence = contradicted(&silenced, &record.evidence);
+        record.evidence = contradicted(&context.topology.names(&silenced), &record.evidence);
     }
     let (doubt, ended) = (testbed.take_doubt(), hooks(Moment::End).await);
     if let Err(problem) = &ended {
@@ -222,11 +227,11 @@ async fn keep_until(
 }
 
 /// Downgrades a fault's evidence because supposedly stopped nodes still responded.
-fn contradicted(answered: &[NodeId], evidence: &Evidence) -> Evidence {
+fn contradicted(answered: &str, evidence: &Evidence) -> Evidence {
     Evidence::indeterminate(format!(
         "clients of {} got responses while the node was stopped: either a process of the node \
          kept running, or the clients also use other nodes ({})",
-        names(answered),
+        answered,
         evidence.reason()
     ))
 }
@@ -301,7 +306,7 @@ pub(super) async fn inject_at_event(
     let place = if active.selected.nodes == [node] {
         String::new()
     } else {
-        format!(" on {node}")
+        format!(" on {}", testbed.name(node))
     };
     active.what += &format!(", {event}{place}");
     Ok(active)

@@ -69,6 +69,7 @@ impl Reading {
         let patience = if self.down.contains(&node) { Duration::ZERO } else { MUST_SUCCEED_WITHIN };
         for call in context.workload.final_reads(calls) {
             let read = self.read(context, &mut reader, &call, patience).await;
+            let node = context.topology.name(node);
             read.map_err(|why| (format!("{} through {node}", call.f()), why))?;
         }
         Ok(())

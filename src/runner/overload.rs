@@ -22,6 +22,7 @@ const STALL_POLL: Duration = Duration::from_millis(200);
 pub struct CpuMeter {
     start: std::time::Instant,
     before: Vec<(NodeId, CpuUse)>,
+    topology: Topology,
 }
 
 impl CpuMeter {
@@ -30,6 +31,7 @@ impl CpuMeter {
         CpuMeter {
             start: std::time::Instant::now(),
             before: topology.nodes().map(of).collect(),
+            topology: topology.clone(),
         }
     }
 
@@ -42,12 +44,16 @@ impl CpuMeter {
                 ran: now.ran.saturating_sub(before.ran),
                 waited: now.waited.saturating_sub(before.waited),
             };
-            starved(*node, used, elapsed)
+            starved(self.topology.name(*node), used, elapsed)
         })
     }
 }
 
-fn starved(node: NodeId, CpuUse { ran, waited }: CpuUse, elapsed: Duration) -> Option<String> {
+fn starved(
+    node: impl std::fmt::Display,
+    CpuUse { ran, waited }: CpuUse,
+    elapsed: Duration,
+) -> Option<String> {
     let is_starved = waited >= elapsed / 2 && waited >= WAITED_PER_RAN_MIN * ran;
     (is_starved && elapsed >= MEASURED_MIN).then(|| {
         format!("in {elapsed:.1?}, {node} ran for {ran:.1?} and waited {waited:.1?} for a CPU")

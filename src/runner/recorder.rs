@@ -8,7 +8,7 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use faultbench_workloads::{Call, Failure, Outcome};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::time::Instant;
 
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// How long a recorded line may wait in the controller's memory.
@@ -26,6 +27,7 @@ const FLUSH_EVERY: Duration = Duration::from_millis(5);
 pub struct Recorder {
     shared: Arc<Shared>,
     start: Instant,
+    topology: OnceLock<Topology>,
     /// `None` for an in-memory history.
     writer: Mutex<Option<JoinHandle<()>>>,
 }
@@ -66,6 +68,7 @@ impl Recorder {
         Ok(Recorder {
             shared,
             start: Instant::now(),
+            topology: OnceLock::new(),
             writer: Mutex::new(Some(writer)),
         })
     }
@@ -78,8 +81,14 @@ impl Recorder {
                 closed: Condvar::new(),
             }),
             start: Instant::now(),
+            topology: OnceLock::new(),
             writer: Mutex::new(None),
         }
+    }
+
+    /// Makes the history use this cluster's names for nodes. Must come before the first call.
+    pub fn name_nodes(&self, topology: Topology) {
+        self.topology.get_or_init(|| topology);
     }
 
     /// Takes the unwritten lines. For an in-memory recorder, that is the whole history.
@@ -89,7 +98,7 @@ impl Recorder {
 
     /// Records an invocation. Returns its time, in nanoseconds since the start.
     pub fn invoke(&self, caller: Caller, call: &Call) -> i64 {
-        let op = client_op(caller, call, OpType::Invoke, call.value(), None);
+        let op = self.client_op(caller, call, OpType::Invoke, call.value(), None);
         self.append(op)
     }
 
@@ -107,7 +116,7 @@ impl Recorder {
                 Some(error_value("indefinite", &reason)),
             ),
         };
-        self.append(client_op(caller, call, kind, value, error));
+        self.append(self.client_op(caller, call, kind, value, error));
     }
 
     /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
@@ -130,6 +139,29 @@ impl Recorder {
     /// Sets whether the following calls are marked as final reads.
     pub fn mark_calls_final(&self, are_final: bool) {
         self.shared.lock().are_calls_final = are_final;
+    }
+
+    fn client_op(
+        &self,
+        caller: Caller,
+        call: &Call,
+        kind: OpType,
+        value: Value,
+        error: Option<Value>,
+    ) -> Op {
+        let topology = self.topology.get_or_init(Topology::default);
+        Op {
+            index: 0,
+            time: None,
+            kind,
+            process: Process::Client(caller.process),
+            f: call.f().into(),
+            value,
+            key: call.key(),
+            node: Some(topology.name(caller.node).into()),
+            error,
+            is_final: false,
+        }
     }
 
     fn append(&self, mut op: Op) -> i64 {
@@ -199,21 +231,6 @@ impl Shared {
                 return;
             }
         }
-    }
-}
-
-fn client_op(caller: Caller, call: &Call, kind: OpType, value: Value, error: Option<Value>) -> Op {
-    Op {
-        index: 0,
-        time: None,
-        kind,
-        process: Process::Client(caller.process),
-        f: call.f().into(),
-        value,
-        key: call.key(),
-        node: Some(caller.node.to_string().into()),
-        error,
-        is_final: false,
     }
 }
 

@@ -67,9 +67,9 @@ async fn run(
             nodes: active.selected.nodes,
             stopped: active.injected.silenced(),
             evidence: active.injected.heal().await,
-            ..FaultRecord::skipped(&planned, String::new())
+            ..FaultRecord::skipped(&planned, &testbed.topology(), String::new())
         })
     };
     hit.await
-        .unwrap_or_else(|reason| FaultRecord::skipped(&planned, reason))
+        .unwrap_or_else(|reason| FaultRecord::skipped(&planned, &testbed.topology(), reason))
 }

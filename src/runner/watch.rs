@@ -23,7 +23,7 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
         return watches;
     };
     if let Some(every) = testbed.leaders().and_then(Leaders::polled_every) {
-        for node in context.topology.nodes() {
+        for node in context.topology.leading().nodes() {
             let (context, testbed) = (Arc::clone(context), Arc::clone(testbed));
             let watch = async move { leadership(&context, &*testbed, node, every).await };
             watches.spawn(watch.boxed());
@@ -46,7 +46,10 @@ async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, e
         let leads = leaders.leads(node).await;
         if leads != led {
             let value = Value::Map(vec![
-                (Value::keyword("node"), Value::str(&node.to_string())),
+                (
+                    Value::keyword("node"),
+                    Value::str(&context.topology.name(node)),
+                ),
                 (Value::keyword("leads"), Value::Bool(leads)),
             ]);
             context.record_event(LEADER, value);
@@ -59,11 +62,14 @@ async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, e
 async fn clocks(context: &RunContext, testbed: &dyn Testbed) {
     let mut noted = vec![0; context.topology.size()];
     while let Ok(clocks) = testbed.clocks() {
-        let ahead = clocks.ahead();
+        let mut ahead = clocks.ahead();
+        ahead.truncate(noted.len());
         let moved = |(now, then): (&i64, &i64)| now.abs_diff(*then) >= CLOCK_CHANGE_NS;
         if ahead.iter().zip(&noted).any(moved) {
             let nodes = context.topology.nodes().zip(&ahead);
-            let entry = |(node, ns): (NodeId, &i64)| (Value::str(&node.to_string()), (*ns).into());
+            let entry = |(node, ns): (NodeId, &i64)| {
+                (Value::str(&context.topology.name(node)), (*ns).into())
+            };
             context.record_event(CLOCK, Value::Map(nodes.map(entry).collect()));
             noted = ahead;
         }

@@ -73,7 +73,7 @@ impl Worker {
                 node,
             },
             context: Arc::clone(context),
-            client: context.system.connect(node),
+            client: context.connect(node),
             fresh: false,
             grace: Duration::ZERO,
             failing: None,
@@ -122,7 +122,7 @@ impl Worker {
         self.context.recorder.complete(caller, call, outcome);
         if retire {
             self.caller.process = self.context.new_process();
-            self.client = self.context.system.connect(self.caller.node);
+            self.client = self.context.connect(self.caller.node);
             self.holds = None;
         }
         if refused {
@@ -258,7 +258,10 @@ impl Worker {
 
     /// Aborts the run and reports the client as broken.
     fn blame_client(&self, how: &str) {
-        let (node, errors) = (self.caller.node, self.client_errors());
+        let (node, errors) = (
+            self.context.topology.name(self.caller.node),
+            self.client_errors(),
+        );
         self.context
             .trouble
             .broken(format!("at {node} {how}{errors}"));

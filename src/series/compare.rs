@@ -18,6 +18,7 @@ use faultbench_checkers::statistics::{Collector, FunctionStatistics};
 use serde::Serialize;
 
 use crate::runner::faults::FaultRecord;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -64,7 +65,7 @@ pub enum Situation {
 impl Situation {
     const ALL: [Situation; 3] = [Situation::Calm, Situation::Majority, Situation::Minority];
 
-    fn at(time: i64, node: &str, faults: &[FaultRecord]) -> Option<Situation> {
+    fn at(time: i64, node: Option<NodeId>, faults: &[FaultRecord]) -> Option<Situation> {
         let is_active = |fault: &&FaultRecord| {
             let begun = fault.begin_ns.is_some_and(|begin| begin <= time);
             begun && fault.end_ns.is_none_or(|end| time < end)
@@ -76,7 +77,7 @@ impl Situation {
         let mut active = active.filter(|fault| fault.observed()).peekable();
         active.peek()?;
         let mut cut_off = active.flat_map(|fault| &fault.minority_side);
-        Some(if cut_off.any(|cut_off| cut_off.to_string() == node) {
+        Some(if cut_off.any(|cut_off| Some(*cut_off) == node) {
             Situation::Minority
         } else {
             Situation::Majority
@@ -136,13 +137,13 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
     // Maps each process to its pending call: (invocation, situation, result of `Service::begin`).
     let mut open: BTreeMap<i64, (&Op, Option<Situation>, i64)> = BTreeMap::new();
     let mut counted = Situation::ALL.map(|_| Collector::new());
-    let mut service = Service::new(&results.faults);
+    let mut service = Service::new(&results.faults, results.setting.topology());
     for op in &history {
         let paired = pairing.place(op).map_err(|error| error.to_string())?;
         pairing.take(op, paired);
         let situation = match paired {
             Paired::Invoked(call) if is_load(op) => {
-                let node = op.node.as_deref().unwrap_or_default();
+                let node = service.node(op);
                 let situation = Situation::at(op.time.unwrap_or_default(), node, &results.faults);
                 let since = service.begin(op, call.process);
                 open.insert(call.process, (op, situation, since));
@@ -183,6 +184,7 @@ fn calls(results: &Results) -> Result<[Calls; 3], String> {
 /// client's previous call completed; see [`ClientTime`].
 struct Service<'a> {
     faults: &'a [FaultRecord],
+    topology: Topology,
     /// The start and end times of all faults, sorted.
     changes: Vec<i64>,
     clients: ClientTime,
@@ -191,7 +193,7 @@ struct Service<'a> {
 }
 
 impl Service<'_> {
-    fn new(faults: &[FaultRecord]) -> Service<'_> {
+    fn new(faults: &[FaultRecord], topology: Topology) -> Service<'_> {
         let times = faults
             .iter()
             .flat_map(|fault| [fault.begin_ns, fault.end_ns]);
@@ -199,6 +201,7 @@ impl Service<'_> {
         changes.sort_unstable();
         Service {
             faults,
+            topology,
             changes,
             clients: ClientTime::default(),
             times: BTreeMap::new(),
@@ -209,13 +212,14 @@ impl Service<'_> {
     /// availability figures.
     fn begin(&mut self, op: &Op, process: i64) -> i64 {
         let time = op.time.unwrap_or_default();
-        self.clients.begin(process, time, node_index(op))
+        self.clients.begin(process, time, self.node_index(op))
     }
 
     fn end(&mut self, invoked: &Op, op: &Op, process: i64, since: i64) {
         let end = op.time.unwrap_or_default();
-        self.clients.end(process, end, node_index(invoked), op.kind);
-        let node = invoked.node.as_deref().unwrap_or_default();
+        self.clients
+            .end(process, end, self.node_index(invoked), op.kind);
+        let node = self.node(invoked);
         let within = self.changes.iter().copied();
         let within = within.filter(|change| (since + 1..end).contains(change));
         let mut from = since;
@@ -234,9 +238,12 @@ impl Service<'_> {
         let key = (situation as usize, f.to_owned());
         self.times.get(&key).copied().unwrap_or_default()
     }
-}
 
-fn node_index(op: &Op) -> Option<u32> {
-    let node: NodeId = op.node.as_deref()?.parse().ok()?;
-    u32::try_from(node.0).ok()
+    fn node(&self, op: &Op) -> Option<NodeId> {
+        self.topology.find(op.node.as_deref()?)
+    }
+
+    fn node_index(&self, op: &Op) -> Option<u32> {
+        u32::try_from(self.node(op)?.0).ok()
+    }
 }

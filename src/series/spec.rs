@@ -15,12 +15,18 @@ use crate::plan::script::Script;
 use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, VirtualTime};
 use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, swarm};
 use crate::seed::Seed;
-use crate::targets::{self, description::Description};
+use crate::targets::{
+    self,
+    description::{ClientKind, Description},
+};
 use crate::text::names::{self, same};
 
 /// The nemesis that requests a random mix of faults.
 const ALL: &str = "all";
 const OP_TIMEOUT: Duration = Duration::from_secs(1);
+/// A health check may start a slow program.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
+const HEALTH_RATE_PER_NODE_S: u32 = 2;
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// The options of `faultbench run`, whose help describes them. Each defaults to what it does there.
@@ -105,7 +111,13 @@ impl RunSpec {
         let description = targets::describe(target).map_err(PlanError::Options)?;
         let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
         let known = || description.workloads.iter().map(String::as_str);
-        let workload = self.workload.as_deref().unwrap_or("bank");
+        let only = match &description.workloads[..] {
+            [only] => only,
+            _ => "bank",
+        };
+        let workload = self.workload.as_deref().unwrap_or(only);
+        let is_health = description.client == ClientKind::Health;
+        let op_timeout = if is_health { HEALTH_TIMEOUT } else { OP_TIMEOUT };
         let workload = names::find(workload, known()).ok_or_else(|| {
             let missing = names::missing("workload", workload, known());
             PlanError::Workload(format!("target {}: {missing}", description.name))
@@ -120,6 +132,7 @@ impl RunSpec {
             binaries: self.binaries.clone(),
             upgrades: self.upgrades.clone(),
             nodes: self.nodes.unwrap_or(description.nodes.default),
+            roles: description.roles(),
             leaderless: description.is_leaderless(),
             workload: workload.to_owned(),
             consistency: description
@@ -136,7 +149,7 @@ impl RunSpec {
             concurrency: 1,
             rate_per_s: 1,
             time_limit_ms: TIME_MS_MAX,
-            op_timeout_ms: millis(self.op_timeout.unwrap_or(OP_TIMEOUT)),
+            op_timeout_ms: millis(self.op_timeout.unwrap_or(op_timeout)),
             recovery_deadline_ms: millis(recovery_deadline.unwrap_or(RECOVERY_DEADLINE)),
             asked: Vec::new(),
             origin: None,
@@ -154,9 +167,9 @@ impl RunSpec {
         target: &Description,
         seed: Seed,
     ) -> Result<(Vec<Request>, Option<Script>), String> {
-        let mut custom = target.custom_faults()?;
+        let (mut custom, topology) = (target.custom_faults()?, target.topology(0));
         if let Some(schedule) = &self.schedule {
-            let script = Script::parse(schedule, &custom)
+            let script = Script::parse_in(schedule, &custom, &topology)
                 .map_err(|problem| format!("--schedule: {problem}"))?;
             return Ok((script.requests(), Some(script)));
         }
@@ -178,7 +191,7 @@ impl RunSpec {
             if same(entry, ALL) {
                 requests.extend(swarm::draw(&in_all, excluded, seed));
             } else {
-                let request = Request::parse(entry, &custom);
+                let request = Request::parse_in(entry, &custom, &topology);
                 requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
             }
         }
@@ -224,6 +237,13 @@ impl RunSpec {
         let base = self.setting(seed)?;
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;
         let mut suitable = base.workload()?.rate_per_s();
+        let (servers, mut clients) = (base.topology().servers().count(), 2);
+        if base.checks_only_health() {
+            (suitable, clients) = (HEALTH_RATE_PER_NODE_S * servers as u32, 1);
+        } else if !base.roles.is_empty() {
+            // A single entry point needs as many clients as three nodes have together.
+            clients = clients.max(6 / servers.max(1));
+        }
         if self.virtual_time.is_some() {
             suitable = suitable.min(DEFAULT_RATE_PER_S);
         }
@@ -234,14 +254,14 @@ impl RunSpec {
         let mixed = self.is_swarm() && self.nemesis.len() == 1;
         let in_turn = if overlap { 1 } else { nemesis.len() };
         let times = self.times(self.notices.or(target.notices), in_turn);
-        let concurrency = self.concurrency.unwrap_or(Concurrency::PerNode(2));
+        let concurrency = self.concurrency.unwrap_or(Concurrency::PerNode(clients));
         let setting = Setting {
             consistency: self.models(&base, &target)?,
             model: self.model.clone().or(base.model.clone()),
             network: self.network,
             mixed: mixed || self.allow_skips && !nemesis.is_empty(),
             nemesis,
-            concurrency: concurrency.clients(base.nodes),
+            concurrency: concurrency.clients(servers),
             rate_per_s: self.rate.unwrap_or(suitable),
             time_limit_ms: millis(times.load),
             asked: self.asked.clone(),

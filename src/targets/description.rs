@@ -4,14 +4,19 @@
 
 mod caveat;
 mod client;
+pub mod container;
 mod custom;
 mod hosts;
 pub mod http;
+pub mod layout;
 mod lists;
 mod log;
 mod nodes;
+mod of_node;
 mod options;
+pub mod placeholders;
 mod process;
+pub mod role;
 mod security;
 
 use std::collections::BTreeMap;
@@ -54,7 +59,17 @@ pub struct Description {
     /// The name under which runs are stored. Defaults to the file name without its extension.
     #[serde(default)]
     pub name: String,
+    /// Not with roles, which have their own.
+    #[serde(default)]
     pub nodes: Nodes,
+    /// The groups of nodes that do the same job, if the nodes are not all alike.
+    #[serde(default)]
+    pub role: BTreeMap<String, role::RoleTable>,
+    /// The role that clients call.
+    pub serves: Option<String>,
+    /// Each node of the roles. Empty without roles.
+    #[serde(skip)]
+    pub layout: Vec<layout::NodeKind>,
     /// The fault families that may be injected on existing hosts.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
@@ -90,6 +105,8 @@ pub struct Description {
     /// What the makers do not promise under certain faults.
     #[serde(default)]
     pub caveat: Vec<Caveat>,
+    /// Without a client, a run checks only crashes and the recovery of health checks.
+    #[serde(default)]
     pub client: ClientKind,
     /// The functions that the store or its client does not have. They are never called.
     #[serde(default, deserialize_with = "typed::list")]
@@ -188,6 +205,8 @@ pub struct Hook {
     /// The nodes that run the command. They run it one at a time.
     #[serde(default)]
     pub on: On,
+    /// The role of those nodes. The default is the one that serves clients.
+    pub role: Option<String>,
 }
 
 fn one_peer() -> Template {
@@ -230,6 +249,7 @@ impl Description {
             let known = Assume::NAMES;
             *typed = names::find(typed, known).unwrap_or(typed).to_owned();
         }
+        description.lay_out()?;
         description.resolve_workloads()?;
         description.check()?;
         Ok(description)
@@ -253,7 +273,7 @@ impl Description {
             ));
         }
         self.check_hosts()?;
-        let lacks_process = self.process.is_empty() && !self.has_hosts();
+        let lacks_process = self.process.is_empty() && !self.has_hosts() && self.role.is_empty();
         if lacks_process || self.process.iter().any(|p| p.command.is_empty()) {
             return Err(
                 "a target needs a [[process]], and each process needs a `command`".to_owned(),
@@ -272,10 +292,10 @@ impl Description {
                 "unknown assumption {unknown:?} in `assume`; choose from {known}"
             ));
         }
-        let unknown = self
-            .workloads
-            .iter()
-            .find(|w| workload_named(w).is_none() && !self.workload.contains_key(*w));
+        let is_own =
+            |name: &str| self.workload.contains_key(name) || self.client == ClientKind::Health;
+        let mut workloads = self.workloads.iter();
+        let unknown = workloads.find(|name| workload_named(name).is_none() && !is_own(name));
         if let Some(unknown) = unknown {
             let known = WORKLOADS.iter().map(|workload| workload.name);
             return Err(names::missing("workload", unknown, known));
@@ -288,17 +308,7 @@ impl Description {
         self.log.check()?;
         self.check_unsupported()?;
         self.check_options()?;
-        let mut known: Vec<&str> = self.options.keys().map(String::as_str).collect();
-        self.check_lists(&known)?;
-        known.extend(self.lists.keys().map(String::as_str));
-        if self.client == ClientKind::Embedded {
-            known.push("config");
-        }
-        let client = self.client.templates();
-        let of_http = |text| matches!(self.client, ClientKind::Http(_)) && client.contains(&text);
-        let with_call = [&known[..], &http::CALL_PLACEHOLDERS].concat();
-        self.templates()
-            .try_for_each(|text| text.check(if of_http(text) { &with_call } else { &known }))
+        self.check_placeholders()
     }
 
     fn check_clients(&self) -> Result<(), String> {
@@ -354,9 +364,8 @@ impl Description {
     pub fn is_leaderless(&self) -> bool {
         match store_named(&self.name).filter(|_| self.client == ClientKind::Embedded) {
             Some(store) => !store.has_leader,
-            None if self.client == ClientKind::Embedded => self.leaderless,
-            None if matches!(self.client, ClientKind::BuiltIn(_)) && !self.leaderless => false,
-            None => self.leader.is_empty(),
+            None if self.role.values().any(|role| role.leader.is_some()) => false,
+            None => !self.servers_have_leader(),
         }
     }
 
@@ -380,22 +389,9 @@ impl Description {
             &self.remove,
         ];
         let hooks = self.hook.iter().map(|hook| &hook.command);
-        own.into_iter().chain(hooks).chain(self.custom_commands())
-    }
-
-    /// Everything that may hold placeholders.
-    fn templates(&self) -> impl Iterator<Item = &Template> {
-        let client = self.client.templates().into_iter();
-        let processes = self.process.iter().flat_map(ProcessKind::templates);
-        self.helpers()
-            .flatten()
-            .chain(client)
-            .chain(self.env.values())
-            .chain([&self.peers])
-            .chain(&self.shell)
-            .chain(&self.unit)
-            .chain(self.tls.iter().flat_map(|tls| &tls.name))
-            .chain(processes)
+        let leaders = self.role.values().flat_map(|role| &role.leader);
+        let own = own.into_iter().chain(leaders);
+        own.chain(hooks).chain(self.custom_commands())
     }
 
     /// Whether each client talks only to its own node. This holds if clients run outside the
@@ -403,8 +399,12 @@ impl Description {
     pub fn clients_keep_to_their_node(&self) -> bool {
         let client = self.client.templates().into_iter();
         let mut templates = client.chain(self.env.values());
-        let of_others = |text: &Template| self.lists_nodes(text) || text.names(&["first"]);
+        let names = Vec::from_iter(self.names_of_roles_and_nodes());
+        let of_others = |text: &Template| {
+            self.lists_nodes(text) || text.names(&["first"]) || text.names(&names)
+        };
         self.clients == ClientPlacement::Outside
+            && self.client != ClientKind::Health
             && !self.client_finds_primary
             && !templates.any(of_others)
     }
@@ -422,10 +422,13 @@ impl Description {
             .and_then(|process| process.package.as_deref());
         let helpers = self
             .helpers()
+            .filter(|_| !self.has_containers())
             .filter_map(|argv| argv.first())
             .map(move |program| (program, package));
         let client = client.map(|program| (program, None));
-        let processes = self.process.iter().flat_map(|process| {
+        let processes = self.all_processes();
+        let processes = processes.filter(|(node, _)| self.container(*node).is_none());
+        let processes = processes.flat_map(|(_, process)| {
             let setup = process.setup.iter().map(|step| &step.command);
             let probe = match &process.ready {
                 Some(Probe::Command(argv)) => Some(argv),

@@ -29,31 +29,55 @@ impl Place<'_> {
     /// The value of a placeholder. `None` if the name is unknown.
     pub fn value(&self, name: &str) -> Option<String> {
         if let Some(list) = self.description.lists.get(name) {
-            let nodes =
-                NodeId::all(self.addresses.len()).filter(|node| !self.removed.contains(node));
+            let nodes = self.role().filter(|node| !self.removed.contains(node));
             let entries = nodes.map(|node| Place { node, ..*self }.render(&list.each));
             let separator = list.separator.as_deref().unwrap_or(",");
             return Some(entries.collect::<Vec<_>>().join(separator));
         }
-        self.common(name).or_else(|| {
+        let option = || {
             let chosen = self.options.get(name)?;
             let meaning = self.description.options.get(name)?.means.get(chosen);
             let meaning = meaning.map(|text| text.render(|name| self.common(name)));
             Some(meaning.unwrap_or_else(|| chosen.clone()))
-        })
+        };
+        self.common(name)
+            .or_else(option)
+            .or_else(|| self.of_role(name))
+    }
+
+    /// The nodes of this node's role.
+    fn role(&self) -> impl Iterator<Item = NodeId> + Clone + use<> {
+        let nodes = self.description.role_of(self.node, self.addresses.len());
+        nodes.map(NodeId)
+    }
+
+    /// The value of a placeholder such as `{db}`, `{db-2}` or `{db.peers}`.
+    fn of_role(&self, name: &str) -> Option<String> {
+        let layout = &self.description.layout;
+        let first_of = |role: &str| layout.iter().position(|it| it.role == role);
+        if let Some(node) = layout
+            .iter()
+            .position(|it| it.name == name)
+            .or(first_of(name))
+        {
+            return self.addresses.get(node).map(ToString::to_string);
+        }
+        let (role, part) = name.split_once('.')?;
+        let node = NodeId(first_of(role)?);
+        Place { node, ..*self }.value(part)
     }
 
     /// The value of a placeholder that is common to all targets.
     fn common(&self, name: &str) -> Option<String> {
-        let nodes = self.addresses.len();
+        let (first, nodes) = (self.role().next()?, self.role().count());
         Some(match name {
-            "node" => self.node.to_string(),
-            "n" => self.node.number().to_string(),
-            "ip" => self.addresses[self.node.0].to_string(),
-            "port" => self.description.port.to_string(),
-            "peers" => self.peer_list(NodeId::all(nodes)),
-            "others" => self.peer_list(NodeId::all(nodes).filter(|node| *node != self.node)),
-            "first" => self.addresses[0].to_string(),
+            "node" => self.description.name_of(self.node),
+            "n" => (self.node.0 - first.0 + 1).to_string(),
+            "ip" => self.addresses.get(self.node.0)?.to_string(),
+            "port" => self.description.port_of(self.node).to_string(),
+            "peers" => self.peer_list(self.role()),
+            "others" => self.peer_list(self.role().filter(|node| *node != self.node)),
+            "first" => self.addresses.get(first.0)?.to_string(),
             "nodes" => nodes.to_string(),
             "quorum" => Topology::of(nodes).majority().to_string(),
             "data" => self.data.display().to_string(),
@@ -76,7 +100,7 @@ impl Place<'_> {
             // Expanding these placeholders inside the `peers` template would recurse forever.
             let alone = |name: &str| !["peers", "others"].contains(&name);
             let value = |name: &str| alone(name).then(|| place.value(name)).flatten();
-            self.description.peers.render(value)
+            self.description.peers_of(node).render(value)
         };
         let members = nodes.filter(|node| !self.removed.contains(node));
         members.map(peer).collect::<Vec<_>>().join(",")

@@ -37,8 +37,8 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         );
     }
     let has = |words: fn(&ProcessKind) -> &Argv| {
-        let mut processes = description.process.iter();
-        processes.any(|process| !words(process).is_empty())
+        let mut processes = description.all_processes();
+        processes.any(|(_, process)| !words(process).is_empty())
     };
     let missing = match () {
         () if asks(&CONFIG_DRIFT) && !has(|process| &process.drift) => "drift",
@@ -62,7 +62,7 @@ impl Target {
         place: &Place<'_>,
         mode: StartMode,
     ) -> Result<NodeCommand, String> {
-        let mut command = self.command(&process.command, place)?;
+        let mut command = self.command_on_node(&process.command, place)?;
         let render = |word| OsString::from(self.render(word, place));
         match mode {
             StartMode::Usual | StartMode::Removed => {}
@@ -90,9 +90,9 @@ impl Target {
     pub(super) fn check_upgrades(&self) -> Result<(), String> {
         let nowhere = [Ipv4Addr::LOCALHOST];
         let place = self.place(NodeId(0), &nowhere, Path::new("/"));
-        let started = self.description.process.iter();
+        let started = self.description.all_processes();
         let started: Vec<String> = started
-            .map(|process| self.render(&process.command[0], &place))
+            .filter_map(|(_, process)| Some(self.render(process.command.first()?, &place)))
             .collect();
         let is_there = |name: &&String| started.iter().any(|s| self.is_called(s, name));
         match self.upgrades.keys().find(|name| !is_there(name)) {

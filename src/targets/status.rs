@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::topology::node::{NodeId, names};
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
 
 /// A node's view of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -19,13 +20,21 @@ pub struct NodeStatus {
 /// Returns the leader if every node reports the same leader, and fails otherwise. A status of
 /// `None` means that the node did not answer.
 pub fn one_leads(statuses: &[Option<NodeStatus>]) -> Result<NodeId, String> {
+    one_leads_in(statuses, &Topology::default())
+}
+
+/// Like [`one_leads`], with the cluster's names for its nodes.
+pub fn one_leads_in(
+    statuses: &[Option<NodeStatus>],
+    topology: &Topology,
+) -> Result<NodeId, String> {
     let leaders: Vec<_> = statuses.iter().map(|s| s.and_then(|s| s.leader)).collect();
     let all = NodeId::all(statuses.len());
     let silent: Vec<_> = all.filter(|n| leaders[n.0].is_none()).collect();
     match leaders.first().copied().flatten() {
         Some(leader) if leaders.iter().all(|other| *other == Some(leader)) => Ok(leader),
         _ if silent.is_empty() => Err("nodes disagreed on the leader".to_owned()),
-        _ => Err(format!("{} reported no leader", names(&silent))),
+        _ => Err(format!("{} reported no leader", topology.names(&silent))),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Text with placeholders such as `{ip}`. `{{ip}}` produces a literal `{ip}`. Braces are special
-//! only around a name, so JSON can be written as is.
+//! only around a name, so JSON can be written as is. A name with a dot, such as `{db.peers}`, is
+//! literal unless it begins with a role.
 
 use serde::Deserialize;
 
@@ -52,7 +53,7 @@ impl Template {
         while let Some(at) = rest.find('{') {
             plain += &rest[..at];
             rest = &rest[at..];
-            if let Some((name, after)) = braced(rest, "{{", "}}") {
+            if let Some((name, after)) = braced(rest, "{{", "}}").filter(|it| !it.0.contains('.')) {
                 plain += &format!("{{{name}}}");
                 rest = after;
             } else if let Some((name, after)) = braced(rest, "{", "}") {
@@ -75,7 +76,7 @@ impl Template {
         let unknown = self.0.iter().find_map(|piece| match piece {
             Piece::Placeholder(name) => {
                 let is_known = [&known[..], more].concat().contains(&name.as_str());
-                (!is_known).then_some(name)
+                (!is_known && !name.contains('.')).then_some(name)
             }
             Piece::Text(_) => None,
         });
@@ -91,11 +92,14 @@ impl Template {
 
     /// Whether the template uses any of these placeholders.
     pub fn names(&self, placeholders: &[&str]) -> bool {
-        let named = |piece: &Piece| match piece {
-            Piece::Placeholder(name) => placeholders.contains(&name.as_str()),
-            Piece::Text(_) => false,
-        };
-        self.0.iter().any(named)
+        self.placeholders().any(|name| placeholders.contains(&name))
+    }
+
+    pub fn placeholders(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|piece| match piece {
+            Piece::Placeholder(name) => Some(name.as_str()),
+            Piece::Text(_) => None,
+        })
     }
 
     /// Expands the placeholders. Placeholders without a value are left unchanged.
@@ -111,7 +115,7 @@ impl Template {
 /// Parses a leading name enclosed in `open` and `close`. Returns the name and the remaining text.
 fn braced<'a>(text: &'a str, open: &str, close: &str) -> Option<(&'a str, &'a str)> {
     let (name, after) = text.strip_prefix(open)?.split_once(close)?;
-    let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
     let is_name = name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(plain);
     is_name.then_some((name, after))
 }

@@ -20,6 +20,9 @@ use serde::{Deserialize, Serialize};
 pub struct NodeId(pub usize);
 
 impl NodeId {
+    /// Not a node, but the other end of the links between the nodes and their clients.
+    pub const CLIENTS: NodeId = NodeId(u32::MAX as usize - 1);
+
     /// The nodes of a cluster that begins with `n1`.
     pub fn all(nodes: usize) -> impl Iterator<Item = NodeId> + Clone {
         (0..nodes).map(NodeId)
@@ -49,7 +52,10 @@ impl PartialOrd for NodeId {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.number())
+        match *self {
+            NodeId::CLIENTS => f.write_str("clients"),
+            node => write!(f, "n{}", node.number()),
+        }
     }
 }
 
@@ -63,6 +69,9 @@ impl FromStr for NodeId {
     type Err = String;
 
     fn from_str(text: &str) -> Result<NodeId, String> {
+        if text == "clients" {
+            return Ok(NodeId::CLIENTS);
+        }
         let digits = text.strip_prefix(['n', 'N']).unwrap_or(text);
         let node = digits.parse().map(NodeId::numbered);
         node.map_err(|_| format!("{text:?} is not a node; nodes are named n1, n2, …"))

@@ -149,7 +149,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let unseen = crate::text::names::joined(&Vec::from_iter(unseen)).filter(|_| setting.mixed);
     warnings.extend(unseen.map(|kinds| format!("in this mix, no effect was observed of {kinds}")));
     warnings.extend(facts.followers_refusing.first().map(|(node, why)| {
-        let why = why.reason();
+        let (node, why) = (setting.topology().name(*node), why.reason());
         format!("{node} did not serve requests after the load ended: {why}")
     }));
     warnings

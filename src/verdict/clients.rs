@@ -59,8 +59,9 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
         )
     });
     // More clients are no cure for a store that has stopped serving.
-    let slow = missed_pace(setting, facts).filter(|_| stood.is_none() && facts.has_recovered());
-    let stuck = never_reconnected(facts);
+    let slow = missed_pace(setting, facts)
+        .filter(|_| stood.is_none() && facts.has_recovered() && !setting.checks_only_health());
+    let stuck = never_reconnected(setting, facts);
     odd.into_iter()
         .chain(stuck)
         .chain(stood)
@@ -69,8 +70,10 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
 }
 
 /// Reports stuck clients. A client is stuck if it keeps failing while its node serves a new client.
-fn never_reconnected(facts: &RunFacts) -> Option<String> {
-    let of = |(node, clients): &(NodeId, u64)| format!("{clients} on {node}");
+fn never_reconnected(setting: &Setting, facts: &RunFacts) -> Option<String> {
+    let of = |(node, clients): &(NodeId, u64)| {
+        format!("{clients} on {}", setting.topology().name(*node))
+    };
     let stuck: Vec<String> = facts.clients_stuck.iter().map(of).collect();
     (!stuck.is_empty()).then(|| {
         format!(

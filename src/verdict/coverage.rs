@@ -43,7 +43,8 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         asked::length(&mut part, facts);
     }
     let shown = findings.setting.zip(findings.statistics);
-    let drawn = shown.filter(|(setting, _)| setting.is_drawn());
+    // Health checks show nothing about data, and one of each node comes after the last fault.
+    let drawn = shown.filter(|(setting, _)| setting.is_drawn() && !setting.checks_only_health());
     if let Some((setting, statistics)) = shown.filter(|_| part.ok()) {
         asked::functions(&mut part, setting, facts, statistics);
     }
@@ -183,11 +184,12 @@ impl<'a> Kind<'a> {
     fn unasked(&self) -> Option<String> {
         let mut one_sided = Vec::new();
         for fault in &self.faults {
-            let minority = fault.record.minority_side.iter().map(ToString::to_string);
-            let minority: Vec<String> = minority.collect();
+            let servers = self.nodes.servers();
+            let minority = servers.filter(|node| fault.record.minority_side.contains(node));
+            let minority = Vec::from_iter(minority.map(|node| self.nodes.name(node)));
             let (cut_off, rest): (Vec<&String>, Vec<&String>) =
                 (fault.exposure.nodes.iter()).partition(|node| minority.contains(node));
-            let has_sides = !minority.is_empty() && minority.len() < self.nodes.size();
+            let has_sides = !minority.is_empty() && minority.len() < self.nodes.servers().count();
             if !has_sides || !cut_off.is_empty() && !rest.is_empty() {
                 return None;
             }
@@ -205,9 +207,13 @@ impl<'a> Kind<'a> {
         let left = self.faults.iter().filter(|fault| {
             // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
-            let votes = |nodes| self.nodes.votes_of(nodes);
-            let away = votes(&record.minority_side).max(votes(&record.stopped));
-            (1..=self.nodes.minority()).contains(&away)
+            let away = |it: &Topology| {
+                it.votes_of(&record.minority_side)
+                    .max(it.votes_of(&record.stopped))
+            };
+            let groups = self.nodes.groups();
+            groups.iter().any(|it| away(it) > 0)
+                && groups.iter().all(|it| away(it) <= it.minority())
         });
         left.map(|fault| &fault.scope.availability)
     }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use self::operations::Operation;
 use crate::runner::faults::FaultRecord;
+use crate::topology::Topology;
 use crate::verdict::analysis::Analysis;
 use crate::verdict::glossary;
 
@@ -39,6 +40,7 @@ pub struct Context<'a> {
     pub statistics: &'a Statistics,
     /// The run's fault records. Empty if only the history is available.
     pub faults: &'a [FaultRecord],
+    pub topology: Topology,
 }
 
 impl Context<'_> {
@@ -47,6 +49,7 @@ impl Context<'_> {
             words: &analysis.words,
             statistics: &analysis.statistics,
             faults: &[],
+            topology: Topology::default(),
         }
     }
 

@@ -1,7 +1,9 @@
 //! Decides whether the store served when it had to, and whether anything else may be to blame.
 
 use super::{Cause, Part, VerdictInputs};
+use crate::plan::Setting;
 use crate::runner::{RunFacts, Unserved};
+use crate::topology::Topology;
 
 /// Lists everything that the store did wrong by itself. These problems do not depend on time.
 pub fn failures(findings: &VerdictInputs<'_>) -> Part {
@@ -33,25 +35,27 @@ pub fn unserved<'a>(
 ) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let untouched = findings.crashes.is_empty() && facts.clone().all(|f| f.faults.is_empty());
-    facts.flat_map(failed_calls).map(move |(what, why)| {
+    let topology = findings.setting.map(Setting::topology).unwrap_or_default();
+    let failed = facts.flat_map(move |facts| failed_calls(facts, &topology));
+    failed.map(move |(what, why)| {
         let by_client = untouched && matches!(why, Unserved::ClientEnded(_));
         (by_client, format!("{what}: {}", why.reason()))
     })
 }
 
-fn failed_calls(facts: &RunFacts) -> impl Iterator<Item = (String, &Unserved)> {
+fn failed_calls<'a>(facts: &'a RunFacts, topology: &Topology) -> Vec<(String, &'a Unserved)> {
     const IN_TIME: &str = "within --recovery-deadline after the load ended";
     let silent = facts.recovery.iter().filter_map(|(node, served)| {
-        let what = format!("{node} did not serve again {IN_TIME}");
+        let what = format!("{} did not serve again {IN_TIME}", topology.name(*node));
         served.as_ref().err().map(|why| (what, why))
     });
     let reads = facts.final_reads_missing.iter();
     let reads = reads.map(|(read, why)| (format!("no answer to the final {read}"), why));
     let updates = facts.updates_refused.iter().filter(|it| !it.may_be_right);
     let updates = updates.map(|refused| {
-        let (f, node) = (refused.f, refused.node);
+        let (f, node) = (refused.f, topology.name(refused.node));
         let what = format!("no `{f}` through {node} succeeded {IN_TIME}");
         (what, &refused.why)
     });
-    silent.chain(reads).chain(updates)
+    silent.chain(reads).chain(updates).collect()
 }

@@ -29,6 +29,10 @@ pub fn of_run(
     let nodes = counted(setting.nodes, "node");
     let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
     match verdict.exit() {
+        Exit::Valid if setting.checks_only_health() => format!(
+            "{target} did not crash and became healthy again on {nodes} {faults}. That is all that \
+             was checked: without a client, no data was written or read"
+        ),
         Exit::Valid
             if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
         {
@@ -119,13 +123,15 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
 pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
     let losses = begun.filter(|fault| fault.family == "lose-disk");
-    let erased = BTreeSet::from_iter(losses.flat_map(|fault| &fault.nodes));
-    (2 * erased.len() > setting.nodes).then(|| {
+    let erased = Vec::from_iter(losses.flat_map(|fault| fault.nodes.clone()));
+    let mut groups = setting.topology().groups().into_iter();
+    let group = groups.find(|group| group.votes_of(&erased) >= group.majority());
+    group.map(|group| {
         format!(
             "{} of {} lost their disks. Data survives that only if each node catches up before \
              the next loss; use --schedule to leave time for it",
-            erased.len(),
-            counted(setting.nodes, "node")
+            group.votes_of(&erased),
+            counted(group.size(), "node")
         )
     })
 }

@@ -8,7 +8,6 @@ use super::command::NotReady;
 use super::nodes::{Nodes, READY_POLL};
 use super::probe::PROBE_TIMEOUT;
 use super::{Cluster, log};
-use crate::targets::description::Start;
 use crate::topology::node::NodeId;
 
 const READY_POLL_MAX: Duration = Duration::from_millis(500);
@@ -17,22 +16,31 @@ const READY_POLL_MAX: Duration = Duration::from_millis(500);
 /// because the server may have lost the request.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The time by which the whole cluster must be ready.
+/// The time by which nodes must be ready.
 #[derive(Clone, Copy)]
-struct Deadline {
+pub(super) struct Deadline {
     start: Instant,
     within: Duration,
 }
 
 impl Deadline {
+    pub fn after(within: Duration) -> Deadline {
+        let start = Instant::now();
+        Deadline { start, within }
+    }
+
+    pub fn has_passed(self) -> bool {
+        self.start.elapsed() >= self.within
+    }
+
     /// Sleeps until the next poll. If the deadline has passed or `not_yet` is a permanent failure,
     /// returns an error with the reason from `not_yet` instead.
-    async fn wait(self, what: &str, not_yet: NotReady) -> Result<(), String> {
+    pub async fn wait(self, what: &str, not_yet: NotReady) -> Result<(), String> {
         let NotReady { why, hopeless } = not_yet;
         if hopeless {
             return Err(format!("{what}: {why}"));
         }
-        if self.start.elapsed() >= self.within {
+        if self.has_passed() {
             let within = self.within;
             return Err(format!(
                 "{what} within {within:.1?} (--recovery-deadline): {why}"
@@ -47,29 +55,15 @@ impl Deadline {
 impl Cluster {
     /// Starts the cluster and returns how long that took.
     ///
-    /// Processes start in the order listed in the target file. Each process must be ready on every
-    /// node, and its setup steps must finish, before the next process starts. Finally, all nodes
-    /// must agree on a leader. If a process exits or misses the deadline, the error quotes its log.
+    /// Once the nodes are ready, they must agree on a leader. If a process exits or misses the
+    /// deadline, the error quotes its log.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
-        let deadline = Deadline { start, within };
+        let mut deadline = Deadline { start, within };
         self.run_everywhere(&self.target.description.wipe)?;
-        for process in 0..self.target.description.process.len() {
-            let in_order = self.target.description.process[process].start == Start::InOrder;
-            for node in self.all() {
-                self.await_process(node, process);
-                self.start_process(node, process)?;
-                if in_order {
-                    self.until_serves(node, process, deadline).await?;
-                    // The node may have copied data from nodes that started earlier. That copy
-                    // survives even a strict power cut.
-                    self.disks.sync(node)?;
-                }
-            }
-            for node in self.all() {
-                self.until_serves(node, process, deadline).await?;
-            }
-            self.set_up_after(process, deadline).await?;
+        self.start_nodes(within).await?;
+        if !self.topology.roles().is_empty() {
+            deadline = Deadline::after(within);
         }
         self.show_awaited("the store to accept clients".to_owned());
         self.until_prepared(deadline).await?;
@@ -88,11 +82,11 @@ impl Cluster {
         Ok(start.elapsed())
     }
 
-    fn show_awaited(&self, what: String) {
+    pub(super) fn show_awaited(&self, what: String) {
         *self.awaited.lock() = Some(what);
     }
 
-    fn await_process(&self, node: NodeId, process: usize) {
+    pub(super) fn await_process(&self, node: NodeId, process: usize) {
         self.show_awaited(format!("{} to become ready", self.name(node, process)));
     }
 
@@ -101,12 +95,14 @@ impl Cluster {
     async fn until_prepared(&self, deadline: Deadline) -> Result<(), String> {
         loop {
             let mut missing = None;
-            for node in self.all() {
+            for node in self.topology.servers() {
                 let location = self.location(node, &self.clients);
                 let prepared = timeout(PREPARED_WITHIN, self.target.prepare(&location)).await;
                 let silent = |_| Err(format!("no response within {PREPARED_WITHIN:?}"));
                 let prepared = prepared.unwrap_or_else(silent);
-                missing = missing.or(prepared.err().map(|why| format!("via {node}: {why}")));
+                missing = missing.or(prepared
+                    .err()
+                    .map(|why| format!("via {}: {why}", self.topology.name(node))));
             }
             let Some(why) = missing else {
                 return Ok(());
@@ -118,6 +114,23 @@ impl Cluster {
         }
     }
 
+    /// Waits until the nodes that clients do not call are ready again.
+    pub(super) async fn until_other_roles_serve(&self, within: Duration) -> Result<(), String> {
+        let deadline = Deadline::after(within);
+        for node in self.topology.nodes().skip(self.topology.servers().count()) {
+            let what = format!("{} did not become ready again", self.topology.name(node));
+            let left = || {
+                within
+                    .saturating_sub(deadline.start.elapsed())
+                    .max(PROBE_TIMEOUT)
+            };
+            while let Err(why) = self.is_healthy(node, left()).await {
+                deadline.wait(&what, why.into()).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Waits until all of the node's processes are ready. If the target reports its leader, also
     /// waits until all nodes report the same leader.
     pub(super) async fn until_node_serves(
@@ -126,14 +139,14 @@ impl Cluster {
         within: Duration,
     ) -> Result<(), String> {
         let start = Instant::now();
-        for process in 0..self.target.description.process.len() {
+        for process in 0..self.target.description.processes(node).len() {
             let deadline = Deadline { start, within };
             self.until_serves(node, process, deadline).await?;
         }
         self.until_one_leads(within).await
     }
 
-    async fn until_serves(
+    pub(super) async fn until_serves(
         &self,
         node: NodeId,
         process: usize,
@@ -152,10 +165,17 @@ impl Cluster {
         Ok(())
     }
 
-    async fn set_up_after(&self, process: usize, deadline: Deadline) -> Result<(), String> {
-        for step in &self.target.description.process[process].setup {
-            for node in self.all().filter(|node| step.on.includes(node.0)) {
-                self.show_awaited(format!("the setup of {node}"));
+    pub(super) async fn set_up_after(
+        &self,
+        nodes: &[NodeId],
+        process: usize,
+        deadline: Deadline,
+    ) -> Result<(), String> {
+        let description = &self.target.description;
+        let first = description.role_of(nodes[0], self.members.len()).start;
+        for step in &description.processes(nodes[0])[process].setup {
+            for &node in nodes.iter().filter(|node| step.on.includes(node.0 - first)) {
+                self.show_awaited(format!("the setup of {}", self.topology.name(node)));
                 while let Err(not_yet) = self.task(node, &step.command)?.run_async().await {
                     self.check_no_exits()?;
                     deadline.wait("the setup did not succeed", not_yet).await?;
@@ -165,8 +185,10 @@ impl Cluster {
         Ok(())
     }
 
-    fn check_no_exits(&self) -> Result<(), String> {
-        let first = self.ended().into_iter().next();
-        first.map_or(Ok(()), |(crash, _)| Err(crash))
+    pub(super) fn check_no_exits(&self) -> Result<(), String> {
+        let restarts = |node: NodeId| self.target.description.restarts(node);
+        let mut ended = self.ended().into_iter();
+        let first = ended.find(|(node, _, is_excused)| !(*is_excused && restarts(*node)));
+        first.map_or(Ok(()), |(_, crash, _)| Err(crash))
     }
 }

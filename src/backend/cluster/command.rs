@@ -82,6 +82,7 @@ pub struct NodeTask {
     running: Arc<RunningCommands>,
     is_abandoned: Arc<AtomicBool>,
     node: NodeId,
+    name: String,
     command: NodeCommand,
     /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
@@ -204,7 +205,7 @@ impl NodeTask {
         let program = self.command.program.display();
         let wrote = log::failure_excerpt(slice::from_ref(&self.log));
         NotReady {
-            why: format!("{program} failed on {}: {how}{wrote}", self.node),
+            why: format!("{program} failed on {}: {how}{wrote}", self.name),
             hopeless,
         }
     }
@@ -237,7 +238,8 @@ impl Cluster {
             running: Arc::clone(&member.commands),
             is_abandoned: Arc::default(),
             node,
-            command: self.target.command(argv, &place)?,
+            name: self.topology.name(node),
+            command: self.target.command_on_node(argv, &place)?,
             user: None,
             within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),
@@ -245,12 +247,13 @@ impl Cluster {
         })
     }
 
-    /// Runs the command on every node. Does nothing if `argv` is empty.
+    /// Runs the command on every node that serves clients. Does nothing if `argv` is empty.
     pub(super) fn run_everywhere(&self, argv: &Argv) -> Result<(), String> {
         if argv.is_empty() {
             return Ok(());
         }
-        self.all()
+        self.topology
+            .servers()
             .try_for_each(|node| self.task(node, argv)?.run().map_err(|failed| failed.why))
     }
 

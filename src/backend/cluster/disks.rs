@@ -13,8 +13,9 @@ use crate::faults::testbed::{Contents, PowerCut};
 use crate::host::disk::{Disk, Forgotten, Tripwires};
 use crate::topology::node::NodeId;
 
-/// One virtual disk per node, or an error that explains why the run has no virtual disks.
-pub struct Disks(Result<Vec<Disk>, String>);
+/// One virtual disk per node, or an error that explains why the run has no virtual disks. Also
+/// has the nodes' names.
+pub struct Disks(Result<Vec<Disk>, String>, Vec<String>);
 
 /// Name of a disk's backing directory, next to the node's data directory.
 const BACKING: &str = "disk";
@@ -23,24 +24,30 @@ impl Disks {
     /// Virtual disks slow down every file operation, so they are mounted only if the plan needs
     /// them.
     pub fn new(members: &[Member], needs: Needs) -> Disks {
+        let names = members.iter().map(Member::name).collect();
         if !needs.disks {
-            return Disks(Err(
-                "the nodes in this run write to the host's disk, not to virtual disks".to_owned(),
-            ));
+            return Disks(
+                Err(
+                    "the nodes in this run write to the host's disk, not to virtual disks"
+                        .to_owned(),
+                ),
+                names,
+            );
         }
         let mount = |member: &Member| {
             let backing: &Path = &member.dir().join(BACKING);
             Disk::mount(&member.data(), backing, needs.strict_names)
         };
         let disks: Result<_, _> = members.iter().map(mount).collect();
-        Disks(disks.map_err(|error| error.to_string()))
+        Disks(disks.map_err(|error| error.to_string()), names)
     }
 
     /// Fails if the node's disk was not remounted after a power cut.
     pub fn check(&self, node: NodeId) -> Result<(), String> {
         match &self.0 {
             Ok(disks) if !disks[node.0].is_mounted() => Err(format!(
-                "the disk of {node} was not remounted after a power cut"
+                "the disk of {} was not remounted after a power cut",
+                self.1[node.0]
             )),
             _ => Ok(()),
         }
@@ -52,7 +59,7 @@ impl Disks {
             return Ok(());
         };
         let synced = disks[node.0].sync_all();
-        synced.map_err(|error| format!("cannot sync the disk of {node}: {error}"))
+        synced.map_err(|error| format!("cannot sync the disk of {}: {error}", self.1[node.0]))
     }
 
     /// Keeps what the node has written while the cluster started. Does nothing in a run with strict
@@ -127,7 +134,8 @@ impl Cluster {
         // The target's commands run on the node too, and would keep its disk in use.
         let _no_commands = self.members[node.0].commands.end_all();
         let forgotten = disks[node.0].cut_power(tear);
-        let forgotten = forgotten.map_err(|error| format!("the disk of {node}: {error}"))?;
+        let forgotten = forgotten
+            .map_err(|error| format!("the disk of {}: {error}", self.topology.name(node)))?;
         let observed = match forgotten {
             Forgotten::NOTHING => format!("{killed} with no unsynced data"),
             Forgotten {

@@ -39,7 +39,7 @@ impl Events for Cluster {
 
     fn on_log(&self, nodes: &[NodeId], pattern: &str, nth: u32) -> Armed<'_> {
         first(nodes.iter().map(|&node| {
-            let processes = 0..self.target.description.process.len();
+            let processes = 0..self.target.description.processes(node).len();
             let logs = processes.flat_map(|process| self.logs(node, process));
             nth_line(
                 node,
@@ -63,9 +63,27 @@ impl Events for Cluster {
     }
 
     fn file_counts(&self) -> Vec<FileCount> {
-        let all = self.all().filter_map(|node| self.disks.tripwires(node));
-        let mut counts = Vec::from_iter(all.flat_map(|tripwires| tripwires.counts()));
-        let key = |it: &FileCount| (it.during.clone(), it.files.clone(), it.operation);
+        let mut counts = Vec::new();
+        for node in self.topology.nodes() {
+            let role = self.topology.role_of(node).map(|role| &role.name);
+            let own = self
+                .disks
+                .tripwires(node)
+                .into_iter()
+                .flat_map(|it| it.counts());
+            counts.extend(own.map(|it| FileCount {
+                role: role.cloned(),
+                ..it
+            }));
+        }
+        let key = |it: &FileCount| {
+            (
+                it.role.clone(),
+                it.during.clone(),
+                it.files.clone(),
+                it.operation,
+            )
+        };
         counts.sort_by_cached_key(|it| (key(it), u32::MAX - it.count));
         counts.dedup_by_key(|it| key(it));
         counts

@@ -9,20 +9,31 @@ use super::nodes::Nodes;
 use super::{Cluster, log};
 use crate::topology::node::NodeId;
 
+/// Per node. One with `restart` may crash over and over.
+const CRASHES_KEPT_MAX: usize = 10;
+
 impl Cluster {
     /// Records the processes that have ended by themselves, and warns of crashes.
     pub fn watch(&self) {
-        for (crash, _) in self.ended().iter().filter(|(_, is_excused)| !is_excused) {
+        for (_, crash, _) in self.ended().iter().filter(|(.., is_excused)| !is_excused) {
             tracing::warn!("{crash}");
         }
     }
 
     /// Records each process that has ended by itself as a crash, unless a fault excuses it. Returns
-    /// a description of each end, and whether it is excused.
-    pub(super) fn ended(&self) -> Vec<(String, bool)> {
+    /// the node and a description of each end, and whether it is excused.
+    pub(super) fn ended(&self) -> Vec<(NodeId, String, bool)> {
         let mut all = Vec::new();
         for node in self.all() {
-            let exits = self.members[node.0].lock().ended();
+            let kind = self.target.description.layout.get(node.0);
+            let mut state = self.members[node.0].lock();
+            let (finished, exits): (Vec<_>, Vec<_>) = state.ended().into_iter().partition(|exit| {
+                kind.is_some_and(|it| it.once) && exit.status.as_ref().is_ok_and(|it| it.success())
+            });
+            state
+                .finished
+                .extend(finished.iter().map(|exit| exit.process));
+            drop(state);
             for exit in exits {
                 let logs = self.logs(node, exit.process);
                 let panic = log::panic_excerpt(&logs, exit.log_starts);
@@ -38,19 +49,28 @@ impl Cluster {
                     tracing::info!("{crash}");
                 } else {
                     let noticed = (Instant::now(), crash.clone());
-                    self.members[node.0].lock().crashes.push(noticed);
+                    let crashes = &mut self.members[node.0].lock().crashes;
+                    crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then_some(noticed));
                 }
-                all.push((crash, is_excused));
+                if self.target.description.restarts(node)
+                    && let Err(error) = self.start_process(node, exit.process)
+                {
+                    tracing::warn!("{error}");
+                }
+                all.push((node, crash, is_excused));
             }
         }
         all
     }
 
     /// A node may exit with an error if its disk fails or it is no longer a member, but it may not
-    /// panic. Without memory it may end in any way, because many runtimes can only abort.
+    /// panic. Without memory it may end in any way, because many runtimes can only abort. With
+    /// `restart`, it may exit while the cluster starts, which is how many wait for another service.
     fn is_excused(&self, node: NodeId, exit: &Exit, has_panicked: bool) -> bool {
         let by_signal = exit.status.as_ref().is_ok_and(|it| it.signal().is_some());
-        let may_exit = self.disks.is_failing(node) || !self.is_member(node);
+        let is_retrying =
+            self.target.description.restarts(node) && self.started_in.lock().is_zero();
+        let may_exit = self.disks.is_failing(node) || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && !by_signal
     }
 
@@ -63,7 +83,7 @@ impl Cluster {
             .all()
             .filter(|node| !self.members[node.0].lock().was_starved)
         {
-            for process in 0..description.process.len() {
+            for process in 0..description.processes(node).len() {
                 let is_failure =
                     |line: &str| description.log.is_failure(line, log::is_failure(line));
                 let found = self.logs(node, process).into_iter().find_map(|file| {

@@ -30,7 +30,7 @@ impl Cluster {
 
     fn initialise(&self, node: NodeId, process: usize) -> Result<(), String> {
         let data = self.members[node.0].data();
-        let kind = &self.target.description.process[process];
+        let kind = &self.target.description.processes(node)[process];
         let place = self.target.place(node, &self.addresses, &data);
         for (name, text) in &kind.files {
             let path = data.join(name);
@@ -39,7 +39,7 @@ impl Cluster {
         }
         if !kind.init.is_empty() {
             let mut task = self.task(node, &kind.init)?;
-            task.user = self.user(process)?;
+            task.user = self.user(node, process)?;
             task.within = INIT_TIMEOUT;
             task.run().map_err(|failed| failed.why)?;
         }

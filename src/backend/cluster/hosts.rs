@@ -16,7 +16,7 @@ mod shell;
 mod survey;
 mod testbed;
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -80,7 +80,9 @@ impl Hosts {
         description.check_plan(plan)?;
         let host = |(node, name): (NodeId, &String)| {
             let shell = target.shell(node)?;
-            Ok(Host::new(node, name, shell, &target.run, description.port))
+            let mut host = Host::new(node, name, shell, &target.run, description.port_of(node));
+            host.node_name = description.name_of(node);
+            Ok(host)
         };
         let named = NodeId::all(plan.setting.nodes).zip(&description.nodes.hosts);
         let hosts = named.map(host).collect::<Result<Vec<_>, String>>()?;
@@ -92,7 +94,7 @@ impl Hosts {
                 )
             })?;
             survey
-                .problem(description)
+                .problem(description, host.node)
                 .map_or(Ok(survey), |problem| Err(format!("{host}: {problem}")))
         })?;
         survey::separate(&hosts, &mut surveys)?;
@@ -114,7 +116,10 @@ impl Hosts {
             access: target.access(&addresses)?,
             addresses: addresses.into(),
             clients: Arc::new(Direct {
-                logs: logs.to_owned(),
+                logs: hosts
+                    .iter()
+                    .map(|host| logs.join(&host.node_name))
+                    .collect(),
             }),
             lifetime: longest + LIFETIME_MARGIN,
             conditions: Mutex::new(ActiveConditions::new(hosts.len())),
@@ -134,11 +139,18 @@ impl Hosts {
             let program = self.surveys[host.node.0]
                 .get("program")
                 .unwrap_or("the store");
-            let server = self.monitor(host.node).server();
+            let server = self.server(host.node);
             let unit = self.unit(host.node).map(|unit| format!(", run by {unit}"));
             format!("{host}: {program} at {server}{}", unit.unwrap_or_default())
         };
         self.hosts.iter().map(line).collect()
+    }
+
+    fn server(&self, node: NodeId) -> SocketAddr {
+        SocketAddr::from((
+            self.addresses[node.0],
+            self.target.description.port_of(node),
+        ))
     }
 
     fn doubt(&self, reason: String) {
@@ -226,7 +238,7 @@ impl System for Hosts {
     }
 
     fn complaints(&self, node: NodeId) -> Option<String> {
-        let log = self.clients.logs.join(node.to_string()).join(CLIENT_LOG);
+        let log = self.clients.logs[node.0].join(CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
     }
@@ -248,6 +260,12 @@ impl System for Hosts {
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.until_settled(within))
+        Box::pin(async move {
+            let others = self.hosts.iter().map(|host| host.node);
+            for node in others.filter(|node| !self.target.description.serves_clients(*node)) {
+                self.until_node_serves(node).await?;
+            }
+            self.until_settled(within).await
+        })
     }
 }

@@ -15,7 +15,6 @@ use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::runner::client::CpuUse;
-use crate::topology::node::NodeId;
 
 const EXIT_POLL: Duration = Duration::from_millis(2);
 
@@ -42,9 +41,11 @@ impl Exit {
 
 #[derive(Default)]
 pub struct State {
+    name: String,
     /// Running processes, in the order of the target file.
     processes: Vec<Option<Process>>,
-    log_starts: Vec<[u64; 2]>,
+    /// See [`Exit::log_starts`].
+    pub log_starts: Vec<[u64; 2]>,
     paused: bool,
     /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
     ending: bool,
@@ -54,6 +55,8 @@ pub struct State {
     pub was_starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: HashSet<usize>,
+    /// Processes of a role with `once` that have exited with 0.
+    pub finished: HashSet<usize>,
     pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
@@ -61,11 +64,13 @@ pub struct State {
 }
 
 impl Member {
-    pub fn new(node: NodeId, dir: PathBuf, processes: usize) -> Result<Member, String> {
+    pub fn new(name: String, parent: &Path, processes: usize) -> Result<Member, String> {
+        let dir = parent.join(&name);
         let data = dir.join("data");
         fs::create_dir_all(&data)
-            .map_err(|error| format!("cannot create {} for {node}: {error}", data.display()))?;
+            .map_err(|error| format!("cannot create {} for {name}: {error}", data.display()))?;
         let state = State {
+            name,
             processes: (0..processes).map(|_| None).collect(),
             log_starts: vec![[0; 2]; processes],
             ..State::default()
@@ -75,6 +80,10 @@ impl Member {
             state: Mutex::new(state),
             commands: Arc::default(),
         })
+    }
+
+    pub fn name(&self) -> String {
+        self.lock().name.clone()
     }
 
     /// The directory that holds the node's logs.
@@ -93,7 +102,7 @@ impl Member {
 
     /// Sends SIGTERM, then SIGKILL if the node has not exited after `within`. Releases the mutex
     /// while waiting. Returns `None` if the node was already down or another fault killed it first.
-    pub fn stop(&self, node: NodeId, within: Duration) -> Result<Option<String>, String> {
+    pub fn stop(&self, within: Duration) -> Result<Option<String>, String> {
         let asked = Instant::now();
         let waited = || {
             self.lock().ask_to_end()?;
@@ -104,16 +113,25 @@ impl Member {
         };
         // Go on after an error, because a node that stays half stopped would not be started again.
         if let Err(error) = waited() {
-            tracing::warn!("cannot stop {node} gracefully: {error}");
+            tracing::warn!("cannot stop {} gracefully: {error}", self.lock().name);
         }
         let mut state = self.lock();
-        if state.ending { state.kill(node) } else { Ok(None) }
+        if state.ending { state.kill() } else { Ok(None) }
     }
 }
 
 impl State {
-    pub fn runs(&self, process: usize) -> bool {
-        self.processes[process].is_some()
+    pub fn must_start(&self, process: usize) -> bool {
+        self.processes[process].is_none() && !self.finished.contains(&process)
+    }
+
+    /// Fails unless all processes are running.
+    pub fn check_running(&self) -> Result<(), &'static str> {
+        match self.processes.iter().all(Option::is_some) {
+            true if self.paused => Err("it is paused"),
+            true => Ok(()),
+            false => Err("it is down"),
+        }
     }
 
     fn is_down(&self) -> bool {
@@ -156,9 +174,9 @@ impl State {
     }
 
     /// Kills all remaining processes and describes how they exited; `None` if the node was down.
-    pub fn kill(&mut self, node: NodeId) -> Result<Option<String>, String> {
+    pub fn kill(&mut self) -> Result<Option<String>, String> {
         (self.paused, self.ending) = (false, false);
-        let mut observed = Vec::new();
+        let (node, mut observed) = (&self.name, Vec::new());
         for process in &mut self.processes {
             let Some(mut process) = process.take() else {
                 continue;
@@ -176,7 +194,7 @@ impl State {
     }
 
     /// Pauses all processes. Returns `None` if the node is down or already paused.
-    pub fn pause(&mut self, node: NodeId) -> Result<Option<Pause>, String> {
+    pub fn pause(&mut self) -> Result<Option<Pause>, String> {
         if self.paused || self.is_down() {
             return Ok(None);
         }
@@ -190,8 +208,8 @@ impl State {
             })),
             // Do not leave the node partly paused.
             Err(error) => {
-                let problem = format!("cannot pause {node}: {error}");
-                self.resume(node).and(Err(problem))
+                let problem = format!("cannot pause {}: {error}", self.name);
+                self.resume().and(Err(problem))
             }
         }
     }
@@ -202,21 +220,21 @@ impl State {
     }
 
     /// Resumes the node if `pause` is still in effect. Returns true if the node was resumed.
-    pub fn resume_from(&mut self, node: NodeId, pause: &Pause) -> Result<bool, String> {
+    pub fn resume_from(&mut self, pause: &Pause) -> Result<bool, String> {
         let still = self.is_still(pause);
         if still {
-            self.resume(node)?;
+            self.resume()?;
         }
         Ok(still)
     }
 
-    pub fn resume(&mut self, node: NodeId) -> Result<(), String> {
+    pub fn resume(&mut self) -> Result<(), String> {
         if !self.paused {
             return Ok(());
         }
         let resumed = self.resume_processes();
         self.paused = resumed.is_err();
-        resumed.map_err(|error| format!("cannot resume {node}: {error}"))
+        resumed.map_err(|error| format!("cannot resume {}: {error}", self.name))
     }
 
     /// Resumes every process, even if resuming one of them fails.
@@ -244,7 +262,7 @@ impl State {
 
     /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing
     /// during a pause fault.
-    pub fn hold_back(&mut self, node: NodeId, back: bool) -> Result<(), String> {
+    pub fn hold_back(&mut self, back: bool) -> Result<(), String> {
         if self.paused {
             return Ok(());
         }
@@ -253,15 +271,15 @@ impl State {
         if !back || stopped.is_err() {
             // Do not leave the node partly stopped.
             self.resume_processes()
-                .map_err(|error| format!("cannot resume {node}: {error}"))?;
+                .map_err(|error| format!("cannot resume {}: {error}", self.name))?;
         }
         stopped
             .map(drop)
-            .map_err(|error| format!("cannot throttle {node}: {error}"))
+            .map_err(|error| format!("cannot throttle {}: {error}", self.name))
     }
 
     /// Caps memory at its current usage, or removes the cap. Returns the usage in bytes.
-    pub fn refuse_memory(&mut self, node: NodeId, refuse: bool) -> Result<u64, String> {
+    pub fn refuse_memory(&mut self, refuse: bool) -> Result<u64, String> {
         if !refuse && !self.starved {
             return Ok(0);
         }
@@ -271,7 +289,7 @@ impl State {
         // An exit during a memory fault does not count as a crash.
         self.starved = refuse;
         self.was_starved = true;
-        refused.map_err(|error| format!("cannot limit the memory of {node}: {error}"))
+        refused.map_err(|error| format!("cannot limit the memory of {}: {error}", self.name))
     }
 
     pub fn by_clock(&self, clock: &Clock) -> Result<usize, String> {

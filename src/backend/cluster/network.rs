@@ -23,8 +23,8 @@ pub const CLIENT_LOG: &str = "client.log";
 pub struct Clients {
     pub fabric: Arc<Fabric>,
     pub placement: ClientPlacement,
-    /// Parent of the per-node log directories.
-    pub logs: PathBuf,
+    /// The directory of each node.
+    pub logs: Vec<PathBuf>,
 }
 
 impl Network for Clients {
@@ -54,7 +54,7 @@ impl Network for Clients {
             env: command.env,
             namespace,
             diversion,
-            stderr: Some(self.logs.join(node.to_string()).join(CLIENT_LOG)),
+            stderr: Some(self.logs[node.0].join(CLIENT_LOG)),
             ..Spawn::new(command.program)
         };
         // Loading a program may block on the disk, which must not stall other clients.

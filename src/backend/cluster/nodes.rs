@@ -11,9 +11,10 @@ use crate::faults::testbed::{FaultStep, Moment};
 use crate::targets::description::CANNOT_TELL;
 use crate::targets::location::ClientLocation;
 use crate::targets::template::Template;
-use crate::targets::{NodeStatus, Target, newest_leader, one_leads};
+use crate::targets::{NodeStatus, Target, newest_leader, one_leads_in};
 use crate::text::shell::Output;
-use crate::topology::node::{NodeId, names};
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
 
 /// Environment variables passed to hooks.
 const FAULT: &str = "FAULTBENCH_FAULT";
@@ -67,19 +68,22 @@ pub(super) trait Nodes: Testbed {
                 return self
                     .output(node, &work.command, within)
                     .await?
-                    .success(node);
+                    .success(self.topology().name(node));
             }
             let location = self.monitor(node);
             let done = timeout(within, self.target().maintain(&location, name)).await;
             let done = done.unwrap_or_else(|_| Err(format!("no answer within {within:?}")));
-            return done.map_err(|why| format!("failed on {node}: {why}"));
+            return done.map_err(|why| format!("failed on {}: {why}", self.topology().name(node)));
         }
         let faults = &self.target().description.fault;
         let fault = faults.get(name).ok_or("is not in the target file")?;
         let within = fault.timeout.unwrap_or(COMMAND_TIMEOUT);
         match fault.command(step).as_slice() {
             [] => Ok(String::new()),
-            command => self.output(node, command, within).await?.success(node),
+            command => self
+                .output(node, command, within)
+                .await?
+                .success(self.topology().name(node)),
         }
     }
 
@@ -107,16 +111,19 @@ pub(super) trait Nodes: Testbed {
 
     /// Finds the leader with the target's `leader` command. If the target has no such command, asks
     /// the nodes for their status and returns the leader of the newest term.
-    async fn find_leader(&self) -> Option<NodeId> {
-        if self.target().description.leader.is_empty() {
-            return newest_leader(&self.statuses().await);
+    async fn find_leader(&self, group: &Topology) -> Option<NodeId> {
+        let (description, first) = (&self.target().description, group.nodes().next()?);
+        if description.leader_of(first).is_empty() {
+            let statuses = self.statuses().await;
+            return newest_leader(&statuses).filter(|_| description.serves_clients(first));
         }
-        let answers = join_all(self.topology().nodes().map(|node| self.is_leader(node))).await;
-        answers.iter().position(|leads| *leads).map(NodeId)
+        let answers = join_all(group.nodes().map(|node| self.is_leader(node))).await;
+        let mut answers = group.nodes().zip(answers);
+        answers.find_map(|(node, leads)| leads.then_some(node))
     }
 
     async fn is_leader(&self, node: NodeId) -> bool {
-        let command = &self.target().description.leader;
+        let command = self.target().description.leader_of(node);
         if !command.is_empty() {
             return self.run_command(node, command, &[]).await.is_ok();
         }
@@ -125,9 +132,10 @@ pub(super) trait Nodes: Testbed {
     }
 
     fn leader_poll(&self) -> Option<Duration> {
+        let first = self.topology().leading().nodes().next()?;
         match self.target().says_leader() {
             true => Some(LEADER_STATUS_POLL),
-            false if self.target().description.leader.is_empty() => None,
+            false if self.target().description.leader_of(first).is_empty() => None,
             false => Some(LEADER_COMMAND_POLL),
         }
     }
@@ -137,9 +145,9 @@ pub(super) trait Nodes: Testbed {
         self.until_caught_up(within).await
     }
 
-    /// Asks every node for its status. A node's entry is `None` if the node does not respond.
+    /// Asks the serving nodes for their status. A node's entry is `None` if the node does not respond.
     async fn statuses(&self) -> Vec<Option<NodeStatus>> {
-        join_all(self.topology().nodes().map(|node| self.status(node))).await
+        join_all(self.topology().servers().map(|node| self.status(node))).await
     }
 
     async fn status(&self, node: NodeId) -> Option<NodeStatus> {
@@ -168,23 +176,24 @@ pub(super) trait Nodes: Testbed {
         // Ignore removed nodes by giving them the status of the first remaining member.
         let (members, removed): (Vec<_>, Vec<_>) = self
             .topology()
-            .nodes()
+            .servers()
             .partition(|node| self.is_member(*node));
         for node in removed {
             statuses[node.0] = members.first().and_then(|member| statuses[member.0]);
         }
-        one_leads(&statuses).map(drop)
+        one_leads_in(&statuses, &self.topology()).map(drop)
     }
 
     /// Waits until every node has caught up with the others. Fails on timeout.
     async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
-        for node in self.topology().nodes() {
+        for node in self.topology().servers() {
             let location = self.monitor(node);
             let limit = location.with_handshake(Self::STATUS_WITHIN);
             let caught_up = || timeout(limit, self.target().has_caught_up(&location));
             while caught_up().await != Ok(true) {
                 if Instant::now() >= deadline {
+                    let node = self.topology().name(node);
                     return Err(format!("{node} had not caught up after {within:.1?}"));
                 }
                 tokio::time::sleep(READY_POLL).await;
@@ -205,12 +214,17 @@ pub(super) trait Nodes: Testbed {
             if hook.when != moment || !(of_all || hook.fault.as_deref() == Some(family)) {
                 continue;
             }
-            for node in self
-                .topology()
-                .nodes()
-                .filter(|node| hook.on.includes(node.0))
+            let topology = self.topology();
+            let nodes = self
+                .target()
+                .description
+                .nodes_of(hook.role.as_deref(), topology.size());
+            for (_, &node) in nodes
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| hook.on.includes(*at))
             {
-                let env = [(FAULT, family), (TARGETED, &names(selected))];
+                let env = [(FAULT, family), (TARGETED, &topology.names(selected))];
                 self.run_command(node, &hook.command, &env).await?;
             }
         }

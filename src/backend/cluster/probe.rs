@@ -23,7 +23,7 @@ impl Cluster {
         process: usize,
         within: &mut Duration,
     ) -> Result<(), NotReady> {
-        let Some(probe) = &self.target.description.process[process].ready else {
+        let Some(probe) = &self.target.description.processes(node)[process].ready else {
             return Ok(());
         };
         let attempt = tokio::time::timeout(*within, self.run_probe(node, process, probe));
@@ -34,10 +34,21 @@ impl Cluster {
         })
     }
 
+    /// Runs the probes of all the node's processes once, each for at most `within`.
+    pub(super) async fn is_healthy(&self, node: NodeId, within: Duration) -> Result<(), String> {
+        self.members[node.0].lock().check_running()?;
+        for process in 0..self.target.description.processes(node).len() {
+            let served = self.serves(node, process, &mut { within }).await;
+            served.map_err(|not_ready| not_ready.why)?;
+        }
+        Ok(())
+    }
+
     async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
         let data = self.members[node.0].data();
         let place = self.target.place(node, &self.addresses, &data);
         match probe {
+            Probe::None => Ok(()),
             Probe::Tcp(address) => {
                 let address = self.target.render(address, &place);
                 let connected = tokio::net::TcpStream::connect(&address).await;
@@ -58,9 +69,13 @@ impl Cluster {
             Probe::Log(text) => {
                 let text = self.target.render(text, &place);
                 let logs = self.logs(node, process);
-                let found = logs
-                    .iter()
-                    .any(|l| log::end_of(l, LOG_BYTES).contains(&text));
+                // What an earlier start has printed says nothing about this one.
+                let starts = self.members[node.0].lock().log_starts[process];
+                let found = logs.iter().zip(starts).any(|(file, start)| {
+                    let length = file.metadata().map_or(0, |it| it.len());
+                    let new = length.checked_sub(start).unwrap_or(length);
+                    log::end_of(file, new.min(LOG_BYTES)).contains(&text)
+                });
                 found
                     .then_some(())
                     .ok_or_else(|| format!("the log does not contain {text:?}").into())

@@ -24,7 +24,9 @@ impl Cluster {
             ("remove", &description.remove)
         };
         let mut refusals = Vec::new();
-        for other in self.all().filter(|other| *other != node) {
+        let name = self.topology.name(node);
+        for other in self.topology.servers().filter(|other| *other != node) {
+            let by = self.topology.name(other);
             let replaced = match command.as_slice() {
                 [] => {
                     let location = self.location(other, &self.watch);
@@ -37,16 +39,16 @@ impl Cluster {
                 }
                 command => {
                     let mut task = self.task(other, command)?;
-                    task.set_env(TARGETED, &node.to_string());
+                    task.set_env(TARGETED, &name);
                     let ran = task.run_async().await.map_err(|failed| failed.why);
-                    ran.map(|()| format!("{verb}d by {other}"))
+                    ran.map(|()| format!("{verb}d by {by}"))
                 }
             };
             match replaced {
                 Ok(replaced) => return Ok(replaced),
-                Err(refusal) => refusals.push(format!("{other}: {refusal}")),
+                Err(refusal) => refusals.push(format!("{by}: {refusal}")),
             }
         }
-        Err(format!("cannot {verb} {node}: {}", refusals.join("; ")))
+        Err(format!("cannot {verb} {name}: {}", refusals.join("; ")))
     }
 }

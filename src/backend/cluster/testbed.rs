@@ -27,7 +27,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Testbed for Cluster {
     fn topology(&self) -> Topology {
-        Topology::of(self.members.len())
+        self.topology.clone()
     }
 
     fn hooks<'a>(
@@ -52,9 +52,9 @@ impl Testbed for Cluster {
         self.clocks.reset_all();
         self.disks.heal_all();
         self.watch();
-        for node in self.all() {
+        for node in self.topology.nodes() {
             let refused = self.refuse_memory(node, false).map(drop);
-            let resumed = self.members[node.0].lock().resume(node);
+            let resumed = self.members[node.0].lock().resume();
             let healed = [refused, resumed, self.start(node)];
             failures.extend(healed.into_iter().filter_map(Result::err));
         }
@@ -105,13 +105,13 @@ impl Processes for Cluster {
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
-        (0..self.target.description.process.len())
+        (0..self.target.description.processes(node).len())
             .try_for_each(|process| self.start_process(node, process))
     }
 
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String> {
         self.watch();
-        self.members[node.0].lock().pause(node)
+        self.members[node.0].lock().pause()
     }
 
     fn is_paused(&self, node: NodeId, pause: &Pause) -> bool {
@@ -119,7 +119,7 @@ impl Processes for Cluster {
     }
 
     fn resume(&self, node: NodeId, pause: &Pause) -> Result<bool, String> {
-        self.members[node.0].lock().resume_from(node, pause)
+        self.members[node.0].lock().resume_from(pause)
     }
 }
 
@@ -147,7 +147,11 @@ impl Links for Cluster {
 
 impl Leaders for Cluster {
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(self.find_leader())
+        Box::pin(async { self.find_leader(&self.topology().leading()).await })
+    }
+
+    fn leader_of<'a>(&'a self, group: &'a Topology) -> BoxFuture<'a, Option<NodeId>> {
+        Box::pin(self.find_leader(group))
     }
 
     fn polled_every(&self) -> Option<Duration> {
@@ -165,7 +169,7 @@ impl Restarts for Cluster {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
             tripwires.release(true);
         }
-        self.members[node.0].stop(node, STOP_TIMEOUT)
+        self.members[node.0].stop(STOP_TIMEOUT)
     }
 
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
@@ -229,13 +233,13 @@ impl Resources for Cluster {
     }
 
     fn hold_back(&self, node: NodeId, back: bool) -> Result<(), String> {
-        self.members[node.0].lock().hold_back(node, back)
+        self.members[node.0].lock().hold_back(back)
     }
 
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
         // Record exits first, because whether an exit is a crash depends on the memory fault.
         self.watch();
-        self.members[node.0].lock().refuse_memory(node, refuse)
+        self.members[node.0].lock().refuse_memory(refuse)
     }
 }
 

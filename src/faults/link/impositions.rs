@@ -15,10 +15,12 @@ pub struct Imposed(u64);
 pub struct ActiveConditions {
     nodes: usize,
     always: Conditions,
+    /// The links that are cut for the whole run.
+    missing: Vec<Link>,
     /// In the order they were imposed.
     imposed: BTreeMap<Imposed, (Vec<Link>, Conditions)>,
     next: u64,
-    /// The merged conditions of each link, at index `from * nodes + to`.
+    /// The merged conditions of each link, at index `from * (nodes + 1) + to`. The clients come last.
     merged: Vec<Conditions>,
 }
 
@@ -27,9 +29,10 @@ impl ActiveConditions {
         ActiveConditions {
             nodes,
             always: Conditions::default(),
+            missing: Vec::new(),
             imposed: BTreeMap::new(),
             next: 0,
-            merged: vec![Conditions::default(); nodes * nodes],
+            merged: vec![Conditions::default(); (nodes + 1) * (nodes + 1)],
         }
     }
 
@@ -67,30 +70,46 @@ impl ActiveConditions {
         &self.merged[self.index(link)]
     }
 
+    /// Cuts links for the whole run.
+    pub fn leave_out(&mut self, links: &[Link]) {
+        self.missing = links.to_vec();
+        self.merge();
+    }
+
+    /// The links between nodes.
     pub fn all(&self) -> impl Iterator<Item = (Link, &Conditions)> {
-        let link = |index| Link {
-            from: NodeId(index / self.nodes),
-            to: NodeId(index % self.nodes),
-        };
-        let merged = self.merged.iter().enumerate();
-        merged
-            .map(move |(index, conditions)| (link(index), conditions))
+        self.with_clients()
+            .filter(|(link, _)| !link.is_of_clients())
+    }
+
+    /// The links between nodes, and those between the nodes and the clients.
+    pub fn with_clients(&self) -> impl Iterator<Item = (Link, &Conditions)> {
+        let ends = NodeId::all(self.nodes).chain([NodeId::CLIENTS]);
+        let links = ends
+            .clone()
+            .flat_map(move |from| ends.clone().map(move |to| Link { from, to }));
+        links
+            .zip(&self.merged)
             .filter(|(link, _)| link.from != link.to)
     }
 
     fn index(&self, link: Link) -> usize {
-        for node in [link.from, link.to] {
-            assert!(
-                node.0 < self.nodes,
-                "{link} is not among {} nodes",
-                self.nodes
-            );
-        }
-        link.from.0 * self.nodes + link.to.0
+        let [from, to] = [link.from, link.to].map(|end| match end {
+            NodeId::CLIENTS => self.nodes,
+            node if node.0 < self.nodes => node.0,
+            _ => panic!("{link} is not among {} nodes", self.nodes),
+        });
+        from * (self.nodes + 1) + to
     }
 
     fn merge(&mut self) {
-        let mut merged = vec![self.always; self.merged.len()];
+        let mut merged = vec![Conditions::default(); self.merged.len()];
+        for (link, _) in self.all() {
+            merged[self.index(link)] = self.always;
+        }
+        for link in &self.missing {
+            merged[self.index(*link)].cut = true;
+        }
         for (links, conditions) in self.imposed.values() {
             for link in links {
                 let there = &mut merged[self.index(*link)];

@@ -163,6 +163,7 @@ impl Tripwires {
         state.keep_highest();
         let of = |(during, counts): (&Name, &Counts)| {
             Vec::from_iter(counts.iter().map(|((operation, files), count)| FileCount {
+                role: None,
                 during: (*during).to_owned(),
                 operation: *operation,
                 files: files.clone(),

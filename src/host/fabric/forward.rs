@@ -266,7 +266,7 @@ impl Switch {
             self.capture = Some(capture);
         }
         for (link, conditions) in self.changed() {
-            let at = self.links.at(link.from.0, link.to.0);
+            let at = self.links.of(link);
             let lane = self.lanes[at].get_or_insert_with(|| {
                 let dice = Dice::new(self.seed, link);
                 Box::new(Lane::new(dice))
@@ -282,10 +282,10 @@ impl Switch {
         let none = Conditions::default();
         let impositions = self.control.impositions();
         impositions
-            .all()
+            .with_clients()
             .map(|(link, conditions)| (link, *conditions))
             .filter(|(link, conditions)| {
-                let lane = self.lanes[self.links.at(link.from.0, link.to.0)].as_deref();
+                let lane = self.lanes[self.links.of(*link)].as_deref();
                 lane.map_or(&none, Lane::conditions) != conditions
             })
             .collect()

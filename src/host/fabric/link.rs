@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HUB_OCTET;
 use super::packet::IPV4_HEADER_BYTES;
+use crate::faults::link::Link;
 use crate::faults::link::counters::LiveCounters;
 use crate::topology::node::NodeId;
 
@@ -84,6 +85,11 @@ impl Links {
         from * (self.nodes + 1) + to
     }
 
+    pub(super) fn of(&self, link: Link) -> usize {
+        let [from, to] = [link.from, link.to].map(|end| self.index(Port::Node(end)));
+        self.at(from, to)
+    }
+
     pub(super) fn ends(&self, link: usize) -> (usize, usize) {
         (link / (self.nodes + 1), link % (self.nodes + 1))
     }
@@ -99,7 +105,7 @@ impl Links {
     /// Panics if the node is out of range.
     pub(super) fn index(&self, port: Port) -> usize {
         match port {
-            Port::Hub => self.nodes,
+            Port::Hub | Port::Node(NodeId::CLIENTS) => self.nodes,
             Port::Node(node) => {
                 assert!(
                     node.0 < self.nodes,

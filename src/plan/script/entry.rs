@@ -4,10 +4,12 @@ use std::iter::Peekable;
 use std::time::Duration;
 use std::vec;
 
+use crate::faults::places;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, START_UP, Trigger};
 use crate::text::duration;
 use crate::text::names::same;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(3);
@@ -62,7 +64,7 @@ pub fn split(text: &str, is_separator: fn(char) -> bool) -> Result<Vec<&str>, St
 }
 
 impl Entry {
-    pub fn parse(text: &str, custom: &[Request]) -> Result<Entry, String> {
+    pub fn parse(text: &str, custom: &[Request], topology: &Topology) -> Result<Entry, String> {
         let words = split(text, |c| c == ',' || c.is_whitespace())?;
         let mut words = words.into_iter().peekable();
         let mut request = words.next().unwrap_or_default().to_owned();
@@ -74,13 +76,13 @@ impl Entry {
         }
         let mut clauses = Clauses::default();
         while let Some(word) = words.next() {
-            if !clauses.read(word, &mut words, text)? {
+            if !clauses.read(word, &mut words, text, topology)? {
                 return Err(format!(
                     "{text:?} sets its start, period, duration or event twice"
                 ));
             }
         }
-        let request = Request::parse(&request, custom)?;
+        let request = Request::parse_in(&request, custom, topology)?;
         let lasts = clauses
             .lasts
             .or(request.duration)
@@ -104,7 +106,13 @@ impl Entry {
 
 impl Clauses {
     /// Reads the clause that begins with `word`. Returns false if it repeats an earlier one.
-    fn read(&mut self, word: &str, words: &mut Words<'_>, text: &str) -> Result<bool, String> {
+    fn read(
+        &mut self,
+        word: &str,
+        words: &mut Words<'_>,
+        text: &str,
+        topology: &Topology,
+    ) -> Result<bool, String> {
         let needs = |what: &str| format!("{text:?} needs {what} after `{word}`");
         let (place, time) = match &*word.to_lowercase() {
             "when" => {
@@ -116,8 +124,7 @@ impl Clauses {
                 return Ok(self.event.replace(event.parse()?).is_none());
             }
             "of" => {
-                let nodes = words.next().unwrap_or_default().split('+').map(str::parse);
-                let nodes = nodes.collect::<Result<_, _>>();
+                let nodes = places::nodes(words.next().unwrap_or_default(), topology);
                 return Ok(self
                     .of
                     .replace(nodes.or(Err(needs("nodes, such as n1+n3,")))?)

@@ -7,12 +7,14 @@ use faultbench_checkers::check::commands::{CommandCheck, CommandResult};
 use serde::Deserialize;
 
 use crate::text::shell::{Output, excerpt};
-use crate::topology::node::{NodeId, names};
+use crate::topology::Topology;
 
 #[derive(Debug, Clone, Default)]
 pub struct CheckRules {
     pub name: String,
     pub on: CheckNodes,
+    /// The role that `on` refers to; `None` means the first.
+    pub role: Option<String>,
     /// The pause between checks during the load; `None` to check only before and after the load.
     pub every: Option<Duration>,
     /// All nodes must print the same output.
@@ -38,6 +40,12 @@ pub enum CheckNodes {
 }
 
 impl CheckRules {
+    /// The nodes that `on` refers to.
+    pub(super) fn group(&self, cluster: &Topology) -> Topology {
+        let named = self.role.as_deref().and_then(|role| cluster.only(role));
+        named.unwrap_or_else(|| cluster.groups().swap_remove(0))
+    }
+
     /// Whether the output is inconclusive. If the nodes' outputs must `agree`, a failed command is
     /// also inconclusive, because it printed no state to compare.
     pub(super) fn cannot_tell(&self, output: &Output) -> bool {
@@ -47,7 +55,7 @@ impl CheckRules {
     }
 
     /// Interprets the nodes' outputs. Fails if an exit code shows that the check itself is broken.
-    pub(super) fn judge(&self, outputs: &[(NodeId, Output)]) -> Result<CommandCheck, String> {
+    pub(super) fn judge(&self, outputs: &[(String, Output)]) -> Result<CommandCheck, String> {
         let failed = outputs.iter().filter(|(_, output)| output.status != 0);
         let (unknown, definite): (Vec<_>, Vec<_>) =
             failed.partition(|(_, output)| self.cannot_tell(output));
@@ -72,32 +80,36 @@ impl CheckRules {
             _ if self.agree => compare(outputs),
             _ => (CommandResult::Passed, String::new()),
         };
-        let nodes: Vec<NodeId> = violated.iter().map(|(node, _)| *node).collect();
+        let nodes: Vec<&str> = violated.iter().map(|(node, _)| &**node).collect();
         Ok(CommandCheck {
             name: self.name.clone(),
             result,
-            nodes: names(&nodes),
+            nodes: nodes.join(" "),
             text,
         })
     }
 }
 
 /// Quotes the first line on which the nodes differ.
-fn compare(outputs: &[(NodeId, Output)]) -> (CommandResult, String) {
+fn compare(outputs: &[(String, Output)]) -> (CommandResult, String) {
     let mut readers: Vec<_> = outputs
         .iter()
-        .map(|(node, output)| (*node, output.stdout.trim().lines()))
+        .map(|(node, output)| (&**node, output.stdout.trim().lines()))
         .collect();
     let mut number = 0;
     loop {
         number += 1;
-        let mut groups: BTreeMap<Option<&str>, Vec<NodeId>> = BTreeMap::new();
+        let mut groups: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
         for (node, lines) in &mut readers {
             groups.entry(lines.next()).or_default().push(*node);
         }
         if groups.len() > 1 {
             let groups = groups.iter().map(|(line, nodes)| {
-                format!("{} on {}", excerpt(line.unwrap_or_default()), names(nodes))
+                format!(
+                    "{} on {}",
+                    excerpt(line.unwrap_or_default()),
+                    nodes.join(" ")
+                )
             });
             let place = if number > 1 { format!(" (line {number})") } else { String::new() };
             return (
@@ -139,7 +151,8 @@ mod tests {
             stdout: stdout.into(),
             stderr: String::new(),
         };
-        let outputs: Vec<_> = NodeId::all(nodes.len())
+        let outputs: Vec<_> = (1..)
+            .map(|n| format!("n{n}"))
             .zip(nodes.iter().map(output))
             .collect();
         CheckRules {

@@ -51,6 +51,8 @@ const HOLDS_MS: [u64; 5] = [20, 0, 0, 5, 50];
 pub struct CrashPoint {
     /// Whether the node is the only one. Stores take short cuts then.
     pub alone: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     pub during: String,
     pub event: Event,
     /// Whether the crash loses unsynced data.
@@ -82,12 +84,17 @@ pub struct CrashPoints {
     recordings: usize,
     #[serde(skip)]
     timing: Timing,
-    /// The planned time of the runs so far, times their [`weight`], by `alone` and `during`.
+    /// The planned time of the runs so far, times their [`weight`], by [`CrashPoint::activity`].
     #[serde(skip)]
-    spent_ms: BTreeMap<(bool, String), u64>,
+    spent_ms: BTreeMap<(bool, Option<String>, String), u64>,
 }
 
 impl CrashPoint {
+    /// What the points of one run have in common.
+    fn activity(&self) -> (bool, Option<String>, String) {
+        (self.alone, self.role.clone(), self.during.clone())
+    }
+
     fn is_new(&self) -> bool {
         self.drawn == self.misses && self.misses < MISSES_MAX
     }
@@ -157,7 +164,7 @@ impl CrashPoints {
         let mut order = self.order(repeats);
         let spent = |at: &usize| {
             let point = &self.all[*at];
-            let spent = self.spent_ms.get(&(point.alone, point.during.clone()));
+            let spent = self.spent_ms.get(&point.activity());
             let is_urgent = point.is_new() && point.activities == 1 && point.during != START_UP;
             spent.copied().unwrap_or_default() / if is_urgent { URGENCY } else { 1 }
         };
@@ -169,11 +176,12 @@ impl CrashPoints {
             let point = &self.all[*at];
             let has_setting =
                 !point.is_new() || point.is_plain == first.is_plain || point.during != LOAD;
-            (point.alone, &point.during) == (first.alone, &first.during) && has_setting
+            point.activity() == first.activity() && has_setting
         });
         let workloads = workloads(space, &first.during);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
+        rounds.victims = space.target.nodes_of(first.role.as_deref(), nodes);
         // Stress can also hide a bug, for example by writing data sooner.
         rounds.draft.settings = match (first.is_new(), first.is_plain) {
             (true, true) if (first.during == LOAD) == (first.misses == 0) => Vec::new(),
@@ -188,10 +196,7 @@ impl CrashPoints {
             rounds.crashes.push(crash(&self.all[at], space, rate, rng));
             self.all[at].drawn += 1;
         }
-        let spent = self
-            .spent_ms
-            .entry((first.alone, first.during.clone()))
-            .or_default();
+        let spent = self.spent_ms.entry(first.activity()).or_default();
         // A start-up hardly varies, so repeating it is worth little. Catching up varies the most.
         let price = match rounds.is_start_up() && !first.is_new() {
             true => 4.0,
@@ -244,16 +249,22 @@ impl CrashPoints {
                 let Event::File(event) = &point.event else {
                     return false;
                 };
-                (point.alone, &point.during) == (alone, &seen.during)
+                (point.alone, &point.role, &point.during) == (alone, &seen.role, &seen.during)
                     && (event.operation, &event.pattern) == (seen.operation, &seen.files)
             };
             for point in self.all.iter_mut().filter(is_seen) {
                 point.counts.insert(results.setting.rate_per_s, seen.count);
             }
         }
+        let topology = results.setting.topology();
         for planned in faults {
+            let role = planned
+                .nodes()
+                .first()
+                .and_then(|node| topology.role_of(*node));
             let is_point = |point: &&mut CrashPoint| {
                 (point.alone, &point.during) == (alone, during)
+                    && role.is_none_or(|role| point.role.as_ref() == Some(&role.name))
                     && planned
                         .when
                         .as_ref()
@@ -307,19 +318,21 @@ impl CrashPoints {
                 });
                 let power = power && has_power && may_cut_power;
                 let is_twin = |it: &CrashPoint| {
-                    (it.alone, &it.event) == (alone, &event) && it.during != seen.during
+                    (it.alone, &it.role, &it.event) == (alone, &seen.role, &event)
+                        && it.during != seen.during
                 };
                 if is_marker(&seen.files) && self.all.iter().any(is_twin) {
                     continue;
                 }
-                let key = (alone, &seen.during, &event, power);
+                let key = (alone, &seen.role, &seen.during, &event, power);
                 let known = self
                     .all
                     .iter()
-                    .position(|it| (it.alone, &it.during, &it.event, it.power) == key);
+                    .position(|it| (it.alone, &it.role, &it.during, &it.event, it.power) == key);
                 let at = known.unwrap_or(self.all.len());
                 self.all.extend(known.is_none().then(|| CrashPoint {
                     alone,
+                    role: seen.role.clone(),
                     during: seen.during.clone(),
                     event,
                     power,

@@ -7,7 +7,9 @@ use std::time::Duration;
 use faultbench_workloads::workload_named;
 
 use super::{Combination, Strategy, case};
+use crate::plan::HEALTH;
 use crate::targets::description::{Choices, Description};
+use crate::topology::{Role, Topology};
 
 /// These workloads run first. They reveal lost writes, stale reads and broken isolation.
 pub(super) const FIRST_WORKLOADS: [&str; 7] = [
@@ -22,6 +24,11 @@ pub(super) const FIRST_WORKLOADS: [&str; 7] = [
 
 /// The request rate. It is low enough that a cluster and its client programs can share a few cores.
 const RATE_PER_S: u32 = 40;
+/// Each health check may start a program.
+pub(super) const HEALTH_RATE_PER_S: u32 = 8;
+
+/// The delay on the links between two roles.
+const SLOW_LINK: &str = "150ms";
 
 /// The controls come after the combinations of this rank.
 const CONTROL_RANK: usize = 2;
@@ -64,6 +71,9 @@ impl Matrix {
         let mut faults = ["partition", "pause", "kill"]
             .map(|family| format!("{family}:{victim}"))
             .to_vec();
+        if !target.role.is_empty() {
+            faults = at_roles(&target.topology(0));
+        }
         faults.push("kill:all".to_owned());
         faults.extend(target.fault.keys().cloned());
         Matrix {
@@ -162,7 +172,8 @@ impl Matrix {
         let notices_s = self.notices.as_millis().div_ceil(1000);
         let (before_s, after_s) = (2, notices_s.clamp(2, 12));
         let fault_s = notices_s + notices_s.clamp(3, 6);
-        let usual = workload_named(workload).map_or(RATE_PER_S, |kind| (kind.build)().rate_per_s());
+        let own = if workload == HEALTH { HEALTH_RATE_PER_S } else { RATE_PER_S };
+        let usual = workload_named(workload).map_or(own, |kind| (kind.build)().rate_per_s());
         [
             format!("--workload={workload}"),
             format!("--schedule={fault} at {before_s}s for {fault_s}s"),
@@ -173,6 +184,28 @@ impl Matrix {
             ),
         ]
     }
+}
+
+/// The single faults of a target with roles: on the links between them, and on each of them.
+fn at_roles(topology: &Topology) -> Vec<String> {
+    let roles = topology.roles().iter().filter(|role| !role.once);
+    let victim = |role: &Role| {
+        format!(
+            "{}@{}",
+            if role.has_leader { "leader" } else { "one" },
+            role.name
+        )
+    };
+    let victims = Vec::from_iter(roles.map(victim));
+    let borders = topology.borders();
+    let between = borders.iter().filter(|border| border.contains('/'));
+    let mut faults = Vec::from_iter(borders.iter().map(|it| format!("partition:{it}")));
+    // An answer that comes late makes the caller try again.
+    faults.extend(between.map(|it| format!("delay={SLOW_LINK}:{it}")));
+    for family in ["partition", "kill", "pause"] {
+        faults.extend(victims.iter().map(|it| format!("{family}:{it}")));
+    }
+    faults
 }
 
 /// The `NAME` of `NAME=VALUE`.

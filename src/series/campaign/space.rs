@@ -6,6 +6,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
+use super::matrix::HEALTH_RATE_PER_S;
 use super::{Combination, Matrix, Strategy, case};
 use crate::faults::request::Request;
 use crate::series::spec::RunSpec;
@@ -152,6 +153,7 @@ impl Space {
         // Each client program is a process.
         let is_program = matches!(self.target.client, ClientKind::Command(_));
         match (load, is_program) {
+            _ if self.target.client == ClientKind::Health => (HEALTH_RATE_PER_S, nodes),
             (Load::Idle, _) => (4, nodes),
             (Load::Light, _) => (12, nodes),
             (Load::Usual, true) => (40, 2 * nodes),

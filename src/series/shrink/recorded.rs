@@ -18,6 +18,7 @@ use crate::plan::edit;
 use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 /// How many findings to try, one at a time. Some findings reproduce more reliably than others.
@@ -59,10 +60,10 @@ impl Recorded {
     /// Fails if the history does not match the plan or has no load phase.
     pub fn of(plan: &Plan, history: &[Op]) -> Result<Recorded, String> {
         let mut timeline = Timeline::default();
-        let mut leaders = Vec::new();
+        let (mut leaders, topology) = (Vec::new(), plan.setting.topology());
         for op in history {
             timeline.push(op);
-            leaders.extend(new_leader(op));
+            leaders.extend(new_leader(op, &topology));
         }
         let begin_of = |phase| {
             let mut phases = timeline.phases().iter();
@@ -120,6 +121,7 @@ impl Recorded {
         });
         let known: HashMap<Vec<u8>, Call> = known.collect();
         self.plan.ops.clear();
+        let topology = self.plan.setting.topology();
         let mut pairing = Pairing::default();
         let mut places: HashMap<usize, usize> = HashMap::new();
         // Track phases by event order. In virtual time, timestamps can tie at a phase boundary.
@@ -144,7 +146,7 @@ impl Recorded {
                     pairing.take(op, paired);
                     continue;
                 }
-                let (Some(call_made), Some(by)) = (call_made, maker(op)) else {
+                let (Some(call_made), Some(by)) = (call_made, maker(op, &topology)) else {
                     let f = &op.f;
                     return Err(format!("operation {} ({f}) is not in the plan", op.index));
                 };
@@ -308,18 +310,18 @@ fn signature(f: Cow<'static, str>, key: Option<Value>, value: Value) -> Vec<u8> 
     line
 }
 
-fn maker(op: &Op) -> Option<AssignedClient> {
+fn maker(op: &Op, topology: &Topology) -> Option<AssignedClient> {
     Some(AssignedClient {
         client: u64::try_from(op.process.client()?).ok()?,
-        node: op.node.as_ref()?.parse().ok()?,
+        node: topology.find(op.node.as_ref()?)?,
     })
 }
 
-fn new_leader(op: &Op) -> Option<(i64, NodeId)> {
+fn new_leader(op: &Op, topology: &Topology) -> Option<(i64, NodeId)> {
     let is_it = matches!(&op.process, Process::Named(name) if name == HARNESS) && op.f == LEADER;
     let leads = is_it && op.value.get("leads") == Some(&Value::Bool(true));
     let node = op.value.get("node").filter(|_| leads)?.as_name()?;
-    Some((op.time?, node.parse().ok()?))
+    Some((op.time?, topology.find(node)?))
 }
 
 #[cfg(test)]

@@ -222,6 +222,7 @@ fn example(run: &Judged, violation: &Violation) -> Option<Explanation> {
             words: &Words::default(),
             statistics: results.statistics.as_ref()?,
             faults: &results.faults,
+            topology: results.setting.topology(),
         }
         .explain(&report.findings, history.iter().cloned()),
     };

@@ -35,7 +35,7 @@ impl ClientPlacement {
 }
 
 /// The kind of client that talks to the store.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientKind {
@@ -61,6 +61,10 @@ pub enum ClientKind {
     #[serde(deserialize_with = "url_or_table")]
     #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<Database>"))]
     Mysql(Database),
+    /// No client. Each call runs a node's readiness probe.
+    #[default]
+    #[serde(skip)]
+    Health,
 }
 
 /// The settings of an SQL client: `postgres = "URL"`, or a table.
@@ -173,7 +177,10 @@ impl ClientKind {
                     .chain(&database.session)
                     .collect()
             }
-            ClientKind::Embedded | ClientKind::Resp | ClientKind::BuiltIn(_) => Vec::new(),
+            ClientKind::Embedded
+            | ClientKind::Resp
+            | ClientKind::BuiltIn(_)
+            | ClientKind::Health => Vec::new(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The faults, maintenance, checks and workloads that a target file defines. See
 //! `docs/guide/extending.md`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use faultbench_checkers::registry::{MODELS, model_named};
@@ -88,6 +89,8 @@ pub struct CustomCheck {
     pub command: Argv,
     #[serde(default)]
     on: CheckNodes,
+    /// The role of those nodes. The default is the one that serves clients.
+    role: Option<String>,
     #[serde(default, deserialize_with = "duration::deserialize")]
     #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
     every: Option<Duration>,
@@ -115,9 +118,10 @@ impl CustomCheck {
         CheckRules {
             name: self.name.clone(),
             on: self.on,
+            role: self.role.clone(),
             every: self.every,
             agree: self.agree,
-            may_have_peers: target.nodes.max > 1,
+            may_have_peers: target.nodes.max > 1 && target.role.is_empty(),
             violated: self.violated.clone().unwrap_or_else(|| default(1)),
             unknown: self.unknown.clone().unwrap_or_else(|| default(CANNOT_TELL)),
         }
@@ -127,7 +131,11 @@ impl CustomCheck {
         if let Err(problem) = target.check_workloads_named(&self.workloads) {
             return Some(problem);
         }
-        let has_driver = matches!(target.client, ClientKind::Embedded | ClientKind::BuiltIn(_));
+        if let Err(problem) = target.check_role_named(self.role.as_deref()) {
+            return Some(problem);
+        }
+        let has_driver = matches!(target.client, ClientKind::Embedded | ClientKind::BuiltIn(_))
+            && (self.role.is_none() || self.role == target.serves);
         let rules = self.rules(target);
         let twins = target.check.iter().filter(|other| other.name == self.name);
         let is_everywhere = self.on == CheckNodes::Every;
@@ -173,12 +181,16 @@ impl Description {
 
     /// A request for each custom fault, with the fault's default nodes and duration.
     pub fn custom_faults(&self) -> Result<Vec<Request>, String> {
+        let topology = self.topology(0);
+        let checked = |request: Request| request.check_names(&topology).map(|()| request);
         let request = |(name, fault): (&String, &CustomFault)| {
             Request::custom(name, fault.on.as_deref(), fault.duration)
+                .and_then(checked)
                 .map_err(|problem| format!("[fault.{name}]: {problem}"))
         };
         let work = |(name, work): (&String, &Maintenance)| {
             Request::custom(name, work.on.as_deref(), Some(MAINTENANCE_LASTS))
+                .and_then(checked)
                 .map_err(|problem| format!("[maintenance.{name}]: {problem}"))
         };
         let faults = self.fault.iter().map(request);
@@ -187,7 +199,8 @@ impl Description {
 
     /// The parsed form of the `survives` field.
     pub fn survived(&self) -> Result<Vec<Request>, String> {
-        let requests = self.survives.iter().map(|text| text.parse());
+        let requests = self.survives.iter();
+        let requests = requests.map(|text| Request::parse_in(text, &[], &self.topology(0)));
         let requests: Result<_, String> = requests.collect();
         requests.map_err(|problem| format!("`survives`: {problem}"))
     }
@@ -209,6 +222,13 @@ impl Description {
         let known = self.workloads.iter().map(String::as_str);
         let unknown = named.iter().find(|name| !self.workloads.contains(name));
         unknown.map_or(Ok(()), |name| Err(names::missing("workload", name, known)))
+    }
+
+    fn check_role_named(&self, role: Option<&str>) -> Result<(), String> {
+        let running = self.layout.iter().filter(|it| !it.once);
+        let known = BTreeSet::from_iter(running.map(|it| &*it.role));
+        let unknown = role.filter(|role| !known.contains(role));
+        unknown.map_or(Ok(()), |role| Err(names::missing("role", role, known)))
     }
 
     /// Whether the target file defines a fault or maintenance of this name.
@@ -247,6 +267,13 @@ impl Description {
 
     /// Adds the custom workloads to `workloads`, and makes the paths of their programs absolute.
     pub(super) fn resolve_workloads(&mut self) -> Result<(), String> {
+        if self.client == ClientKind::Health {
+            let has_workloads = !(self.workloads.is_empty() && self.workload.is_empty());
+            if has_workloads || self.role.is_empty() || self.has_hosts() {
+                return Err("this target needs a `client`, such as client = \"resp\"".to_owned());
+            }
+            self.workloads.push(crate::plan::HEALTH.to_owned());
+        }
         for (name, workload) in &mut self.workload {
             let model = workload
                 .model
@@ -299,6 +326,10 @@ impl Description {
             check_name("maintenance", name, false)?;
             let named = self.check_workloads_named(&work.workloads);
             named.map_err(|problem| format!("[maintenance.{name}]: {problem}"))?;
+        }
+        for hook in &self.hook {
+            let named = self.check_role_named(hook.role.as_deref());
+            named.map_err(|problem| format!("[[hook]]: {problem}"))?;
         }
         self.custom_faults()?;
         self.survived()?;

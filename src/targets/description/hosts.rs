@@ -1,11 +1,13 @@
 //! The rules for target files whose `nodes` are existing hosts.
 
+use super::layout::NodeKind;
 use super::{Argv, ClientPlacement, Description, ProcessKind};
 use crate::faults::{FAMILIES, Scope};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, Setting};
 use crate::targets::template::Template;
 use crate::text::names;
+use crate::topology::node::NodeId;
 
 /// The fault families that work on existing hosts.
 const SUPPORTED: [&str; 6] = [
@@ -91,7 +93,15 @@ impl Description {
     /// Fails if the plan has a forbidden fault. An edited plan may have faults that its setting
     /// does not request.
     pub fn check_plan(&self, plan: &Plan) -> Result<(), String> {
-        if self.process.len() > 1 && plan.faults.iter().any(PlannedFault::is_at_start_up) {
+        if self.clients == ClientPlacement::Beside && plan.faults_clients() {
+            return Err(format!(
+                "the clients of {} run beside the nodes, so they have no links of their own",
+                self.name
+            ));
+        }
+        if self.has_several_processes_on_a_node()
+            && plan.faults.iter().any(PlannedFault::is_at_start_up)
+        {
             return Err(format!(
                 "target {} has several processes on a node, so it takes no faults at start-up",
                 self.name
@@ -121,9 +131,12 @@ impl Description {
 
     pub(super) fn check_hosts(&self) -> Result<(), String> {
         let require = |holds: bool, problem: &str| holds.then_some(()).ok_or(problem.to_owned());
+        let nodes = || NodeId::all(self.layout.len().max(1));
         if !self.has_hosts() {
             return require(
-                self.allow.is_empty() && self.shell.is_empty() && self.unit.is_none(),
+                self.allow.is_empty()
+                    && self.shell.is_empty()
+                    && nodes().all(|it| self.unit_of(it).is_none()),
                 "`allow`, `shell` and `unit` need a list of hosts, such as nodes = [\"db1\", \"db2\"]",
             );
         }
@@ -147,7 +160,7 @@ impl Description {
             .filter(|family| !self.defines(family))
             .try_for_each(|family| check_supported_on_hosts(family))?;
         require(
-            self.port != 0,
+            nodes().all(|node| self.port_of(node) != 0),
             "for existing hosts, set `port` to the port on which the store listens",
         )?;
         require(
@@ -168,8 +181,14 @@ impl Description {
         let only_starts =
             |process: &ProcessKind| process.templates().count() == process.command.len();
         require(
-            self.process.len() <= 1 && self.process.iter().all(only_starts),
+            !self.has_several_processes_on_a_node()
+                && self.all_processes().all(|(_, it)| only_starts(it)),
             "existing hosts take at most one [[process]], with only `command` and `user`",
+        )?;
+        require(
+            self.layout.iter().all(NodeKind::is_plain) && self.missing_links().is_empty(),
+            "existing hosts are already running; their roles cannot have `image`, `after`, `once`, \
+             `restart`, `networks`, `address` or `aliases`",
         )
     }
 }

@@ -18,7 +18,10 @@ pub struct NodeList {
 impl Description {
     /// Whether `text` has a placeholder that lists nodes.
     pub(super) fn lists_nodes(&self, text: &Template) -> bool {
-        text.names(&["peers", "others"]) || self.lists.keys().any(|name| text.names(&[name]))
+        let mut parts = self.parts_of_roles(text);
+        parts.any(|(_, part)| !["port", "nodes", "quorum"].contains(&part))
+            || text.names(&["peers", "others"])
+            || self.lists.keys().any(|name| text.names(&[name]))
     }
 
     pub(super) fn check_lists(&self, options: &[&str]) -> Result<(), String> {

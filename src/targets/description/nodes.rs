@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::text::typed::Whole;
 
 /// How many nodes a cluster has.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(from = "NodesForm")]
 pub struct Nodes {

@@ -67,6 +67,8 @@ pub enum Probe {
     Command(Argv),
     /// Ready when this text appears in the process's log.
     Log(Template),
+    /// Ready at once.
+    None,
 }
 
 /// A setup command. It is retried until it exits with status 0.
@@ -103,7 +105,7 @@ impl On {
 impl ProcessKind {
     pub(super) fn templates(&self) -> impl Iterator<Item = &Template> {
         let probe: &[Template] = match &self.ready {
-            None => &[],
+            None | Some(Probe::None) => &[],
             Some(Probe::Command(argv)) => argv,
             Some(Probe::Tcp(text) | Probe::Http(text) | Probe::Log(text)) => {
                 std::slice::from_ref(text)

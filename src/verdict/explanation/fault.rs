@@ -177,12 +177,13 @@ impl Context<'_> {
             .iter()
             .filter(|it| is_during(it, op));
         let is_write = op.steps.iter().all(|(_, answer)| answer == "ok");
-        (is_write && node != leader && !active.any(separates)).then_some(leader)
+        (is_write && node != leader && self.are_peers(node, leader) && !active.any(separates))
+            .then_some(leader)
     }
 
     fn stops(&self, window: &FaultWindow, node: Option<&str>) -> bool {
         self.record(window)
-            .is_some_and(|fault| contains(&fault.stopped, node))
+            .is_some_and(|fault| self.contains(&fault.stopped, node))
     }
 
     fn record(&self, window: &FaultWindow) -> Option<&FaultRecord> {
@@ -194,7 +195,7 @@ impl Context<'_> {
     /// Whether the fault is a partition that cut `node` off from the majority.
     fn isolates(&self, window: &FaultWindow, node: Option<&str>) -> bool {
         self.record(window).is_some_and(|fault| {
-            fault.family == "partition" && contains(&fault.minority_side, node)
+            fault.family == "partition" && self.contains(&fault.minority_side, node)
         })
     }
 
@@ -216,7 +217,10 @@ impl Context<'_> {
             .begin_ns
             .map_or(window.begin, |begin| begin.max(window.begin))
             .min(window.end.unwrap_or(i64::MAX));
-        match self.leader_at(then) {
+        match self
+            .leader_at(then)
+            .filter(|leader| self.are_peers(node, leader))
+        {
             Some(leader) if leader == node => {
                 format!("the leader {node} was cut off from the majority")
             }
@@ -245,7 +249,9 @@ impl Context<'_> {
         // Some partitions, such as rings, do not split the cluster into a majority and a minority.
         let has_sides = self
             .record(window)
-            .is_some_and(|it| it.family == "partition" && !it.minority_side.is_empty());
+            .filter(|it| it.family == "partition")
+            .and_then(|it| it.minority_side.first())
+            .is_some_and(|cut_off| self.are_peers(node, &self.topology.name(*cut_off)));
         let mut note = String::new();
         if is_active && has_sides && !self.isolates(window, Some(node)) {
             note += &format!(" {node} was on the majority side.");
@@ -267,10 +273,17 @@ impl Context<'_> {
         }
         Some(note)
     }
-}
 
-fn contains(nodes: &[NodeId], name: Option<&str>) -> bool {
-    nodes.iter().any(|node| Some(&*node.to_string()) == name)
+    fn contains(&self, nodes: &[NodeId], name: Option<&str>) -> bool {
+        let node = name.and_then(|name| self.topology.find(name));
+        node.is_some_and(|node| nodes.contains(&node))
+    }
+
+    /// Whether the nodes are in one role, so that one can lead the other.
+    fn are_peers(&self, a: &str, b: &str) -> bool {
+        let role = |name| self.topology.role_of(self.topology.find(name)?);
+        role(a) == role(b)
+    }
 }
 
 fn span(operation: &Operation) -> Option<(i64, i64)> {

@@ -82,6 +82,7 @@ fn explained_among(
         words: &Words::default(),
         statistics: &statistics,
         faults: &[record],
+        topology: Default::default(),
     };
     context
         .explain(&[finding], history.map(Result::unwrap))

@@ -18,8 +18,8 @@ use crate::targets::location::{Network, Pipes};
 use crate::topology::node::NodeId;
 
 pub struct Direct {
-    /// Parent of the per-node log directories.
-    pub logs: PathBuf,
+    /// The directory of each node.
+    pub logs: Vec<PathBuf>,
 }
 
 impl Network for Direct {
@@ -28,7 +28,7 @@ impl Network for Direct {
     }
 
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
-        let dir = self.logs.join(node.to_string());
+        let dir = self.logs[node.0].clone();
         let log = fs::create_dir_all(&dir)
             .and_then(|()| {
                 File::options()

@@ -74,7 +74,7 @@ impl Hosts {
         argv: &[Template],
         more_env: &[(&str, &str)],
     ) -> String {
-        let env = self.target.description.env.iter();
+        let env = self.target.description.env_of(node).into_iter();
         let env = env.map(|(name, value)| format!("{name}={}", self.render(node, value)));
         let env = env.chain(
             more_env
@@ -108,14 +108,17 @@ impl Hosts {
                 [&fault.begin, &fault.end].map(|argv| self.command_line(node, argv, &[]));
             let (output, pending) = self.host(node).begin(&begin, &end, self.lifetime, within)?;
             lock(&self.pending_ends).push((name.to_owned(), node, pending));
-            return output.success(node);
+            return output.success(&self.host(node).node_name);
         }
         let pending = lock(&self.pending_ends)
             .iter()
             .rfind(|(fault, on, _)| fault == name && *on == node)
             .cloned();
         let (.., pending) = pending.ok_or("has no `begin` to undo")?;
-        let printed = self.host(node).end(&pending, within)?.success(node)?;
+        let printed = self
+            .host(node)
+            .end(&pending, within)?
+            .success(&self.host(node).node_name)?;
         lock(&self.pending_ends).retain(|(.., end)| end.timer != pending.timer);
         Ok(printed)
     }
@@ -133,12 +136,16 @@ impl Hosts {
         self.hosts[node.0].stdout_of(output)
     }
 
-    /// Runs the command on every host. Does nothing if `argv` is empty.
+    /// Runs the command on every host that serves clients. Does nothing if `argv` is empty.
     pub(super) fn run_everywhere(&self, argv: &[Template]) -> Result<(), String> {
         if argv.is_empty() {
             return Ok(());
         }
-        on_each(&self.hosts, |host| self.output_of(host.node, argv, &[])).map(drop)
+        let servers = self.target.description.role_of(NodeId(0), self.hosts.len());
+        on_each(&self.hosts[servers], |host| {
+            self.output_of(host.node, argv, &[])
+        })
+        .map(drop)
     }
 
     /// The store's version on the first host.

@@ -23,6 +23,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 pub struct Host {
     pub node: NodeId,
     pub name: String,
+    /// The name of its node, such as `n1` or `db-1`.
+    pub node_name: String,
     opener: NodeCommand,
     definitions: String,
     /// Shells that are free for reuse. Concurrent commands each get their own shell, so that a slow
@@ -38,6 +40,7 @@ impl Host {
         Host {
             node,
             name: name.to_owned(),
+            node_name: node.to_string(),
             opener,
             definitions: format!("fb_functions={functions}; eval \"$fb_functions\""),
             idle: Mutex::default(),
@@ -107,7 +110,7 @@ impl Host {
 
 impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.name, self.node)
+        write!(f, "{} ({})", self.name, self.node_name)
     }
 }
 

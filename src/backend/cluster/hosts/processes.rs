@@ -102,6 +102,7 @@ impl Hosts {
             .map(|unit| format!(", {unit} stopped"))
             .unwrap_or_default();
         Ok(answer.split_once(' ').map(|(signal, processes)| {
+            let node = &host.node_name;
             format!("{node} exited after SIG{signal} (processes: {processes}, port closed{unit})")
         }))
     }
@@ -149,7 +150,7 @@ impl Hosts {
 
     /// The systemd service that runs the store.
     pub(super) fn unit(&self, node: NodeId) -> Option<String> {
-        let named = self.target.description.unit.as_ref();
+        let named = self.target.description.unit_of(node);
         let named = named.map(|unit| self.render(node, unit));
         named.or_else(|| self.surveys[node.0].unit.clone())
     }
@@ -159,7 +160,7 @@ impl Hosts {
         if let Some(unit) = self.unit(node) {
             return Ok(format!("systemctl start {}", quote(&unit)));
         }
-        let Some(process) = self.target.description.process.first() else {
+        let Some(process) = self.target.description.processes(node).first() else {
             return Err(format!(
                 "{}: faultbench would be unable to restart the store, because it is not the main \
                  process of a systemd service; set `unit`, add a [[process]] whose `command` \

@@ -35,6 +35,13 @@ impl Hosts {
     }
 
     async fn serves(&self, node: NodeId) -> Result<(), String> {
+        if !self.target.description.serves_clients(node) {
+            // This machine may have no route to the other roles.
+            let answer = self.host(node).ask("if fb_listens; then echo open; fi")?;
+            return (answer == "open")
+                .then_some(())
+                .ok_or("its port is closed".to_owned());
+        }
         let location = self.monitor(node);
         let prepare = async {
             let connected = location.dial_tcp(location.server()).await;

@@ -44,7 +44,7 @@ impl Hosts {
                 "is not an active service; correct `unit`",
             );
         }
-        for process in &self.target.description.process {
+        for process in self.target.description.processes(host.node) {
             let program = self.render(host.node, &process.command[0]);
             let test = if program.contains('/') { "test -x" } else { "command -v" };
             require(

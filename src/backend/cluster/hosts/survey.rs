@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::host::Host;
 use crate::faults::Scope;
 use crate::targets::description::Description;
+use crate::topology::node::NodeId;
 
 const SSH_PORT: u16 = 22;
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
@@ -61,8 +62,8 @@ impl Survey {
     }
 
     /// The first reason why the host cannot be tested, with a remedy.
-    pub fn problem(&self, description: &Description) -> Option<String> {
-        let port = description.port;
+    pub fn problem(&self, description: &Description, node: NodeId) -> Option<String> {
+        let port = description.port_of(node);
         let signals = description.allows_faults_on(Scope::Nodes);
         let is_needed = |tool: &&str| *tool != "nft" || description.allows_faults_on(Scope::Links);
         let has_pid = |pid: &str| self.pids().contains(&pid);
@@ -144,6 +145,10 @@ impl Survey {
         // Also try the address that the host's name resolves to. Behind NAT, it is not among the
         // addresses of the host's interfaces.
         candidates.extend(named.filter(|named| !candidates.contains(named)));
+        if !description.serves_clients(host.node) {
+            let none = || format!("{host}: the store listens on no IPv4 address of this host");
+            return candidates.first().copied().ok_or_else(none);
+        }
         let mut failures = String::new();
         for address in candidates {
             let server = SocketAddr::from((address, description.port));
@@ -259,7 +264,7 @@ mod tests {
                 "nodes = ['a']\nport = 1\nworkloads = ['set']\nclient = 'resp'\nallow = ['{allow}']"
             );
             let description = Description::parse(&file, "mine", "/".into()).unwrap();
-            Survey::parse(&format!("user 0\nsocket *:1\n{facts}")).problem(&description)
+            Survey::parse(&format!("user 0\nsocket *:1\n{facts}")).problem(&description, NodeId(0))
         };
         for (facts, expected) in [
             ("program docker-proxy\nprocess 7:1", "docker-proxy"),

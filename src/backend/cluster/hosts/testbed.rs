@@ -20,7 +20,7 @@ use crate::topology::node::NodeId;
 
 impl Testbed for Hosts {
     fn topology(&self) -> Topology {
-        Topology::of(self.hosts.len())
+        self.target.description.topology(self.hosts.len())
     }
 
     fn hooks<'a>(
@@ -118,7 +118,11 @@ impl Links for Hosts {
 
 impl Leaders for Hosts {
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        Box::pin(self.find_leader())
+        Box::pin(async { self.find_leader(&self.topology().leading()).await })
+    }
+
+    fn leader_of<'a>(&'a self, group: &'a Topology) -> BoxFuture<'a, Option<NodeId>> {
+        Box::pin(self.find_leader(group))
     }
 
     fn polled_every(&self) -> Option<Duration> {

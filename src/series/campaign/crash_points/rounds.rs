@@ -6,6 +6,7 @@ use crate::faults::trigger::{Event, LOAD, START_UP};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::space::{Draft, Load, Space};
 use crate::text::names::Name;
+use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
 
 /// The first round comes after the store has some data.
@@ -68,6 +69,8 @@ pub struct Rounds {
     /// Lacks the schedule.
     pub draft: Draft,
     pub crashes: Vec<Crash>,
+    /// The nodes that take turns to crash.
+    pub victims: Vec<NodeId>,
     during: String,
     cause: Cause,
     /// How long a trigger is armed.
@@ -94,7 +97,7 @@ fn cause(space: &Space, during: &str) -> Option<Cause> {
     let is_survived = || space.survived().iter().any(|it| it.family() == during);
     Some(match during {
         // With several steps, a restart in the middle would run them out of order.
-        START_UP if space.target.process.len() == 1 => Cause::StartUp,
+        START_UP if !space.target.has_several_processes_on_a_node() => Cause::StartUp,
         LOAD => Cause::Load,
         "kill" | "pause" => Cause::Outage,
         "replace" | "lose-disk" if is_survived() => Cause::Loss,
@@ -144,19 +147,26 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Stri
             300,
         );
     }
-    if nodes > 1 {
-        add(format!("pause:n{nodes}"), AWAY_MS, RECOVERY_MS_MIN);
-    }
-    // A trigger makes the run count file operations.
-    let recovery_ms = space.felt_ms();
-    add(
-        format!("kill:n{nodes} when write:* within {AWAY_MS}ms"),
-        AWAY_MS,
-        recovery_ms,
-    );
-    for request in space.survived().iter().filter(|_| nodes > 1) {
-        if cause(space, request.family()) == Some(Cause::Loss) {
-            add(format!("{}:n{nodes}", request.family()), recovery_ms, 500);
+    for group in space.target.topology(nodes).groups() {
+        let (last, has_peers) = (
+            group.nodes().next_back().unwrap_or(NodeId(0)),
+            group.size() > 1,
+        );
+        if has_peers {
+            add(format!("pause:{last}"), AWAY_MS, RECOVERY_MS_MIN);
+        }
+        // A trigger makes the run count file operations.
+        let recovery_ms = space.felt_ms();
+        add(
+            format!("kill:{last} when write:* within {AWAY_MS}ms"),
+            AWAY_MS,
+            recovery_ms,
+        );
+        for request in space.survived().iter().filter(|_| has_peers) {
+            let is_meant = request.may_hit(&group, last);
+            if is_meant && cause(space, request.family()) == Some(Cause::Loss) {
+                add(format!("{}:{last}", request.family()), recovery_ms, 500);
+            }
         }
     }
     Draft {
@@ -189,6 +199,7 @@ impl Rounds {
                 ..draft(workload, nodes, name)
             },
             crashes: Vec::new(),
+            victims: NodeId::all(nodes).collect(),
             during: during.to_owned(),
             cause,
             window_ms: match cause {
@@ -206,19 +217,19 @@ impl Rounds {
     }
 
     pub fn is_catch_up(&self) -> bool {
-        self.draft.nodes > 1 && matches!(self.cause, Cause::Outage | Cause::Loss)
+        self.victims.len() > 1 && matches!(self.cause, Cause::Outage | Cause::Loss)
     }
 
     /// In a cluster, the next round hits another node while this one recovers.
     fn round_ms(&self) -> u64 {
-        self.window_ms + self.recovery_ms / if self.draft.nodes == 1 { 1 } else { 2 }
+        self.window_ms + self.recovery_ms / if self.victims.len() == 1 { 1 } else { 2 }
     }
 
     /// The most crashes in one run.
     pub fn room(&self) -> usize {
         match self.cause {
             // Each node starts once.
-            Cause::StartUp => self.draft.nodes,
+            Cause::StartUp => self.victims.len(),
             _ => {
                 ((RUN_MS.max(6 * self.recovery_ms) / self.round_ms()) as usize).clamp(2, ROUNDS_MAX)
             }
@@ -256,7 +267,7 @@ impl Rounds {
             .map_or(0, |crash| usize::from(crash.node));
         let rounds = self.crashes.iter().enumerate();
         let schedule = rounds.flat_map(|(round, crash)| {
-            let node = format!("n{}", (first + round) % self.draft.nodes + 1);
+            let node = self.victims[(first + round) % self.victims.len()].to_string();
             self.round(
                 crash,
                 &node,

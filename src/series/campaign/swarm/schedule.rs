@@ -71,10 +71,14 @@ struct Kind {
 }
 
 impl Schedule<'_> {
+    fn topology(&self) -> Topology {
+        self.space.target.topology(self.draft.nodes)
+    }
+
     /// Adds an entry, unless it conflicts with the cluster or with the other entries.
     fn add(&mut self, entry: String) -> bool {
         let members = Members {
-            nodes: &Topology::of(self.draft.nodes),
+            nodes: &self.topology(),
             leaderless: self.space.target.is_leaderless(),
         };
         let custom = self.space.target.custom_faults().unwrap_or_default();
@@ -82,8 +86,8 @@ impl Schedule<'_> {
             .concat()
             .join(";");
         let load = Duration::from_millis(self.draft.length_ms);
-        let faults =
-            Script::parse(&text, &custom).and_then(|it| it.faults(members, load, Seed(self.seed)));
+        let faults = Script::parse_in(&text, &custom, members.nodes)
+            .and_then(|it| it.faults(members, load, Seed(self.seed)));
         if let Ok(faults) = &faults {
             self.families = faults
                 .iter()
@@ -175,6 +179,14 @@ impl Schedule<'_> {
             Some(Scope::Nodes) => &NODE_VICTIMS,
             Some(Scope::Links) => &LINK_VICTIMS,
         };
+        let borders = self.topology().borders();
+        if kind.scope == Some(Scope::Links) && !borders.is_empty() && rng.random_bool(0.5) {
+            return format!(
+                "{}:{}",
+                kind.request,
+                borders[rng.random_range(0..borders.len())]
+            );
+        }
         let has_elections = self.draft.nodes > 1 && !self.space.target.is_leaderless();
         if has_elections && !self.draft.schedule.is_empty() && rng.random_bool(0.15) {
             let hold = rng.random_range(0..200);
@@ -194,7 +206,15 @@ impl Schedule<'_> {
         kinds.retain(|kind| kind.scope == Some(Scope::Nodes) && kind.weight >= USUAL_WEIGHT);
         let mut firsts = vec!["partition", "partition", "partition", "pause", "kill"];
         firsts.retain(|family| self.space.allows(family));
-        let leader = if self.space.target.is_leaderless() { "one" } else { "leader" };
+        let topology = self.topology();
+        let roles = topology
+            .roles()
+            .iter()
+            .filter(|it| !it.once && it.nodes.len() > 1);
+        let role = Vec::from_iter(roles).choose(rng).copied();
+        let has_leader = role.map_or(!self.space.target.is_leaderless(), |it| it.has_leader);
+        let leader = if has_leader { "leader" } else { "one" };
+        let of = role.map(|it| format!("@{}", it.name)).unwrap_or_default();
         let mut at = FIRST_FAULT_MS;
         while at + 3 * felt <= self.draft.length_ms
             && let Some(first) = firsts.choose(rng)
@@ -211,11 +231,11 @@ impl Schedule<'_> {
             if self.space.allows("clock") && rng.random_bool(0.5) {
                 let skewed = if rng.random_bool(0.7) { leader } else { "minority" };
                 let at = at - SKEW_AHEAD_MS;
-                self.add(format!("clock:jump:{skewed} at {at}ms for {lasts}ms"));
+                self.add(format!("clock:jump:{skewed}{of} at {at}ms for {lasts}ms"));
             }
-            self.add(format!("{first}:{leader} at {at}ms for {lasts}ms"));
+            self.add(format!("{first}:{leader}{of} at {at}ms for {lasts}ms"));
             self.add(format!(
-                "{}:{victims} at {}ms for {brief}ms",
+                "{}:{victims}{of} at {}ms for {brief}ms",
                 second.request,
                 at + after
             ));
