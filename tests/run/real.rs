@@ -96,7 +96,12 @@ fn zookeeper_clients_reconnect() -> Outcome {
     if !Path::new("/usr/share/java/zookeeper.jar").exists() {
         return skip("zookeeper is not installed");
     }
-    let kill = ["--schedule", "kill:n2 at 2s for 1s", "--time-limit", "25s"];
+    // If n2 happens to lead, the others need more than this second to take over.
+    let kill = [
+        "--schedule=kill:n2 at 2s for 1s",
+        "--time-limit=25s",
+        "--allow-skips",
+    ];
     let run = lab.run(&args("zookeeper", "list-append", &kill));
     assert_eq!(run.code, Some(0), "{run}");
     assert!(!run.stdout.contains("a new client succeeded"), "{run}");

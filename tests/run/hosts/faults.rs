@@ -21,9 +21,9 @@ fn etcd_twice(reads: &str, code: i32) -> Outcome {
     let site = Site::new("etcd", "hosts; etcd_cluster")?;
     site.target(&[ETCD, NSENTER, "allow = ['partition']"]);
     let before = site.sh("state");
-    let args = format!(
-        "--with reads={reads} -c 18 --time-limit 12s --schedule 'partition on leader 9s at 1s'"
-    );
+    // With `--allow-skips`, the verdict does not depend on how soon etcd fails over.
+    let fault = "--schedule 'partition on leader 9s at 1s' --allow-skips";
+    let args = format!("--with reads={reads} -c 18 --time-limit 12s {fault}");
     let dropped = ["packets dropped, on 4 of 4 links"];
     observed(&site.run(code, &args), &dropped);
     site.expect(code, "faultbench replay store/latest");
