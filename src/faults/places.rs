@@ -71,7 +71,8 @@ impl Places {
 fn unknown(name: &str, topology: &Topology) -> Unresolved {
     let once = topology.roles().iter().filter(|role| role.once);
     let mut once = once.flat_map(|role| role.nodes.iter().chain([&role.name]));
-    match once.any(|it| it == name) {
+    let by_number = topology.find(name).and_then(|node| topology.role_of(node));
+    match once.any(|it| it == name) || by_number.is_some() {
         true => Unresolved::Invalid(format!("{name} has finished before the first fault")),
         false => Unresolved::Unknown(name.to_owned()),
     }

@@ -77,6 +77,8 @@ pub struct Description {
     /// A command that opens a root shell on `{host}`. Defaults to `ssh`.
     #[serde(default)]
     pub shell: Argv,
+    /// The container engine on this machine, if the existing hosts are its containers.
+    pub engine: Option<hosts::Engine>,
     /// The systemd service that runs the store on existing hosts. Detected by default.
     #[serde(default)]
     pub unit: Option<Template>,

@@ -126,6 +126,12 @@ pub const TARGETS: &[TargetKind] = &[
         driver: Some(tarantool::driver),
     },
     TargetKind {
+        name: "seaweedfs",
+        about: "SeaweedFS: a filer, three masters with a leader, and three volume servers",
+        description: include_str!("files/seaweedfs.toml"),
+        driver: None,
+    },
+    TargetKind {
         name: "patroni",
         about: "PostgreSQL with automatic failover by Patroni and etcd",
         description: include_str!("ready/patroni.toml"),

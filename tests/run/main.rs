@@ -39,6 +39,8 @@ mod real;
 #[cfg(target_os = "linux")]
 mod released;
 #[cfg(target_os = "linux")]
+mod roles;
+#[cfg(target_os = "linux")]
 mod saboteurs;
 #[cfg(target_os = "linux")]
 mod schema;
@@ -92,6 +94,7 @@ fn main() -> std::process::ExitCode {
         blame::TESTS,
         campaign::TESTS,
         maintenance::TESTS,
+        roles::TESTS,
         extending::TESTS,
         faults::TESTS,
         maelstrom::TESTS,

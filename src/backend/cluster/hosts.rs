@@ -6,6 +6,7 @@
 
 mod clients;
 mod commands;
+mod engine;
 mod host;
 mod links;
 mod processes;

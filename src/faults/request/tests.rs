@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::faults::selector::NodeSelector;
 use crate::seed::Seed;
+use crate::topology::Role;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -158,4 +160,79 @@ fn majority_side_requires_a_partition() {
     in_place.put(beside(&in_place, "partition:leader").unwrap(), 1000);
     let fault = beside(&in_place, "kill:majority-side").unwrap();
     assert_eq!(fault.to_string(), "kill the larger side of a partition");
+}
+
+/// The first faults that a request gives in a cluster with roles.
+fn among_roles(text: &str) -> Result<BTreeSet<String>, String> {
+    let nodes = &Topology::with_roles(&Role::examples());
+    let request = Request::parse_in(text, &[], nodes)?;
+    let stored = serde_json::to_string(&request).unwrap();
+    assert_eq!(serde_json::from_str::<Request>(&stored).unwrap(), request);
+    let leaderless = false;
+    let mut next = request.faults(Members { nodes, leaderless }, Seed(1).stream("test", 0))?;
+    let faults = (0..300).filter_map(|_| next(&InPlace::nothing(nodes)));
+    Ok(faults.map(|fault| fault.on.in_words(nodes)).collect())
+}
+
+#[test]
+fn roles_select_nodes_and_links() {
+    for (text, expected) in [
+        ("kill:cache", &["cache"][..]),
+        ("pause:db-2+app", &["db-2 app-1 app-2"]),
+        ("kill:leader", &["the leader of db"]),
+        ("power:minority@db", &["db-1", "db-2", "db-3"]),
+        ("kill:minority", &["db-1", "db-2", "db-3"]),
+        ("kill:all", &["app-1 app-2 cache db-1 db-2 db-3"]),
+        ("partition:app/cache", &["between app-1 app-2 and cache"]),
+        ("partition:one@cache", &["cache"]),
+        (
+            "partition:one@app",
+            &["between app-1 and app-2", "between app-2 and app-1"],
+        ),
+        ("delay=50ms:app>db-1", &["app-1>db-1 app-2>db-1"]),
+        ("reset:clients/app-1", &["between clients and app-1"]),
+    ] {
+        assert_eq!(
+            Vec::from_iter(among_roles(text).unwrap()),
+            expected,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_defaults_reach_every_role_and_the_links_between_roles() {
+    let kills = among_roles("kill").unwrap();
+    for expected in ["app-2", "cache", "db-1 db-3", "the leader of db"] {
+        assert!(kills.contains(expected), "{expected}: {kills:?}");
+    }
+    let cuts = among_roles("partition").unwrap();
+    for expected in [
+        "cache",
+        "between app-1 app-2 and db-1 db-2 db-3",
+        "the leader of db",
+    ] {
+        assert!(cuts.contains(expected), "{expected}: {cuts:?}");
+    }
+    assert!(kills.union(&cuts).all(|it| !it.contains("migrate")));
+}
+
+#[test]
+fn places_that_a_cluster_lacks_are_refused() {
+    for (text, expected) in [
+        ("kill:cash", "use a role (app, cache, db)"),
+        ("kill:one@cash", "use a role"),
+        ("kill:migrate", "has finished"),
+        ("kill:n7", "has finished"),
+        ("kill:n8", "last node"),
+        ("kill:leader@app", "`leader` command"),
+        ("kill:minority@app", "at least 3 nodes"),
+        ("kill:app/db", "no mode, selector or role"),
+        ("kill:clients", "only the links"),
+        ("partition:db/db-1", "in common"),
+        ("partition:cache>cache", "not a link"),
+    ] {
+        let problem = among_roles(text).expect_err(text);
+        assert!(problem.contains(expected), "{text}: {problem}");
+    }
 }

@@ -1,5 +1,7 @@
 //! The rules for target files whose `nodes` are existing hosts.
 
+use serde::Deserialize;
+
 use super::layout::NodeKind;
 use super::{Argv, ClientPlacement, Description, ProcessKind};
 use crate::faults::{FAMILIES, Scope};
@@ -34,6 +36,31 @@ const SSH: [&str; 8] = [
     r#"exec sh -c '[ "$(id -u)" = 0 ] && exec sh; exec sudo -n env "SSH_CONNECTION=$SSH_CONNECTION" sh'"#,
 ];
 
+/// The `shell` of a container, given the engine and its name. It enters only the network namespace,
+/// so the image needs no tools. For a stopped container, an empty namespace stands in.
+const ENTER: &str = r#"
+[ "$(id -u)" = 0 ] || sudo='sudo -n'
+pid=$($sudo "$0" inspect --type container -f '{{.State.Pid}}' "$1") || exit
+if [ "$pid" = 0 ]; then enter='unshare -n'; else enter="nsenter -t $pid -n"; fi
+exec $sudo $enter env "FB_CONTAINER=$1" sh"#;
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Engine {
+    Docker,
+    Podman,
+}
+
+impl Engine {
+    pub fn program(self) -> &'static str {
+        match self {
+            Engine::Docker => "docker",
+            Engine::Podman => "podman",
+        }
+    }
+}
+
 impl Description {
     /// Whether the cluster is already running on other hosts.
     pub fn has_hosts(&self) -> bool {
@@ -42,7 +69,10 @@ impl Description {
 
     /// The command that opens a root shell on `{host}`.
     pub fn shell_command(&self) -> Argv {
-        if self.shell.is_empty() {
+        if let Some(engine) = self.engine {
+            let words = ["sh", "-c", ENTER, engine.program(), "{host}"];
+            words.map(Template::of).into()
+        } else if self.shell.is_empty() {
             SSH.map(Template::of).into()
         } else {
             self.shell.clone()
@@ -132,6 +162,13 @@ impl Description {
     pub(super) fn check_hosts(&self) -> Result<(), String> {
         let require = |holds: bool, problem: &str| holds.then_some(()).ok_or(problem.to_owned());
         let nodes = || NodeId::all(self.layout.len().max(1));
+        let has_own_ways = !self.shell.is_empty()
+            || self.all_processes().next().is_some()
+            || nodes().any(|node| self.unit_of(node).is_some());
+        require(
+            self.engine.is_none() || self.has_hosts() && !has_own_ways,
+            "`engine` needs a list of containers in `nodes`, and replaces `shell`, `unit` and `command`",
+        )?;
         if !self.has_hosts() {
             return require(
                 self.allow.is_empty()

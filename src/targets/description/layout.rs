@@ -148,7 +148,9 @@ impl Description {
         if self.role.is_empty() {
             return match (&self.serves, self.nodes.max + self.nodes.default) {
                 (Some(_), _) => Err("`serves` needs [role.NAME] tables".to_owned()),
-                (_, 0) => Err("a target needs `nodes`, or [role.NAME] tables".to_owned()),
+                (_, 0) => {
+                    Err("a target needs `nodes`, such as nodes = 3, or [role.NAME] tables".into())
+                }
                 _ => Ok(()),
             };
         }

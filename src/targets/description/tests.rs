@@ -45,7 +45,7 @@ fn invalid_fields_are_reported() {
     assert!(problem("nodes = 3", "nodes = 3\nlists.ip.each = '{n}'").contains("unused name"));
     assert!(problem("{port}", "{prot}").contains("no placeholder {prot}"));
     assert!(problem("[\"register\"]", "[\"regster\"]").contains("no workload \"regster\""));
-    assert!(problem("nodes = 3", "nodes = 0").contains("`nodes` needs 1 <= min"));
+    assert!(problem("nodes = 3", "nodes = 0").contains("needs `nodes`"));
     assert!(problem("nodes = 3", "nodes = 3\nname = \"../up\"").contains("../up"));
     assert!(problem("nodes = 3", "nodes = 3\nready = 1").contains("unknown field `ready`"));
     assert!(problem("[\"store\", \"--listen\", \"{ip}:{port}\"]", "[]").contains("[[process]]"));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Mutex;
 
 use serde_json::{Value as Json, json};
@@ -22,6 +22,7 @@ pub fn main(args: &[String]) -> ! {
             let node = Program::start(log, n.parse::<usize>().unwrap() - 1, way, workload);
             server(&Mutex::new(node), address);
         }
+        ["proxy", address, to] => proxy(address, to),
         ["client", address] => client(address),
         ["maelstrom", log, way, workload] => maelstrom(|n| Program::start(log, n, way, workload)),
         other => panic!("unknown arguments {other:?}"),
@@ -107,6 +108,22 @@ fn server(node: &Mutex<Program>, address: &str) {
             scope.spawn(move || talk(&stream));
         }
     });
+}
+
+/// Forwards each connection to a server.
+fn proxy(address: &str, to: &str) {
+    for client in TcpListener::bind(address).unwrap().incoming().flatten() {
+        let Ok(server) = TcpStream::connect(to) else {
+            continue;
+        };
+        for (from, to) in [(&client, &server), (&server, &client)] {
+            let [mut from, mut to] = [from, to].map(|end| end.try_clone().unwrap());
+            std::thread::spawn(move || {
+                let _ = std::io::copy(&mut from, &mut to);
+                let _ = to.shutdown(Shutdown::Both);
+            });
+        }
+    }
 }
 
 fn client(address: &str) {

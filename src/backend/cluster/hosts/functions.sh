@@ -3,8 +3,9 @@
 # reused PID never receives a signal.
 
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
-# Containers may share a process table, so timers are named after their network namespace.
-fb_net=$(readlink /proc/self/ns/net | tr -dc 0-9)
+# Containers may share a process table, so timers are named after their network namespace. That of
+# an engine's container changes when it restarts, but its name does not.
+fb_net=${FB_CONTAINER:-$(readlink /proc/self/ns/net | tr -dc 0-9)}
 
 fb_fail() { echo "$*" >&2; exit 1; }
 
@@ -152,6 +153,25 @@ fb_down() {
     fb_disarm pause
     fb_wait 5 fb_gone "$@" ||
         fb_fail "port $fb_port is still open after SIGKILL; if systemd restarts the store, set \`unit\`"
+    echo "$fb_how" $#
+}
+
+# fb_stop_container SIGNAL SECONDS ENGINE NAME: like fb_down. A stop by the engine overrides the
+# container's restart policy.
+fb_stop_container() {
+    fb_how=$1 fb_seconds=$2 fb_engine=$3 fb_container=$4
+    set -- $(fb_store)
+    [ $# -gt 0 ] || return 0
+    fb_arm start "$fb_seconds" "$fb_engine start $fb_container"
+    if [ "$fb_how" = TERM ]; then
+        fb_continue "$@"
+        "$fb_engine" stop -t 8 "$fb_container" >/dev/null || exit
+        [ "$("$fb_engine" inspect -f '{{.State.ExitCode}}' "$fb_container")" != 137 ] || fb_how=KILL
+    else
+        "$fb_engine" kill "$fb_container" >/dev/null || exit
+    fi
+    fb_disarm pause
+    fb_wait 5 fb_gone "$@" || fb_fail "the store is still running after \`$fb_engine\` stopped it"
     echo "$fb_how" $#
 }
 

@@ -1,6 +1,7 @@
 //! Runs commands on one host. Every command and its answer go to the run's log.
 
 use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -30,6 +31,8 @@ pub struct Host {
     /// Shells that are free for reuse. Concurrent commands each get their own shell, so that a slow
     /// hook cannot delay a fault.
     idle: Mutex<Vec<Shell>>,
+    /// Counts the calls to [`Host::disconnect`]. A shell that was busy during one is not reused.
+    disconnects: AtomicU64,
     last_failure: Mutex<Option<(Instant, String)>>,
 }
 
@@ -44,6 +47,7 @@ impl Host {
             opener,
             definitions: format!("fb_functions={functions}; eval \"$fb_functions\""),
             idle: Mutex::default(),
+            disconnects: AtomicU64::new(0),
             last_failure: Mutex::default(),
         }
     }
@@ -58,9 +62,11 @@ impl Host {
         }
         tracing::debug!(host = self.name, script, "sent");
         let answer = block_in_place(|| {
+            let before = self.disconnects.load(Ordering::SeqCst);
             let mut shell = self.shell()?;
             let output = shell.run(script, within)?;
-            lock(&self.idle).push(shell);
+            let mut idle = lock(&self.idle);
+            idle.extend((self.disconnects.load(Ordering::SeqCst) == before).then_some(shell));
             Ok(output)
         });
         tracing::debug!(host = self.name, ?answer, "received");
@@ -95,7 +101,9 @@ impl Host {
 
     /// Closes the idle shells. The next command opens a new shell.
     pub fn disconnect(&self) {
-        lock(&self.idle).clear();
+        let mut idle = lock(&self.idle);
+        self.disconnects.fetch_add(1, Ordering::SeqCst);
+        idle.clear();
     }
 
     fn shell(&self) -> Result<Shell, String> {

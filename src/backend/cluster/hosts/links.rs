@@ -30,6 +30,12 @@ pub struct Table {
 }
 
 impl Table {
+    /// Notes that the host has lost its table. Returns whether the table had rules.
+    pub(super) fn forget_rules(&mut self) -> bool {
+        self.in_doubt = !self.installed.is_empty();
+        self.in_doubt
+    }
+
     fn total(&self, sender: NodeId) -> LinkCounters {
         let earlier = self.earlier.get(&sender).copied();
         earlier
@@ -69,7 +75,7 @@ impl Hosts {
         on_each(&self.hosts, |host| self.install_on(host, active)).map(drop)
     }
 
-    fn install_on(&self, host: &Host, active: &ActiveConditions) -> Result<(), String> {
+    pub(super) fn install_on(&self, host: &Host, active: &ActiveConditions) -> Result<(), String> {
         let incoming = active
             .all()
             .filter(|(link, on)| link.to == host.node && !on.are_none());

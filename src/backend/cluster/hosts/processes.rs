@@ -94,8 +94,13 @@ impl Hosts {
             self.lifetime.as_secs(),
             quote(unit.as_deref().unwrap_or_default()),
         );
-        let script = format!("fb_down {signal} {seconds} {start} {service}");
+        let script = self.stop_container(host, signal);
+        let is_container = script.is_some();
+        let script = script.unwrap_or(format!("fb_down {signal} {seconds} {start} {service}"));
         let answer = host.stdout_of(host.run(&script, DOWN_WITHIN)?)?;
+        if is_container {
+            host.disconnect();
+        }
         store.paused = false;
         store.incarnation += 1;
         let unit = unit
@@ -115,6 +120,9 @@ impl Hosts {
             let start = quote(&self.start_script(node, &store)?);
             self.end_outage(node, &format!("fb_up {start}"))?;
             store.down = false;
+            drop(store);
+            let entered = self.enter_again(&self.hosts[node.0]);
+            entered.inspect_err(|problem| self.doubt(problem.clone()))?;
         }
         Ok(())
     }
@@ -152,11 +160,16 @@ impl Hosts {
     pub(super) fn unit(&self, node: NodeId) -> Option<String> {
         let named = self.target.description.unit_of(node);
         let named = named.map(|unit| self.render(node, unit));
-        named.or_else(|| self.surveys[node.0].unit.clone())
+        let found = self.surveys[node.0].unit.clone();
+        named.or(found.filter(|_| self.target.description.engine.is_none()))
     }
 
     /// The command that starts the store, as an administrator would type it.
     pub(super) fn start_command(&self, node: NodeId) -> Result<String, String> {
+        if let Some(engine) = self.target.description.engine {
+            let name = quote(&self.hosts[node.0].name);
+            return Ok(format!("{} start {name}", engine.program()));
+        }
         if let Some(unit) = self.unit(node) {
             return Ok(format!("systemctl start {}", quote(&unit)));
         }
@@ -188,6 +201,7 @@ impl Hosts {
                 "systemctl reset-failed {}{dependents} 2>/dev/null; {start}{dependents} --no-block",
                 quote(&unit)
             ),
+            None if self.target.description.engine.is_some() => format!("{start} >/dev/null"),
             None => format!("fb_detach {start}"),
         })
     }

@@ -49,6 +49,7 @@ impl Testbed for Hosts {
         let mut active = lock(&self.conditions);
         active.lift_all();
         let links = self.install(&active);
+        drop(active);
         on_each(&self.hosts, |host| self.heal_store(host)).and(links)
     }
 

@@ -76,7 +76,7 @@ fn without_a_client_every_running_node_is_asked_for_its_health() {
 fn mistakes_are_reported() {
     for (text, by, expected) in [
         ("serves = 'web'", "", "set `serves`"),
-        ("serves = 'web'", "serves = 'wep'", "\"web\""),
+        ("serves = 'web'", "serves = 'wep'", "db, migrate, web"),
         ("serves = 'web'", "serves = 'migrate'", "keeps running"),
         ("serves = 'web'", "serves = 'web'\nnodes = 3", "into a role"),
         ("serves = 'web'", "serves = 'web'\nport = 81", "remove one"),

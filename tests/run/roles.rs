@@ -1,0 +1,202 @@
+//! Targets with roles. Two `app` nodes forward each connection to `db`, which holds the data.
+
+use std::fs;
+
+use serde_json::Value as Json;
+
+use crate::lab::{Ended, Lab};
+use crate::saboteurs::programs::FLAG;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    faults_hit_only_the_selected_roles_and_links,
+    a_finding_names_its_nodes_and_shrinks,
+    roles_start_in_order_and_only_health_is_checked,
+    a_failing_one_shot_is_not_live,
+    a_role_that_clients_do_not_call_must_recover,
+    a_crash_is_reported_although_the_node_restarts,
+];
+
+const STACK: &str = r#"
+serves = "app"
+workloads = ["set"]
+client.command = ["PROGRAM", "client", "{ip}:{port}"]
+options.way.default = "honest"
+recovery-deadline = "60s"
+
+[role.db]
+port = 7000
+command = ["PROGRAM", "server", "{data}/log", "{way}", "set", "2", "{ip}:{port}"]
+
+[role.app]
+nodes = 2
+port = 80
+after = "db"
+command = ["PROGRAM", "proxy", "{ip}:{port}", "{db.peers}"]
+
+[role.idle]
+command = ["sleep", "1000"]
+"#;
+
+fn lab(file: &str) -> Result<Lab, Skipped> {
+    let lab = Lab::new()?;
+    let program = format!("{:?}, {FLAG:?}", std::env::current_exe().unwrap());
+    fs::write(
+        lab.path("stack.toml"),
+        file.replace("\"PROGRAM\"", &program),
+    )
+    .unwrap();
+    Ok(lab)
+}
+
+fn run(lab: &Lab, code: i32, options: &[&str]) -> Ended {
+    let run = lab.run(&[&["--target=stack.toml"], options].concat());
+    assert_eq!(run.code, Some(code), "{run}");
+    run
+}
+
+/// Whether a call through the node began and succeeded while the first fault lasted.
+fn is_served_during_the_first_fault(history: &[Json], node: &str) -> bool {
+    let is_call = |op: &&Json| op["process"] != "nemesis";
+    let during = history
+        .iter()
+        .skip_while(is_call)
+        .skip(1)
+        .take_while(is_call);
+    let mut callers = Vec::new();
+    during.filter(|op| op["node"] == node).any(|op| {
+        callers.extend((op["type"] == "invoke").then_some(&op["process"]));
+        op["type"] == "ok" && callers.contains(&&op["process"])
+    })
+}
+
+fn faults_hit_only_the_selected_roles_and_links() -> Outcome {
+    let lab = lab(STACK)?;
+    let schedule = "--schedule=partition:app-1/db at 1s for 3s; partition:app/idle at 5s for 1s; \
+                    partition:clients/app-2 at 7s for 2s; kill:idle at 9s for 100ms";
+    let results = run(&lab, 0, &[schedule, "--time-limit=10s", "--op-timeout=20s"]).results();
+    let shown = |n: usize| {
+        let fault = &results["faults"][n];
+        format!("{}: {}", fault["what"], fault["evidence"])
+    };
+    for (n, what, evidence) in [
+        (0, "between app-1 and db", "dropped, on"),
+        (1, "between app-1 app-2 and idle", "probes dropped on all 4"),
+        (2, "between clients and app-2", "dropped, on"),
+        (3, "kill idle", "idle (pid"),
+    ] {
+        let shown = shown(n);
+        assert!(shown.contains(what) && shown.contains(evidence), "{shown}");
+    }
+    assert!(is_served_during_the_first_fault(
+        &lab.latest_history(),
+        "app-2"
+    ));
+    assert!(lab.latest().join("nodes/app-2/stderr.log").exists());
+    Ok(())
+}
+
+fn a_finding_names_its_nodes_and_shrinks() -> Outcome {
+    let lab = lab(STACK)?;
+    let faults = "--schedule=pause:idle at 100ms for 200ms; kill:db at 1s for 200ms";
+    let found = run(
+        &lab,
+        1,
+        &["--with=way=loses-the-tail", faults, "--time-limit=2s"],
+    );
+    assert!(
+        found.stdout.contains("app-") && !found.stdout.contains(" n1"),
+        "{found}"
+    );
+    let shrunk = lab.faultbench(&["shrink", "store/latest", "--time-limit=10s"]);
+    assert!(shrunk.stdout.contains("kill db"), "{shrunk}");
+    Ok(())
+}
+
+const SCRIPTS: &str = r#"
+recovery-deadline = "60s"
+
+[role.db]
+command = ["sh", "-c", "sleep 0.3; echo db >>{dir}/order; echo up; exec sleep 1000"]
+ready.log = "up"
+
+[role.migrate]
+once = true
+after = "db"
+command = ["sh", "-c", "sleep 0.3; echo migrate >>{dir}/order"]
+
+[role.web]
+after = { migrate = "finished" }
+command = ["sh", "-c", "echo $WHO >>{dir}/order; exec sleep 1000"]
+env.WHO = "{node}"
+"#;
+
+fn roles_start_in_order_and_only_health_is_checked() -> Outcome {
+    let lab = lab(SCRIPTS)?;
+    let run = run(
+        &lab,
+        0,
+        &["--schedule=kill:db at 500ms for 200ms", "--time-limit=1s"],
+    );
+    assert!(run.stdout.contains("That is all"), "{run}");
+    let order = fs::read_to_string(lab.path("order")).unwrap();
+    assert_eq!(order, "db\nmigrate\nweb\ndb\n");
+    Ok(())
+}
+
+fn a_failing_one_shot_is_not_live() -> Outcome {
+    let lab = lab(&SCRIPTS.replace("echo migrate", "echo no such table; exit 7; echo"))?;
+    let run = run(&lab, 3, &["--time-limit=1s"]);
+    let is_told = |text| run.stdout.contains(text);
+    assert!(
+        is_told("migrate exited") && is_told("no such table"),
+        "{run}"
+    );
+    assert_eq!(fs::read_to_string(lab.path("order")).unwrap(), "db\n");
+    Ok(())
+}
+
+fn a_role_that_clients_do_not_call_must_recover() -> Outcome {
+    let once = r#"["sh", "-c", "mkdir first && echo up; exec sleep 1000"]
+ready.log = "up""#;
+    let lab = lab(&STACK.replace(r#"["sleep", "1000"]"#, once))?;
+    let options = ["--schedule=kill:idle at 500ms for 200ms", "--time-limit=1s"];
+    let run = run(
+        &lab,
+        3,
+        &[&options[..], &["--recovery-deadline=8s"]].concat(),
+    );
+    assert!(
+        run.stdout.contains("idle did not become ready again"),
+        "{run}"
+    );
+    Ok(())
+}
+
+fn a_crash_is_reported_although_the_node_restarts() -> Outcome {
+    let file = r#"
+        [role.web]
+        restart = true
+        command = ["sh", "-c", """
+            mkdir first && exit 1
+            echo up
+            mkdir second || exec sleep 1000
+            until [ -e {dir}/crash ]; do sleep 0.1; done; exit 9"""]
+        ready.log = "up"
+        [[hook]]
+        when = "begin"
+        command = ["sh", "-c", "touch {dir}/crash; until grep -q second ../stderr.log; do sleep 0.1; done"]
+        [role.x]
+        command = ["sleep", "1000"]
+    "#;
+    let lab = lab(file)?;
+    let run = run(
+        &lab,
+        3,
+        &["--schedule=pause:x at 100ms for 100ms", "--time-limit=1s"],
+    );
+    let problems = &run.results()["verdict"]["liveness"]["problems"];
+    assert_eq!(problems.as_array().unwrap().len(), 1, "{run}");
+    assert!(problems[0].as_str().unwrap().contains("status: 9"), "{run}");
+    Ok(())
+}
