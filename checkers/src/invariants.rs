@@ -14,6 +14,7 @@ pub mod lock_safety;
 pub mod log_agreement;
 pub mod long_fork;
 pub mod monotonic;
+pub mod payments;
 pub mod sequential_keys;
 pub mod set;
 pub mod total_queue;

@@ -314,6 +314,9 @@ impl Description {
     }
 
     fn check_clients(&self) -> Result<(), String> {
+        if let ClientKind::Http(api) = &self.client {
+            api.check_workloads(&self.workloads)?;
+        }
         let moves = |name: &&String| {
             workload_named(name).is_some_and(|kind| (kind.build)().moves_sessions())
         };

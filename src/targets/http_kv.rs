@@ -8,7 +8,7 @@ use hyper::Method;
 use hyper::header::HeaderName;
 use serde_json::Value as Json;
 
-use super::description::http::{HttpApi, HttpOp};
+use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp};
 use super::http::{Answer, Http, HttpError};
 use super::json;
 use super::location::ClientLocation;
@@ -22,6 +22,8 @@ pub struct HttpClient {
     http: Http,
     node: Option<NodeId>,
     routes: BTreeMap<String, Route>,
+    /// The headers that name a call's arguments.
+    headers_per_call: Vec<(HeaderName, Template)>,
 }
 
 /// The request for one operation. Only per-call placeholders such as `{key}` remain unexpanded.
@@ -51,14 +53,19 @@ impl HttpClient {
         };
         let node = location.node_of(server);
         let mut http = Http::new(location, server);
-        for (name, value) in &api.headers {
+        let mut headers_per_call = Vec::new();
+        for (name, template) in &api.headers {
             let header = name
                 .parse::<HeaderName>()
                 .ok()
-                .zip(render(value).parse().ok());
+                .zip(render(template).parse().ok());
             let (name, value) =
                 header.ok_or_else(|| format!("the header {name:?} is not valid HTTP"))?;
-            http.headers.insert(name, value);
+            if template.names(&CALL_PLACEHOLDERS) {
+                headers_per_call.push((name, render(template).into()));
+            } else {
+                http.headers.insert(name, value);
+            }
         }
         let defaults = ["read", "write"].map(|f| (f.to_owned(), HttpOp::default()));
         let ops = defaults.into_iter().chain(api.ops.clone());
@@ -66,6 +73,7 @@ impl HttpClient {
         Ok(HttpClient {
             http,
             node,
+            headers_per_call,
             routes: routes.collect::<Result<_, _>>()?,
         })
     }
@@ -80,9 +88,14 @@ impl HttpClient {
                 _ => unsupported(call),
             };
         };
-        let path = route
-            .path
-            .render(|name| argument(call, name).map(|json| in_url(&json)));
+        let encoded = |name: &str| argument(call, name).map(|json| in_url(&json));
+        for (name, template) in &self.headers_per_call {
+            let Ok(value) = template.render(encoded).parse() else {
+                return Outcome::ClientBroken(format!("the header {name} is not valid HTTP"));
+            };
+            self.http.headers.insert(name, value);
+        }
+        let path = route.path.render(encoded);
         let body = route
             .body
             .render(|name| argument(call, name).map(|json| json.to_string()));

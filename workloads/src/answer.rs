@@ -40,6 +40,7 @@ impl Returns {
             | Call::Transfer { .. }
             | Call::Increment { .. }
             | Call::Inc { .. }
+            | Call::Pay { .. }
             | Call::Enqueue { .. }
             | Call::Release { .. } => Returns::Nothing,
             Call::ReadCounter | Call::Revision => Returns::Number,

@@ -72,6 +72,8 @@ pub enum Call {
     Rewind { key: i64, to: Past },
     /// Reads the revision of the whole store, which must not be stale.
     Revision,
+    /// Adds `amount` to an account, which is a register that is initially unset.
+    Pay { key: i64, amount: i64 },
 }
 
 /// A past revision. Only the client knows its number.
@@ -200,6 +202,7 @@ impl Call {
             Call::Broadcast { .. } => "broadcast",
             Call::OpenAccounts { .. } => "open",
             Call::Transfer { .. } => "transfer",
+            Call::Pay { .. } => "pay",
             Call::Txn { .. } => "txn",
             Call::Enqueue { .. } => "enqueue",
             Call::Dequeue => "dequeue",
@@ -231,6 +234,7 @@ impl Call {
             | Call::Write { key, .. }
             | Call::Cas { key, .. }
             | Call::Inc { key }
+            | Call::Pay { key, .. }
             | Call::Poll { key }
             | Call::Put { key, .. }
             | Call::Watch { key }
@@ -248,7 +252,7 @@ impl Call {
         match *self {
             Call::Txn { ref ops } => Value::List(ops.iter().map(|step| step.value(None)).collect()),
             Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
-            Call::Increment { by } => Value::Int(by),
+            Call::Increment { by } | Call::Pay { amount: by, .. } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
             Call::Write { value, .. } | Call::Put { value, .. } => Value::Int(value),
             Call::Cas { old, new, .. } => Value::List(vec![Value::Int(old), Value::Int(new)]),

@@ -22,6 +22,7 @@ impl Call {
             | Call::Write { key: number, .. }
             | Call::Cas { key: number, .. }
             | Call::Inc { key: number }
+            | Call::Pay { key: number, .. }
             | Call::Put { key: number, .. }
             | Call::Watch { key: number }
             | Call::Delete { key: number }

@@ -18,6 +18,7 @@ pub mod lock;
 pub mod maelstrom;
 pub mod monotonic;
 pub mod outcome;
+pub mod payments;
 pub mod queue;
 pub mod ranges;
 pub mod register;

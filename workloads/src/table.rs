@@ -3,7 +3,7 @@
 use crate::workload::WorkloadKind;
 use crate::{
     bank, breaker, counter, kv_mixed, last_write, leader_election, lock, maelstrom, monotonic,
-    queue, ranges, register, sessions, set, transactions, unique_ids, watch,
+    payments, queue, ranges, register, sessions, set, transactions, unique_ids, watch,
 };
 
 pub const WORKLOADS: &[WorkloadKind] = &[
@@ -56,6 +56,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "monotonic",
         about: "increments registers and reads them; a client's reads never go backward",
         build: || Box::new(monotonic::Growing),
+    },
+    WorkloadKind {
+        name: "payments",
+        about: "pays into accounts and reads balances; a retried payment is applied only once",
+        build: || Box::new(payments::Payments),
     },
     WorkloadKind {
         name: "queue",

@@ -234,12 +234,13 @@ fn versioned(seen: &Sample<'_>) -> Option<Detected> {
 
 /// Detects a model by a distinctive function.
 fn by_function(seen: &Sample<'_>) -> Option<Detected> {
-    const DISTINCTIVE: [(&str, &str); 21] = [
+    const DISTINCTIVE: [(&str, &str); 22] = [
         ("echo", "echo"),
         ("generate", "unique-ids"),
         ("inspect", "leader-per-term"),
         ("transfer", "bank"),
         ("open", "bank"),
+        ("pay", "payments"),
         ("breaker", "breaker"),
         ("watch", "watch"),
         ("poll", "kafka"),

@@ -8,7 +8,7 @@ use crate::check::{Check, Checker, Params, keys};
 use crate::consistency::{self, Model as Consistency};
 use crate::invariants::{
     bank, breaker, comments, counter_bounds, dirty_reads, echo, etcd, g2, kafka, leader_per_term,
-    lock_safety, log_agreement, long_fork, monotonic, sequential_keys, set, total_queue,
+    lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys, set, total_queue,
     unique_ids, watch,
 };
 use crate::linearizable::Linearizable;
@@ -333,6 +333,14 @@ pub static MODELS: &[ModelKind] = &[
         functions: counter_bounds::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<counter_bounds::CounterBounds>::default(),
+    },
+    ModelKind {
+        name: "payments",
+        aliases: &[],
+        about: "accounts: each payment is applied exactly once",
+        functions: payments::FUNCTIONS,
+        judged: Judged::Invariant,
+        build: |_| Box::<payments::Payments>::default(),
     },
     ModelKind {
         name: "unique-ids",

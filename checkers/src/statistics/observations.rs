@@ -19,6 +19,7 @@ const UPDATES: &[&str] = &[
     "delete",
     "enqueue",
     "inc",
+    "pay",
     "increment",
     "insert",
     "open",

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use crate::targets::template::Template;
+use crate::text::names;
 
 /// The placeholders that are filled in for each call.
 pub const CALL_PLACEHOLDERS: [&str; 4] = ["key", "value", "old", "new"];
@@ -20,6 +21,9 @@ pub struct HttpApi {
     /// The request for each operation, by name. `read` and `write` have defaults.
     #[serde(default)]
     pub ops: BTreeMap<String, HttpOp>,
+    /// Requests that replace those of `ops` in one workload, by workload and operation.
+    #[serde(default, rename = "for")]
+    pub by_workload: BTreeMap<String, BTreeMap<String, HttpOp>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
@@ -41,10 +45,25 @@ pub struct HttpOp {
 }
 
 impl HttpApi {
+    /// Makes `ops` hold the requests of this workload.
+    pub fn choose(&mut self, workload: &str) {
+        self.ops
+            .extend(self.by_workload.remove(workload).unwrap_or_default());
+    }
+
+    pub(super) fn check_workloads(&self, known: &[String]) -> Result<(), String> {
+        let unknown = self.by_workload.keys().find(|name| !known.contains(name));
+        unknown.map_or(Ok(()), |name| {
+            let missing = names::missing("workload", name, known.iter().map(String::as_str));
+            Err(format!("[client.http.for]: {missing}"))
+        })
+    }
+
     pub(super) fn templates(&self) -> impl Iterator<Item = &Template> {
         let ops = self
             .ops
             .values()
+            .chain(self.by_workload.values().flat_map(BTreeMap::values))
             .flat_map(|op| op.path.iter().chain(&op.body));
         [&self.url]
             .into_iter()

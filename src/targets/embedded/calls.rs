@@ -22,6 +22,7 @@ pub(super) fn operation(call: &Call) -> Option<Op> {
         Call::Write { key, value } => Op::Write { key, value },
         Call::Cas { key, old, new } => Op::Cas { key, old, new },
         Call::Inc { key } => Op::Add { key, amount: 1 },
+        Call::Pay { key, amount } => Op::Add { key, amount },
         Call::Increment { by } => Op::Add {
             key: THE_COUNTER,
             amount: by,
@@ -90,7 +91,7 @@ fn fits(call: &Call, value: &protocol::Value) -> bool {
         }
         (Call::Read { .. } | Call::ReadCounter, Result::Register(_))
         | (Call::Generate, Result::Register(Some(_)))
-        | (Call::Inc { .. } | Call::Increment { .. }, Result::Register(_))
+        | (Call::Inc { .. } | Call::Increment { .. } | Call::Pay { .. }, Result::Register(_))
         | (Call::ReadSet, Result::Set(_) | Result::List(_))
         | (Call::ReadAccounts { .. }, Result::Accounts(_))
         | (Call::Inspect | Call::Breaker, Result::Status(_)) => true,

@@ -92,6 +92,12 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
             redis.ask(&[&"INCRBY", &key(redis, "counter"), by]).await?;
             None
         }
+        Call::Pay { key, amount } => {
+            redis
+                .ask(&[&"INCRBY", &register(redis, *key), amount])
+                .await?;
+            None
+        }
         Call::ReadCounter => {
             let read = redis.ask(&[&"GET", &key(redis, "counter")]).await?.int()?;
             number(Some(read.unwrap_or(0)))

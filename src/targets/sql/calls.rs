@@ -44,6 +44,7 @@ impl Calls<'_> {
             }
             Call::Increment { by } => self.increment(COUNTER, by).await.and(done),
             Call::Inc { key } => self.increment(key, 1).await.and(done),
+            Call::Pay { key, amount } => self.increment(key, amount).await.and(done),
             Call::Add { element } | Call::Broadcast { element } | Call::Enqueue { element } => {
                 let insert = format!("INSERT INTO {elements} VALUES ({element})");
                 self.run(&insert).await.and(done)

@@ -63,7 +63,7 @@ impl Objects {
             ("cas", _) if *object == value[0] => *object = value[1].clone(),
             ("add" | "broadcast", "set") if items(object).contains(value) => {}
             ("add" | "broadcast", "set") | ("enqueue", _) => drop(push(object, value)),
-            ("add" | "inc", _) => drop(add(object, value.as_i64().unwrap_or(1))),
+            ("add" | "inc" | "pay", _) => drop(add(object, value.as_i64().unwrap_or(1))),
             ("generate", _) => return Some(add(object, 1)),
             ("dequeue", _) => {
                 let queue = object.as_array_mut().filter(|queue| !queue.is_empty());

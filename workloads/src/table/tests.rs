@@ -90,7 +90,7 @@ fn transfers_join_two_different_existing_accounts() {
 /// The `(key, value)` pairs that a call writes. Empty for calls whose values may repeat.
 fn written(call: &Call) -> Vec<(i64, i64)> {
     match call {
-        Call::Write { key, value } => vec![(*key, *value)],
+        Call::Write { key, value } | Call::Pay { key, amount: value } => vec![(*key, *value)],
         Call::Cas { key, new, .. } => vec![(*key, *new)],
         Call::Add { element } | Call::Broadcast { element } | Call::Enqueue { element } => {
             vec![(0, *element)]
