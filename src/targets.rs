@@ -5,6 +5,7 @@
 
 pub mod access;
 mod built_in_client;
+pub mod compose;
 pub mod description;
 mod drained;
 mod driver;
@@ -104,8 +105,9 @@ pub fn describe(name: &str) -> Result<Description, String> {
     if let Some(kind) = built_in(name) {
         return kind.describe();
     }
-    if name.contains('/') || Path::new(name).extension().is_some_and(|e| e == "toml") {
-        let path = Path::new(name);
+    let path = Path::new(name);
+    let is_toml = path.extension().is_some_and(|e| e == "toml");
+    if name.contains('/') || is_toml || compose::is_compose_file(path) {
         let mut description = Description::from_file(path)?;
         built_in_client::complete(&mut description)
             .map_err(|problem| format!("{name}: {problem}"))?;
@@ -144,6 +146,9 @@ fn described(setting: &Setting) -> Result<Description, String> {
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.moves_sessions() {
         description.clients = ClientPlacement::Moving;
+    }
+    if let ClientKind::Http(api) = &mut description.client {
+        api.choose(&setting.workload);
     }
     #[cfg(can_run)]
     if is_built_in(&setting.target) && matches!(description.client, ClientKind::Command(_)) {

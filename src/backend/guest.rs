@@ -179,11 +179,15 @@ impl Kernel {
         fs::create_dir_all(&exchange)?;
         let inherited = |name: &&str| Some((name.to_string(), env::var(name).ok()?));
         let path = search_path::normalized(&env::var_os("PATH").unwrap_or_default());
-        let env = INHERITED.iter().filter_map(inherited);
+        let target = crate::targets::build(&plan.setting)?;
+        // The guest reads the compose file again, and must get the same result.
+        let composed = target.description.composed.iter();
+        let env = composed.flat_map(|compose| compose.environment.clone());
+        let env = env.chain(INHERITED.iter().filter_map(inherited));
         let job = Job {
             program: env::current_exe()?,
             env: env.chain([("PATH".to_owned(), path)]).collect(),
-            found: crate::targets::build(&plan.setting)?.found_programs(),
+            found: target.found_programs(),
             keep_data: options.keep_data,
             capture: options.capture,
         };

@@ -54,9 +54,8 @@ Examples:
 
 The worst finding sets the exit code, as for `run`.")]
 pub struct CampaignArgs {
-    /// The system under test: a name from `faultbench list targets`, or the path of a target file
-    #[arg(value_name = "NAME|FILE", value_parser = targets::typed)]
-    target: String,
+    #[command(flatten)]
+    target: super::options::TargetArgument,
 
     /// Time for the whole campaign, including shrinking
     #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::text::duration::parse)]
@@ -250,7 +249,7 @@ impl CampaignArgs {
 
     /// The arguments that all runs share.
     fn common(&self, target: &Description) -> Vec<String> {
-        let mut common = vec![format!("--target={}", self.target)];
+        let mut common = vec![format!("--target={}", self.target.name())];
         common.extend(self.with.iter().map(|pair| format!("--with={pair}")));
         common.extend(self.binary.iter().map(|pair| format!("--binary={pair}")));
         common.extend(self.more.iter().cloned());
@@ -263,7 +262,7 @@ impl CampaignArgs {
 
     /// Plans the single faults that the target supports. Fails if there are none.
     fn campaign(&self) -> Result<(Campaign, Space), Failure> {
-        let target = targets::describe(&self.target).map_err(Failure::usage)?;
+        let target = targets::describe(self.target.name()).map_err(Failure::usage)?;
         let common = self.common(&target);
         let given = spec(&common)?;
         let fixed = Vec::from_iter(given.options.keys().map(String::as_str));

@@ -1,7 +1,10 @@
-//! `faultbench new`: writes the skeleton of a client program.
+//! `faultbench new`: writes a target file, or the skeleton of a client program.
+
+mod images;
+mod target;
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 
@@ -9,7 +12,7 @@ use super::{CommandResult, Failure};
 use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
 use crate::verdict::Exit;
 
-/// Write the skeleton of a client program
+/// Write a target file, or the skeleton of a client program
 #[derive(Args)]
 pub struct NewArgs {
     #[command(subcommand)]
@@ -18,6 +21,8 @@ pub struct NewArgs {
 
 #[derive(Subcommand)]
 enum Starter {
+    /// Write a commented target file, from a compose file if there is one
+    Target(target::TargetArgs),
     /// Write the skeleton of a client program, for you to fill in with code that calls your store
     Client {
         /// The client's language
@@ -37,7 +42,13 @@ enum Language {
 }
 
 pub fn main(args: &NewArgs) -> CommandResult {
-    let Starter::Client { lang, dir } = &args.starter;
+    match &args.starter {
+        Starter::Target(args) => target::main(args),
+        Starter::Client { lang, dir } => client(*lang, dir),
+    }
+}
+
+fn client(lang: Language, dir: &Path) -> CommandResult {
     let files = match lang {
         Language::Python => PYTHON_SKELETON,
         Language::Go => GO_SKELETON,

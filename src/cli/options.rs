@@ -31,7 +31,8 @@ pub struct PlanOptions {
     workload: Option<String>,
 
     /// The system under test: a name from `faultbench list targets`, or the path of a target file
-    #[arg(long, short, default_value = "raft", value_name = "NAME|FILE",
+    /// or compose file
+    #[arg(long, short, visible_alias = "compose", default_value = "raft", value_name = "NAME|FILE",
           value_parser = targets::typed)]
     target: String,
 
@@ -100,6 +101,29 @@ pub struct PlanOptions {
 
     #[command(flatten)]
     virtual_time: VirtualOptions,
+}
+
+/// The target of a command that takes it as its argument.
+#[cfg(can_run)]
+#[derive(Args, Clone)]
+#[group(required = true, multiple = false)]
+pub struct TargetArgument {
+    /// The system under test: a name from `faultbench list targets`, or the path of a target file
+    /// or compose file
+    #[arg(value_name = "NAME|FILE", value_parser = targets::typed)]
+    target: Option<String>,
+
+    /// The same as giving the compose file as the argument
+    #[arg(long, value_name = "FILE")]
+    compose: Option<String>,
+}
+
+#[cfg(can_run)]
+impl TargetArgument {
+    pub fn name(&self) -> &str {
+        let given = self.target.as_ref().or(self.compose.as_ref());
+        given.map_or("", String::as_str)
+    }
 }
 
 #[derive(Args, Clone, Copy)]

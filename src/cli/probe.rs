@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use clap::Args;
 
-use super::options::{TargetOptions, fresh_seed};
+use super::options::{TargetArgument, TargetOptions, fresh_seed};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::backend::cluster::hosts::Hosts;
@@ -24,14 +24,14 @@ use crate::verdict::Exit;
 Examples:
   faultbench probe ./mystore.toml
   faultbench probe ./mystore.toml --workload register --op-timeout 5s
+  faultbench probe compose.yaml
   faultbench probe etcd --json
 
 Exit codes: 0 all responses were correct, 1 responses contradict each other, 3 the store did not
 serve, 4 no operation succeeded, 254 usage error, 255 the client does not work.")]
 pub struct ProbeArgs {
-    /// The system under test: a name from `faultbench list targets`, or the path of a target file
-    #[arg(value_name = "NAME|FILE")]
-    target: String,
+    #[command(flatten)]
+    target: TargetArgument,
 
     /// Probe only this workload [default: all that the target supports]
     #[arg(long, short, value_parser = super::typed::workload())]
@@ -49,7 +49,11 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         args.output.options(|| Box::new(Silent)),
         &args.output.series,
     );
-    let plans = plans(args)?;
+    let description = targets::describe(args.target.name()).map_err(Failure::usage)?;
+    if !output.json {
+        out!("{}", report::probe::roles(&description));
+    }
+    let plans = plans(args, description.workloads)?;
     let mut series = output.start(&plans, options)?;
     if let Some(plan) = plans
         .first()
@@ -83,16 +87,15 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     Ok(ending.exit(worst))
 }
 
-fn plans(args: &ProbeArgs) -> Result<Vec<Plan>, Failure> {
-    let description = targets::describe(&args.target).map_err(Failure::usage)?;
+fn plans(args: &ProbeArgs, supported: Vec<String>) -> Result<Vec<Plan>, Failure> {
     let workloads = match &args.workload {
         Some(workload) => vec![workload.clone()],
-        None => description.workloads,
+        None => supported,
     };
     let plan = |workload: String| {
         let setting = args
             .run
-            .spec(&args.target, Some(workload))
+            .spec(args.target.name(), Some(workload))
             .setting(fresh_seed())?;
         probe::plan(setting).map_err(Failure::usage)
     };

@@ -1,9 +1,11 @@
 //! The options of every command that runs plans.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
+use parking_lot::Mutex;
 
 use super::Failure;
 use super::store_dir::StoreDir;
@@ -12,6 +14,7 @@ use crate::host::fabric::{Backend, FabricChoice};
 use crate::plan::Plan;
 use crate::report::html;
 use crate::series::{JOBS_MAX, Series};
+use crate::targets;
 use crate::verdict::analysis::Limits;
 
 /// The options that apply to every backend.
@@ -117,10 +120,24 @@ impl SeriesOptions {
         options: Options,
         jobs: Option<usize>,
     ) -> Result<Series, Failure> {
+        warn_of_compose_files(like);
         let mut series = Series::start(like, options, jobs)?;
         series.publish =
             |dir, results| html::write_run_page(dir, results).map_err(|error| error.to_string());
         Ok(series)
+    }
+}
+
+/// Says once what was not taken from each compose file.
+fn warn_of_compose_files(plans: &[Plan]) {
+    static SEEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let names = plans.iter().map(|plan| &plan.setting.target);
+    let new = names.filter(|name| SEEN.lock().insert((*name).clone()));
+    for compose in new.filter_map(|name| targets::describe(name).ok()?.composed) {
+        let file = compose.file.file_name().unwrap_or_default().display();
+        for warning in &compose.warnings {
+            errln!("warning: {file}: {warning}");
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The terminal output of `faultbench probe`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use serde_json::Value as Json;
@@ -8,6 +9,9 @@ use super::layout::field;
 use super::style::{DIM, DOUBT};
 use super::text::{problems, word};
 use crate::series::probe::Probed;
+use crate::targets::description::Description;
+use crate::targets::description::layout::NodeKind;
+use crate::targets::description::role::Stage;
 use crate::verdict::{Exit, Verdict};
 
 /// Longer answers are truncated, except with `--json`.
@@ -39,4 +43,61 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
         field(&mut out, "run", &probed.dir);
     }
     out
+}
+
+/// Lists the nodes of a target with roles, in an order in which they can start.
+pub fn roles(description: &Description) -> String {
+    let layout = &description.layout;
+    // Each pass settles the depth of at least one more node.
+    let mut depths = vec![0; layout.len()];
+    for (node, kind) in layout.iter().flat_map(|_| layout.iter().enumerate()) {
+        let awaited = kind.after.iter().map(|(other, _)| depths[other.0] + 1);
+        depths[node] = awaited.max().unwrap_or(0);
+    }
+    let mut nodes = Vec::from_iter(layout.iter().zip(depths));
+    nodes.sort_by_key(|(_, depth)| *depth);
+    let heading = ["node", "role", "runs", ""].map(str::to_owned);
+    let rows = nodes.iter().map(|(kind, _)| row(description, kind));
+    let rows = Vec::from_iter([heading].into_iter().chain(rows));
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
+    let [a, b, c] = [0, 1, 2].map(|column| width(column).unwrap_or(0));
+    let line = |[node, role, runs, notes]: &[String; 4]| {
+        let line = format!("  {node:a$}  {role:b$}  {runs:c$}  {notes}");
+        format!("{}\n", line.trim_end())
+    };
+    match layout.is_empty() {
+        true => String::new(),
+        false => format!("roles\n{}", String::from_iter(rows.iter().map(line))),
+    }
+}
+
+fn row(description: &Description, kind: &NodeKind) -> [String; 4] {
+    let programs = kind.processes.iter().filter_map(|it| it.command.first());
+    let runs = match &kind.container {
+        Some(container) => vec![&container.image],
+        None => programs.collect(),
+    };
+    let runs = Vec::from_iter(runs.iter().map(|text| text.render(|_| None)));
+    let mut notes = Vec::new();
+    if description.serves.as_ref() == Some(&kind.role) {
+        notes.push("serves clients".to_owned());
+    }
+    notes.extend(kind.once.then(|| "runs once".to_owned()));
+    notes.extend(kind.restart.then(|| "restarts".to_owned()));
+    for (stage, word) in [
+        (Stage::Started, "started"),
+        (Stage::Ready, "ready"),
+        (Stage::Finished, "finished"),
+    ] {
+        let awaited = kind.after.iter().filter(|(_, other)| *other == stage);
+        let names = Vec::from_iter(awaited.map(|(node, _)| &*description.layout[node.0].name));
+        let names = names.join(", ");
+        notes.extend((!names.is_empty()).then(|| format!("after {names} {word}")));
+    }
+    if BTreeSet::from_iter(description.layout.iter().flat_map(|it| &it.networks)).len() > 1 {
+        notes.push(format!("on {}", kind.networks.join(", ")));
+    }
+    notes.extend(kind.address.map(|address| format!("at {address}")));
+    let (name, role) = (kind.name.clone(), kind.role.clone());
+    [name, role, runs.join(", "), notes.join("; ")]
 }

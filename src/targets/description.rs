@@ -4,6 +4,7 @@
 
 mod caveat;
 mod client;
+mod composed;
 pub mod container;
 mod custom;
 mod hosts;
@@ -33,6 +34,7 @@ use faultbench_workloads::custom::CustomWorkload;
 use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
 
+use super::compose::{self, Compose};
 use super::template::Template;
 pub use crate::compat::description::*;
 use crate::faults::testbed::Moment;
@@ -65,6 +67,13 @@ pub struct Description {
     /// The groups of nodes that do the same job, if the nodes are not all alike.
     #[serde(default)]
     pub role: BTreeMap<String, role::RoleTable>,
+    /// A compose file whose services become roles.
+    #[serde(default, deserialize_with = "composed::path_or_table")]
+    #[cfg_attr(feature = "schemas", schemars(with = "Option<composed::ComposeForm>"))]
+    pub compose: Option<compose::Source>,
+    /// What was read from the compose file.
+    #[serde(skip)]
+    pub composed: Option<Compose>,
     /// The role that clients call.
     pub serves: Option<String>,
     /// Each node of the roles. Empty without roles.
@@ -219,6 +228,9 @@ impl Description {
     /// Reads and validates a target file.
     pub fn from_file(path: &Path) -> Result<Description, String> {
         let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+        if compose::is_compose_file(path) {
+            return Description::of_compose_file(path).map_err(|error| named(&error));
+        }
         let length = fs::metadata(path)
             .map_err(|e| named(&format!("cannot open it: {e}")))?
             .len();
@@ -239,22 +251,27 @@ impl Description {
     pub fn parse(text: &str, name: &str, dir: PathBuf) -> Result<Description, String> {
         let mut description: Description =
             toml::from_str(text).map_err(|error| error.to_string())?;
-        if description.name.is_empty() {
-            description.name = name.to_owned();
+        description.expand_compose(text, &dir)?;
+        description.completed(name, dir)
+    }
+
+    fn completed(mut self, name: &str, dir: PathBuf) -> Result<Description, String> {
+        if self.name.is_empty() {
+            self.name = name.to_owned();
         }
-        description.dir = dir;
+        self.dir = dir;
         let workloads = || WORKLOADS.iter().map(|workload| workload.name);
-        for typed in &mut description.workloads {
+        for typed in &mut self.workloads {
             *typed = names::find(typed, workloads()).unwrap_or(typed).to_owned();
         }
-        for typed in &mut description.assume {
+        for typed in &mut self.assume {
             let known = Assume::NAMES;
             *typed = names::find(typed, known).unwrap_or(typed).to_owned();
         }
-        description.lay_out()?;
-        description.resolve_workloads()?;
-        description.check()?;
-        Ok(description)
+        self.lay_out()?;
+        self.resolve_workloads()?;
+        self.check()?;
+        Ok(self)
     }
 
     fn check(&self) -> Result<(), String> {

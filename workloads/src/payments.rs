@@ -47,6 +47,10 @@ impl Workload for Payments {
         (0..=last as i64).map(|key| Call::Read { key }).collect()
     }
 
+    fn final_updates(&self, n: u64) -> Vec<Call> {
+        self.examples().into_iter().map(|it| it.fresh(n)).collect()
+    }
+
     fn probe(&self) -> Call {
         Call::Read { key: 0 }
     }
