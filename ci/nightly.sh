@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds properties tests packages selftest databases probes kubernetes slurm)
+checks=(builds properties tests packages selftest databases probes engine kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -96,12 +96,25 @@ check_probes() {
     else
         echo "SKIPPED: MongoDB is not available from conda-forge"
     fi
+    if install_from_conda seaweedfs seaweedfs curl; then
+        PATH=$PWD/target/seaweedfs/bin:$PATH faultbench probe seaweedfs
+    else
+        echo "SKIPPED: SeaweedFS is not available from conda-forge"
+    fi
     if install_from_conda rabbitmq 'rabbitmq-server>=4'; then
         local server=$PWD/target/rabbitmq/lib/rabbitmq/sbin/rabbitmq-server
         PATH=$PWD/target/rabbitmq/bin:$PATH faultbench probe rabbitmq --binary rabbitmq-server="$server"
     else
         echo "SKIPPED: RabbitMQ 4 is not available from conda-forge"
     fi
+}
+
+# Existing hosts that are containers of a Docker engine.
+check_engine() {
+    if ! docker info >/dev/null 2>&1; then echo "SKIPPED: there is no Docker engine" && return; fi
+    install_test_tools etcd-server nftables redis-server
+    use_release
+    ci/engine.sh
 }
 
 # Campaigns find the known bugs of released servers, and accuse no fixed version.

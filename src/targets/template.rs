@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 /// The placeholders available to every target, with their descriptions.
 pub const PLACEHOLDERS: &[(&str, &str)] = &[
-    ("node", "the node's name: n1, n2, …"),
+    ("node", "the node's name, such as n2 or db-2"),
     ("n", "the node's number, starting at 1"),
     ("ip", "the node's address"),
     (

@@ -108,7 +108,7 @@ fn a_finding_names_its_nodes_and_shrinks() -> Outcome {
         found.stdout.contains("app-") && !found.stdout.contains(" n1"),
         "{found}"
     );
-    let shrunk = lab.faultbench(&["shrink", "store/latest", "--time-limit=10s"]);
+    let shrunk = lab.faultbench(&["shrink", "store/latest", "--within=10s"]);
     assert!(shrunk.stdout.contains("kill db"), "{shrunk}");
     Ok(())
 }
