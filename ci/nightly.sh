@@ -35,7 +35,8 @@ check_properties() {
 
 # The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.
 check_tests() {
-    install_test_tools mariadb-server nats-server openssl postgresql zookeeper
+    install_test_tools haproxy mariadb-server nats-server openssl postgresql python3-psycopg2 \
+        python3-redis zookeeper
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run

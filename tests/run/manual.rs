@@ -1,4 +1,4 @@
-//! Runs the commands in the README, the tutorial and `docs/guide/textbook-claims.md`.
+//! Runs the commands in the README, the tutorial, `textbook-claims.md` and `web-stack.md`.
 //!
 //! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
 //! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
@@ -13,14 +13,16 @@ use std::process::Command;
 
 use crate::lab::Lab;
 use crate::real::lab;
-use crate::trials::{Outcome, Test, tests};
+use crate::trials::{Outcome, Test, skip, tests};
 
 const README: &str = include_str!("../../README.md");
 const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
 const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
+const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
 
 pub const TESTS: &[Test] = tests![
     tutorial,
+    web_stack,
     readme => run(&Lab::new()?, steps(README)),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
@@ -72,6 +74,20 @@ fn tutorial() -> Outcome {
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
     run(&lab, steps(TUTORIAL))
+}
+
+/// Takes a minute, so only the nightly checks install what it needs.
+fn web_stack() -> Outcome {
+    let lab = lab(&["haproxy", "pg_basebackup", "python3", "redis-server"])?;
+    let modules = Command::new("python3")
+        .args(["-c", "import psycopg2, redis"])
+        .output();
+    if !modules.unwrap().status.success() {
+        return skip("python3 lacks psycopg2 or redis");
+    }
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
+    symlink(fixtures, lab.path("fixtures")).unwrap();
+    run(&lab, steps(WEB_STACK))
 }
 
 /// Gives every run a seed, and ends a search early if it already has a result.
