@@ -77,5 +77,6 @@ pub fn read_text(path: &Path) -> Result<String, String> {
         _ => String::from_utf8(bytes).ok(),
     };
     let text = text.ok_or("it is not UTF-8 text; save it in that encoding")?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    let text = text.trim_start_matches('\u{feff}');
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }

@@ -115,7 +115,6 @@ impl Variables {
 
     /// Parses `.env` or an `env_file`. Values may refer to `local` and to earlier lines.
     pub fn parse_file(&mut self, text: &str, local: &Values) -> Result<Values, String> {
-        let text = text.replace("\r\n", "\n");
         let (mut known, mut values) = (local.clone(), Values::new());
         let mut rest = text.trim_start();
         while !rest.is_empty() {
