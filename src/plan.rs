@@ -6,6 +6,7 @@
 pub mod edit;
 pub mod file;
 mod generator;
+pub mod images;
 mod op;
 pub mod origin;
 pub mod schedule;
@@ -35,6 +36,7 @@ use crate::text::names;
 use crate::text::names::counted;
 use crate::topology::node::NodeId;
 use crate::topology::{Role, Topology};
+use images::{Ids, PlannedImage};
 pub use op::PlannedOp;
 use origin::Origin;
 use schedule::{FaultTiming, PlannedFault};
@@ -65,6 +67,12 @@ pub struct Setting {
     /// Maps each program's name to the binary that replaces it during an upgrade.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
+    /// The container images, by the names that the target gives them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<String, PlannedImage>,
+    /// The user ids of containers. Unless `--ids` is given, it is filled in when the run starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ids: Option<Ids>,
     pub nodes: usize,
     /// Empty if all nodes are alike.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

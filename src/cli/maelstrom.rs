@@ -151,6 +151,8 @@ impl TestOptions {
             bug: None,
             options: options.stored(),
             binaries: [].into(),
+            images: [].into(),
+            ids: None,
             upgrades: [].into(),
             nodes: self.node_count,
             leaderless: true,

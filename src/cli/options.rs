@@ -13,6 +13,7 @@ use clap::FromArgMatches;
 use super::Failure;
 use super::typed;
 use crate::faults::link::conditions::Conditions;
+use crate::plan::images::Ids;
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::spec::{Concurrency, RunSpec};
 use crate::targets;
@@ -209,6 +210,14 @@ pub struct TargetOptions {
     #[arg(long = "upgrade-to", value_parser = parse_program, value_name = "PROGRAM=PATH")]
     upgrades: Vec<(String, PathBuf)>,
 
+    /// Take a container image from this Docker or OCI archive instead of from Docker or Podman
+    #[arg(long = "image", value_parser = parse_program, value_name = "NAME=ARCHIVE")]
+    images: Vec<(String, PathBuf)>,
+
+    /// The user ids of containers [default: real as root and with --virtual, otherwise single]
+    #[arg(long, value_name = "KIND")]
+    ids: Option<Ids>,
+
     /// Plant a bug in an embedded store; see `faultbench list bugs`
     #[arg(long, value_parser = targets::typed_bug)]
     bug: Option<String>,
@@ -263,6 +272,8 @@ impl TargetOptions {
             options: self.options.iter().cloned().chain(reads).collect(),
             binaries: self.binaries.iter().cloned().collect(),
             upgrades: self.upgrades.iter().cloned().collect(),
+            images: self.images.iter().cloned().collect(),
+            ids: self.ids,
             bug: self.bug.clone(),
             nodes: self.nodes,
             op_timeout: Some(self.op_timeout),

@@ -10,6 +10,8 @@ pub(crate) fn setting() -> Setting {
         bug: None,
         options: BTreeMap::new(),
         binaries: BTreeMap::new(),
+        images: BTreeMap::new(),
+        ids: None,
         upgrades: BTreeMap::new(),
         roles: Vec::new(),
         nodes: 5,

@@ -10,6 +10,7 @@ use faultbench_workloads::workload_named;
 
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
+use crate::plan::images::{Ids, PlannedImage};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, VirtualTime};
@@ -37,6 +38,9 @@ pub struct RunSpec {
     pub options: BTreeMap<String, String>,
     pub binaries: BTreeMap<String, PathBuf>,
     pub upgrades: BTreeMap<String, PathBuf>,
+    /// Archives, by image name.
+    pub images: BTreeMap<String, PathBuf>,
+    pub ids: Option<Ids>,
     pub bug: Option<String>,
     pub nodes: Option<usize>,
     pub op_timeout: Option<Duration>,
@@ -131,6 +135,8 @@ impl RunSpec {
             options: self.options.clone(),
             binaries: self.binaries.clone(),
             upgrades: self.upgrades.clone(),
+            images: PlannedImage::of_archives(&self.images),
+            ids: self.ids,
             nodes: self.nodes.unwrap_or(description.nodes.default),
             roles: description.roles(),
             leaderless: description.is_leaderless(),
