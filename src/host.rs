@@ -3,14 +3,19 @@
 //! - `sandbox` ensures that no process outlives a run.
 //! - `fabric` is the network between nodes.
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
+//! - `image` unpacks container images, `container` runs them, and `dns` resolves their names.
 //! - `uml` boots the kernel for runs in virtual time.
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
 pub mod abilities;
 mod bpf;
 pub mod clock;
+pub mod container;
 pub mod disk;
+pub mod dns;
 pub mod fabric;
+pub mod files;
+pub mod image;
 mod listener;
 pub mod machine;
 mod mark;

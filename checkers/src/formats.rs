@@ -54,7 +54,7 @@ mod utf16;
 mod window;
 mod wrapped;
 mod write;
-mod zstd;
+pub mod zstd;
 
 #[cfg(test)]
 mod tests;

@@ -101,6 +101,11 @@ impl Disk {
         Ok(())
     }
 
+    /// The directory that holds the files. Changes made there cannot be undone by a power cut.
+    pub fn backing(&self) -> &Path {
+        &self.backing
+    }
+
     pub fn health(&self) -> &Health {
         &self.health
     }

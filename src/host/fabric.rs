@@ -5,7 +5,8 @@
 //! thread reads each packet, applies the conditions of its link, and writes it to the destination
 //! port when it is due. Links are directed, and new conditions take effect from the next packet.
 //!
-//! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24.
+//! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24,
+//! except to a node with a static address.
 //!
 //! There are two alternatives to the switch. `kernel` forwards packets in the kernel for higher
 //! throughput. `loopback` supports a subset of faults on hosts without namespaces.
@@ -72,6 +73,13 @@ const HUB_OCTET: u8 = 254;
 pub enum FabricError {
     #[error("a fabric supports 1 to {FABRIC_NODES_MAX} nodes, not {nodes}")]
     Nodes { nodes: usize },
+    #[error(
+        "a node cannot have the address {address}: it is reserved, or another node or the clients \
+         have it"
+    )]
+    Address { address: Ipv4Addr },
+    #[error("the loopback fabric has no static addresses; remove `address`, or use --virtual")]
+    NoStaticAddresses,
     #[error("cannot build the network between nodes: {0}")]
     Refused(#[from] Refused),
 }
@@ -103,12 +111,25 @@ impl Fabric {
     /// Fails if `nodes` is out of range or the host denies a system call. Outside the sandbox,
     /// building a fabric usually requires privileges.
     pub fn build(nodes: usize, seed: u64) -> Result<Fabric, FabricError> {
+        Fabric::build_at(&vec![None; nodes], seed, None)
+    }
+
+    /// Like [`Fabric::build`], with each node's static address, if it has one. `choice` names a
+    /// backend to use instead.
+    pub fn build_at(
+        fixed: &[Option<Ipv4Addr>],
+        seed: u64,
+        choice: Option<FabricChoice>,
+    ) -> Result<Fabric, FabricError> {
+        if let Some(choice) = choice {
+            return Fabric::wire(fixed, seed, choice);
+        }
         let choice = FabricChoice::of_host();
-        match Fabric::build_on(nodes, seed, choice.clone()) {
+        match Fabric::wire(fixed, seed, choice.clone()) {
             Err(FabricError::Refused(refused)) if choice.backend == Backend::Tun => {
                 let backend = Backend::PacketSocket;
                 let why = format!("TUN is unavailable: {refused}");
-                Fabric::build_on(nodes, seed, FabricChoice { backend, why })
+                Fabric::wire(fixed, seed, FabricChoice { backend, why })
             }
             built => built,
         }
@@ -116,10 +137,36 @@ impl Fabric {
 
     /// Like [`Fabric::build`], but with the given backend.
     pub fn build_on(nodes: usize, seed: u64, choice: FabricChoice) -> Result<Fabric, FabricError> {
+        Fabric::wire(&vec![None; nodes], seed, choice)
+    }
+
+    /// Fails if a static address cannot be used on a fabric, or if two nodes would share one.
+    pub fn check_addresses(fixed: &[Option<Ipv4Addr>]) -> Result<(), FabricError> {
+        let links = Links::at_addresses(fixed);
+        let is_taken = |it: &Ipv4Addr| links.addresses().iter().filter(|o| *o == it).count() > 1;
+        let is_special =
+            |it: &Ipv4Addr| matches!(it.octets(), [0 | 127 | 224.., ..] | [10, 77, 0, 0 | 255]);
+        let wrong = fixed
+            .iter()
+            .flatten()
+            .find(|it| is_taken(it) || is_special(it));
+        wrong.map_or(Ok(()), |&address| Err(FabricError::Address { address }))
+    }
+
+    fn wire(
+        fixed: &[Option<Ipv4Addr>],
+        seed: u64,
+        choice: FabricChoice,
+    ) -> Result<Fabric, FabricError> {
+        let nodes = fixed.len();
         if nodes == 0 || nodes > FABRIC_NODES_MAX {
             return Err(FabricError::Nodes { nodes });
         }
-        let links = Arc::new(Links::new(nodes));
+        Fabric::check_addresses(fixed)?;
+        if choice.backend == Backend::Loopback && fixed.iter().any(Option::is_some) {
+            return Err(FabricError::NoStaticAddresses);
+        }
+        let links = Arc::new(Links::at_addresses(fixed));
         let control = Arc::new(Control::new(nodes)?);
         let (shared, shared_control) = (Arc::clone(&links), Arc::clone(&control));
         let switch = |wiring: Wiring| -> Result<Carrier, Refused> {
@@ -130,8 +177,10 @@ impl Fabric {
             })
         };
         let carrier = match choice.backend {
-            Backend::Tun => switch(wire_in_thread(|| tun::wire(nodes))?)?,
-            Backend::PacketSocket => switch(wire_in_thread(|| packet_socket::wire(nodes))?)?,
+            Backend::Tun => switch(wire_in_thread(|| tun::wire(links.addresses()))?)?,
+            Backend::PacketSocket => {
+                switch(wire_in_thread(|| packet_socket::wire(links.addresses()))?)?
+            }
             Backend::Kernel => {
                 Carrier::Kernel(wire_in_thread(|| Kernel::new(&links, shared_control))?)
             }
@@ -260,6 +309,11 @@ impl Fabric {
             let socket = socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
             Ok(TcpStream::from(socket))
         })
+    }
+
+    /// Creates a UDP socket at one of a node's own addresses.
+    pub fn udp_socket(&self, node: NodeId, at: SocketAddr) -> io::Result<UdpSocket> {
+        self.in_namespace(node, || UdpSocket::bind(at))
     }
 
     /// Returns the address that a socket on `node` should use to reach `to`. On the loopback

@@ -3,27 +3,25 @@
 //!
 //! Each signal also goes to all descendants, even if they are in another session or process group.
 
+mod log_pipe;
 mod resources;
+mod spawn;
 pub(super) mod tree;
-mod user;
+pub(super) mod user;
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
-use std::fs::OpenOptions;
 use std::io;
-use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd, RawFd};
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::PathBuf;
+use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 
 use super::clock::Clock;
-use super::fabric::{Diversion, Diverted};
-use super::listener::Installer;
 use super::refused::Refused;
+use log_pipe::LogPipe;
+pub use spawn::{Spawn, try_clock};
 use tree::{Member, Tree};
 pub use user::User;
 
@@ -32,28 +30,6 @@ pub use user::User;
 const SIGNAL_EFFECT_MAX: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
-
-/// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
-/// `env` adds or overrides variables.
-#[derive(Debug, Clone)]
-pub struct Spawn<'a> {
-    pub program: PathBuf,
-    pub args: Vec<OsString>,
-    pub env: Vec<(OsString, OsString)>,
-    /// Working directory; the caller's if `None`.
-    pub cwd: Option<PathBuf>,
-    /// Network namespace; the caller's if `None`.
-    pub namespace: Option<BorrowedFd<'a>>,
-    /// Files to append stdout and stderr to. Both may name the same file. `None` discards output.
-    pub stdout: Option<PathBuf>,
-    pub stderr: Option<PathBuf>,
-    /// The wall clock of the process and its descendants; the host's if `None`.
-    pub clock: Option<&'a Clock>,
-    /// Redirects the process's connections on the loopback fabric.
-    pub diversion: Option<Diversion>,
-    /// The user that the process appears to run as; the current user if `None`.
-    pub user: Option<User>,
-}
 
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -76,151 +52,6 @@ pub enum ProcessError {
     System { pid: i32, error: io::Error },
 }
 
-impl<'a> Spawn<'a> {
-    pub fn new(program: impl Into<PathBuf>) -> Spawn<'a> {
-        Spawn {
-            program: program.into(),
-            args: Vec::new(),
-            env: Vec::new(),
-            cwd: None,
-            namespace: None,
-            stdout: None,
-            stderr: None,
-            clock: None,
-            diversion: None,
-            user: None,
-        }
-    }
-
-    /// Starts the process and returns after its exec has succeeded.
-    pub fn start(&self) -> Result<Process, ProcessError> {
-        let mut command = Command::new(&self.program);
-        command
-            .stdin(Stdio::null())
-            .stdout(log(self.stdout.as_deref())?);
-        self.execute(command)
-    }
-
-    /// Like [`Spawn::start`], but also returns pipes for the process's stdin and stdout.
-    pub fn start_piped(&self) -> Result<(Process, OwnedFd, OwnedFd), ProcessError> {
-        let mut command = Command::new(&self.program);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut process = self.execute(command)?;
-        let input = process.child.stdin.take().expect("stdin is piped");
-        let output = process.child.stdout.take().expect("stdout is piped");
-        Ok((process, input.into(), output.into()))
-    }
-
-    fn execute(&self, mut command: Command) -> Result<Process, ProcessError> {
-        command
-            .args(&self.args)
-            .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .stderr(log(self.stderr.as_deref())?);
-        if let Some(cwd) = &self.cwd {
-            command.current_dir(cwd);
-        }
-        let tree = Tree::new()?;
-        let network = self.namespace.map(|fd| fd.as_raw_fd());
-        if let Some(mark) = tree.mark() {
-            command.env(mark.name, &mark.value);
-        }
-        let common = tree.namespace().map(|fd| fd.as_raw_fd());
-        let watch = self.clock.map(|clock| clock.watch(self.diversion.clone()));
-        let watch = watch.transpose()?;
-        let diversion = self.diversion.as_ref().filter(|_| watch.is_none());
-        let diverted = diversion.map(Diversion::begin).transpose()?;
-        let by_watch = watch.as_ref().map(|watch| watch.installer());
-        let installer = by_watch.or_else(|| diverted.as_ref().map(Diverted::installer));
-        let user = self.user.clone();
-        let prepare = move || {
-            prepare(network, common)?;
-            user.as_ref().map_or(Ok(()), User::enter)?;
-            installer.as_ref().map_or(Ok(()), Installer::install)
-        };
-        // SAFETY: in a threaded process, only system calls are safe between fork and exec, and
-        // `prepare` does nothing else. All descriptors stay open until the child has called exec.
-        unsafe { command.pre_exec(prepare) };
-        let started = command.spawn().map(|child| Process {
-            child,
-            tree,
-            status: None,
-        });
-        if let Some(watch) = watch {
-            let has_ended = |process: &Process| process.has_ended().unwrap_or(true);
-            // Report a clock error first, because it explains why the exec failed.
-            watch.first_program(|| started.as_ref().is_ok_and(has_ended))?;
-        }
-        if let Some(diverted) = diverted {
-            diverted.answer_for()?;
-        }
-        started.map_err(|error| ProcessError::Start {
-            program: self.program.clone(),
-            error,
-        })
-    }
-}
-
-/// Checks that the host supports fake clocks by running `true` with `clock`.
-pub fn try_clock(clock: &Clock) -> Result<(), ProcessError> {
-    let program = Spawn {
-        clock: Some(clock),
-        ..Spawn::new("true")
-    };
-    program.start().map(drop)
-}
-
-fn log(path: Option<&Path>) -> Result<Stdio, ProcessError> {
-    let Some(path) = path else {
-        return Ok(Stdio::null());
-    };
-    let file = OpenOptions::new().create(true).append(true).open(path);
-    file.map(Stdio::from).map_err(|error| ProcessError::Log {
-        path: path.to_owned(),
-        error,
-    })
-}
-
-/// Runs in the child between fork and exec, so it may only make system calls.
-fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
-    // SAFETY: these calls do not access our memory. A bad descriptor only causes an error.
-    unsafe {
-        if let Some(fd) = network {
-            Errno::result(libc::setns(fd, libc::CLONE_NEWNET))?;
-        }
-        if let Some(fd) = common {
-            Errno::result(libc::setns(fd, libc::CLONE_NEWUTS))?;
-        }
-        Errno::result(libc::setsid())?;
-        // Ignored signals stay ignored across exec, so restore the defaults.
-        for signal in 1..=libc::SIGSYS {
-            if signal != libc::SIGKILL && signal != libc::SIGSTOP {
-                libc::signal(signal, libc::SIG_DFL);
-            }
-        }
-        close_inherited()
-    }
-}
-
-/// Sets close-on-exec on all descriptors except stdin, stdout and stderr. We cannot close them yet,
-/// because the child needs one descriptor to report a failed exec to the parent.
-unsafe fn close_inherited() -> io::Result<()> {
-    let first = 3;
-    // SAFETY: see `prepare`. An rlimit holds only integers, so zero is valid.
-    unsafe {
-        let flags = libc::CLOSE_RANGE_CLOEXEC as libc::c_int;
-        if libc::close_range(first, libc::c_uint::MAX, flags) == 0 {
-            return Ok(());
-        }
-        // Fallback for kernels before Linux 5.11.
-        let mut limit: libc::rlimit = std::mem::zeroed();
-        Errno::result(libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit))?;
-        for fd in first as libc::c_int..limit.rlim_cur.min(i32::MAX as u64) as libc::c_int {
-            libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC);
-        }
-    }
-    Ok(())
-}
-
 /// A process and its descendants. Dropping this kills them all.
 #[derive(Debug)]
 pub struct Process {
@@ -228,6 +59,9 @@ pub struct Process {
     tree: Tree,
     /// Set once the process has been reaped.
     status: Option<ExitStatus>,
+    /// Set for a process in a container.
+    stop_signal: Option<i32>,
+    logs: Vec<LogPipe>,
 }
 
 /// Evidence of a kill.
@@ -301,6 +135,7 @@ impl Process {
             None => self.reap(start, &mut killed)?,
         };
         self.status = Some(status);
+        self.logs.drain(..).for_each(LogPipe::finish);
         Ok(Killed {
             status,
             ended_before,
@@ -309,9 +144,22 @@ impl Process {
         })
     }
 
-    /// Sends SIGTERM to the process and its descendants.
+    pub fn is_in_container(&self) -> bool {
+        self.stop_signal.is_some()
+    }
+
+    /// Sends SIGTERM to the process and its descendants. In a container, sends the stop signal to
+    /// the process alone, as Docker does.
     pub fn ask_to_end(&self) -> Result<(), ProcessError> {
-        self.signal(Signal::SIGTERM)
+        match self.stop_signal {
+            None => self.signal(Signal::SIGTERM),
+            Some(_) if self.status.is_some() => Ok(()),
+            Some(signal) => {
+                // SAFETY: kill(2) takes only integers. The process is unreaped, so its pid is ours.
+                let sent = Errno::result(unsafe { libc::kill(self.pid(), signal) });
+                sent.map(drop).map_err(|errno| self.system(errno.into()))
+            }
+        }
     }
 
     /// Sends a signal to the process and its descendants, without waiting for its effect.

@@ -16,6 +16,7 @@
 
 mod init;
 mod outer;
+mod range;
 mod report;
 pub mod shared_memory;
 mod signals;
@@ -57,6 +58,8 @@ pub enum UserNamespace {
     /// Only if the process lacks CAP_SYS_ADMIN or CAP_NET_ADMIN.
     #[default]
     WhenNeeded,
+    /// Like `WhenNeeded`, but also maps the user's ranges from `/etc/subuid` and `/etc/subgid`.
+    WithRange,
     Always,
 }
 
@@ -108,7 +111,7 @@ pub fn enter_to_write(options: Options, output: &Path) -> Result<Entered, Sandbo
     let rootless =
         mark.is_none() && (options.user_namespace == UserNamespace::Always || !user::privileged());
     if mark.is_none() {
-        enter_namespaces(rootless)?;
+        enter_namespaces(rootless, options.user_namespace)?;
     }
     let pipe = || {
         pipe2(OFlag::O_CLOEXEC)
@@ -148,9 +151,11 @@ pub fn enter_to_write(options: Options, output: &Path) -> Result<Entered, Sandbo
     }
 }
 
-fn enter_namespaces(rootless: bool) -> Result<(), Refused> {
-    if rootless {
-        user::enter()?;
+fn enter_namespaces(rootless: bool, kind: UserNamespace) -> Result<(), Refused> {
+    match kind {
+        _ if !rootless => {}
+        UserNamespace::WithRange => range::enter()?,
+        _ => user::enter()?,
     }
     let meaning = "cannot create a PID namespace for the run";
     unshare(CloneFlags::CLONE_NEWPID)

@@ -1,7 +1,7 @@
 //! Embedded client programs: the clients of built-in targets, and the skeletons for new clients.
 
 #[cfg(can_run)]
-pub(super) mod cache;
+pub mod cache;
 
 /// Relative paths and file contents.
 pub type Files = &'static [(&'static str, &'static str)];

@@ -5,10 +5,10 @@ use std::io::{self, BufRead, Read};
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
-pub(super) const MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
+pub const MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 
 /// Decompresses all frames of a file and verifies their checksums.
-pub(super) struct Frames<R> {
+pub struct Frames<R> {
     packed: R,
     decoder: FrameDecoder,
     in_frame: bool,

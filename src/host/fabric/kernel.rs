@@ -11,7 +11,7 @@ mod rules;
 use std::sync::Arc;
 
 use super::control::Control;
-use super::link::{Links, port_address};
+use super::link::Links;
 use super::netlink::{self, Batch};
 use super::netns::Namespace;
 use super::veth::{self, PORT_MAC, Veths};
@@ -45,12 +45,12 @@ impl Kernel {
     /// As a side effect, moves the calling thread into the router's namespace.
     pub(super) fn new(links: &Links, control: Arc<Control>) -> Result<Kernel, Refused> {
         let nodes = links.nodes();
-        let Veths { namespaces, middle } = veth::connect(nodes, PORT_MAC)?;
+        let Veths { namespaces, middle } = veth::connect(links.addresses(), PORT_MAC)?;
         middle.enter_to_wire()?;
         let mut routes = Batch::default();
-        for port in 0..=nodes {
+        for (port, address) in links.addresses().iter().enumerate() {
             let far_end = netlink::interface_index(&middle.netlink, &veth::far_end(port))?;
-            routes.route(port_address(port, nodes), far_end);
+            routes.route(*address, far_end);
         }
         routes.send(&middle.netlink, "cannot route packets between nodes")?;
         let router = Router {

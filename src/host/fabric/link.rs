@@ -7,10 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use serde::{Deserialize, Serialize};
 
 use super::HUB_OCTET;
+use super::netlink::Batch;
 use super::packet::IPV4_HEADER_BYTES;
 use crate::faults::link::Link;
 use crate::faults::link::counters::LiveCounters;
 use crate::topology::node::NodeId;
+
+const SUBNET: [u8; 3] = [10, 77, 0];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -53,16 +56,27 @@ pub(super) enum Stray {
 #[derive(Debug)]
 pub(super) struct Links {
     nodes: usize,
+    /// By port.
+    addresses: Vec<Ipv4Addr>,
     /// Indexed by [`Links::at`].
     counters: Vec<LiveCounters>,
     strays: [AtomicU64; 4],
 }
 
 impl Links {
+    #[cfg(test)]
     pub(super) fn new(nodes: usize) -> Links {
-        let ports = nodes + 1;
+        Links::at_addresses(&vec![None; nodes])
+    }
+
+    /// Nodes without a static address get their usual one.
+    pub(super) fn at_addresses(fixed: &[Option<Ipv4Addr>]) -> Links {
+        let (nodes, ports) = (fixed.len(), fixed.len() + 1);
+        let address = |port| fixed.get(port).copied().flatten();
+        let address = |port| address(port).unwrap_or(port_address(port, nodes));
         Links {
             nodes,
+            addresses: (0..ports).map(address).collect(),
             counters: (0..ports * ports)
                 .map(|_| LiveCounters::default())
                 .collect(),
@@ -118,7 +132,12 @@ impl Links {
     }
 
     pub(super) fn address(&self, port: Port) -> Ipv4Addr {
-        port_address(self.index(port), self.nodes)
+        self.addresses[self.index(port)]
+    }
+
+    /// The addresses of all ports, in index order.
+    pub(super) fn addresses(&self) -> &[Ipv4Addr] {
+        &self.addresses
     }
 
     /// Validates an IPv4 packet sent by port `from` and returns its destination port.
@@ -131,17 +150,18 @@ impl Links {
         }
         let address =
             |at: usize| Ipv4Addr::new(header[at], header[at + 1], header[at + 2], header[at + 3]);
-        if address(12) != port_address(from, self.nodes) {
+        if address(12) != self.addresses[from] {
             return Err(Stray::ForeignSource);
         }
-        let to = match header[19] {
+        let usual = match header[19] {
             HUB_OCTET => self.nodes,
             octet => usize::from(octet).wrapping_sub(1),
         };
-        if to > self.nodes || to == from || address(16) != port_address(to, self.nodes) {
-            return Err(Stray::NoDestination);
-        }
-        Ok(to)
+        let to = match self.addresses.get(usual) {
+            Some(found) if *found == address(16) => Some(usual),
+            _ => self.addresses.iter().position(|it| *it == address(16)),
+        };
+        to.filter(|to| *to != from).ok_or(Stray::NoDestination)
     }
 
     pub(super) fn stray(&self, stray: Stray) {
@@ -159,9 +179,21 @@ impl Links {
     }
 }
 
-pub(super) fn port_address(index: usize, nodes: usize) -> Ipv4Addr {
+/// Configures a port's interface, which must be up. A static address is outside the fabric's /24,
+/// so it needs a route from each port and to each port.
+pub(super) fn configure(batch: &mut Batch, interface: i32, port: usize, addresses: &[Ipv4Addr]) {
+    let is_usual = |address: Ipv4Addr| address.octets()[..3] == SUBNET;
+    let own = addresses[port];
+    batch.address(interface, own, is_usual(own));
+    let is_on_link = |other: Ipv4Addr| other == own || is_usual(own) && is_usual(other);
+    for other in addresses.iter().filter(|other| !is_on_link(**other)) {
+        batch.route(*other, interface);
+    }
+}
+
+fn port_address(index: usize, nodes: usize) -> Ipv4Addr {
     let octet = if index == nodes { HUB_OCTET } else { index as u8 + 1 };
-    Ipv4Addr::new(10, 77, 0, octet)
+    Ipv4Addr::new(SUBNET[0], SUBNET[1], SUBNET[2], octet)
 }
 
 #[cfg(test)]

@@ -184,7 +184,7 @@ mod tests {
         };
         batch.veth(&end("p1"), &end("fb0"), 7);
         batch.link_up(3, 0, Some(10));
-        batch.address(3, Ipv4Addr::new(10, 77, 0, 1));
+        batch.address(3, Ipv4Addr::new(10, 77, 0, 1), true);
         let (mut at, mut messages) = (0, 0);
         while at < batch.bytes.len() {
             assert_eq!(at % ALIGN_BYTES, 0);

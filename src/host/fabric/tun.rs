@@ -2,6 +2,7 @@
 //! (Documentation/networking/tuntap.rst).
 
 use std::fs::OpenOptions;
+use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
@@ -19,19 +20,19 @@ pub(super) const DEVICE: &str = "/dev/net/tun";
 /// packets whenever the forwarding thread has to wait for a CPU.
 const QUEUE_PACKETS: u32 = 10_000;
 
-pub(super) fn wire(nodes: usize) -> Result<Wiring, Refused> {
+pub(super) fn wire(addresses: &[Ipv4Addr]) -> Result<Wiring, Refused> {
     let mut wiring = Wiring {
         namespaces: Vec::new(),
         wires: Vec::new(),
     };
-    for port in 0..=nodes {
+    for port in 0..addresses.len() {
         let namespace = Namespace::unshare()?;
         // The device is created in the namespace of the thread that opens it.
         let fd = open_device()?;
         let index = netlink::interface_index(&namespace.netlink, INTERFACE)?;
         let mut batch = Batch::default();
-        batch.address(index, link::port_address(port, nodes));
         batch.link_up(index, 0, Some(QUEUE_PACKETS));
+        link::configure(&mut batch, index, port, addresses);
         batch.send(&namespace.netlink, "cannot configure a TUN device")?;
         wiring.namespaces.push(namespace);
         wiring.wires.push(Wire {

@@ -3,6 +3,7 @@
 //! All ports share one MAC address and do not use ARP (IFF_NOARP), so a frame can be forwarded to
 //! any port unchanged.
 
+use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::errno::Errno;
@@ -32,8 +33,9 @@ pub(super) fn far_end(port: usize) -> String {
 }
 
 /// Creates ports for the nodes and the hub. Their peers in `middle` get the address `far_mac`.
-pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
-    let namespaces = (0..=nodes)
+pub(super) fn connect(addresses: &[Ipv4Addr], far_mac: Mac) -> Result<Veths, Refused> {
+    let namespaces = addresses
+        .iter()
         .map(|_| Namespace::unshare())
         .collect::<Result<Vec<_>, _>>()?;
     let middle = Namespace::unshare()?;
@@ -57,8 +59,8 @@ pub(super) fn connect(nodes: usize, far_mac: Mac) -> Result<Veths, Refused> {
         up.link_up(far_end, libc::IFF_NOARP, None);
         let index = netlink::interface_index(&namespace.netlink, INTERFACE)?;
         let mut batch = Batch::default();
-        batch.address(index, link::port_address(port, nodes));
         batch.link_up(index, libc::IFF_NOARP, None);
+        link::configure(&mut batch, index, port, addresses);
         batch.send(
             &namespace.netlink,
             "cannot configure a node's veth interface",

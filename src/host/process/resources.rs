@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -64,20 +65,44 @@ fn data_bytes(pid: i32) -> Option<u64> {
 /// Sets the soft limit, which can be raised again without privileges. If `bytes` is `None`, the
 /// process gets the same limit as faultbench.
 fn limit_data(pid: i32, bytes: Option<u64>) -> io::Result<()> {
-    // SAFETY: an rlimit holds only integers, and the kernel accesses only `limit`.
-    let result = unsafe {
-        let mut limit: libc::rlimit = std::mem::zeroed();
-        Errno::result(libc::getrlimit(libc::RLIMIT_DATA, &raw mut limit))?;
-        limit.rlim_cur = bytes.unwrap_or(limit.rlim_cur).min(limit.rlim_max);
-        libc::prlimit(
-            pid,
-            libc::RLIMIT_DATA,
-            &raw const limit,
-            std::ptr::null_mut(),
-        )
+    let set = || {
+        // SAFETY: an rlimit holds only integers, and the kernel accesses only `limit`.
+        unsafe {
+            let mut limit: libc::rlimit = std::mem::zeroed();
+            Errno::result(libc::getrlimit(libc::RLIMIT_DATA, &raw mut limit))?;
+            limit.rlim_cur = bytes.unwrap_or(limit.rlim_cur).min(limit.rlim_max);
+            let none = std::ptr::null_mut();
+            Errno::result(libc::prlimit(
+                pid,
+                libc::RLIMIT_DATA,
+                &raw const limit,
+                none,
+            ))
+        }
     };
-    match Errno::result(result) {
+    let result = match set() {
+        Err(Errno::EPERM) => as_user_of(pid, set),
+        result => result,
+    };
+    match result {
         Err(Errno::ESRCH) => Ok(()),
         result => Ok(result.map(drop)?),
     }
+}
+
+/// Runs `work` on a thread with the real ids of a container's process. Without CAP_SYS_RESOURCE,
+/// which root often lacks in CI, only a process's own user may change its limits.
+fn as_user_of(pid: i32, work: impl FnOnce() -> nix::Result<i32> + Send) -> nix::Result<i32> {
+    let owner = fs::metadata(format!("/proc/{pid}")).map_err(|_| Errno::ESRCH)?;
+    let switched = || {
+        let same = u32::MAX;
+        // SAFETY: these calls take only integers. Unlike libc's wrappers, they affect one thread.
+        unsafe {
+            Errno::result(libc::syscall(libc::SYS_setresgid, owner.gid(), same, same))?;
+            Errno::result(libc::syscall(libc::SYS_setresuid, owner.uid(), same, same))?;
+        }
+        work()
+    };
+    let ended = std::thread::scope(|scope| scope.spawn(switched).join());
+    ended.expect("system calls do not panic")
 }

@@ -19,6 +19,9 @@ use nix::unistd::Pid;
 use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 
+/// How long a scan waits for a process that it may not inspect.
+const HIDDEN_MS_MAX: usize = 500;
+
 /// Identifies the processes of a tree.
 #[derive(Debug)]
 pub(super) enum Tree {
@@ -89,7 +92,17 @@ impl Tree {
                 Tree::Marked(mark) => Ok(mark.is_on(of) || mark::is_in_session(of, first)),
             }
         };
-        match is_in(process) {
+        let is_denied = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
+        let mut found = is_in(process);
+        // A container's process is hidden for a moment while it switches users.
+        for _ in 0..HIDDEN_MS_MAX {
+            if !found.as_ref().is_err_and(is_denied) || living_threads(process).is_empty() {
+                break;
+            }
+            std::thread::sleep(std::time::Duration::from_millis(1));
+            found = is_in(process);
+        }
+        match found {
             // An exited main thread has no namespace, but other threads may still be running.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Ok(threads(process).any(|thread| is_in(&thread).unwrap_or(false)))

@@ -25,18 +25,22 @@ impl User {
         let found = unistd::User::from_name(name).ok().flatten();
         let missing = || format!("there is no user {name:?} on this machine");
         let user = found.ok_or_else(missing)?;
-        Ok(Some(User {
+        Ok(Some(User::of(user.uid.as_raw(), user.gid.as_raw())))
+    }
+
+    pub(in crate::host) fn of(uid: u32, gid: u32) -> User {
+        User {
             maps: [
                 // Required before a process may write its own gid_map.
                 (c"/proc/self/setgroups", "deny".to_owned()),
-                (c"/proc/self/uid_map", format!("{} 0 1", user.uid)),
-                (c"/proc/self/gid_map", format!("{} 0 1", user.gid)),
+                (c"/proc/self/uid_map", format!("{uid} 0 1")),
+                (c"/proc/self/gid_map", format!("{gid} 0 1")),
             ],
-        }))
+        }
     }
 
     /// Switches to the user. This is async-signal-safe, for use between fork and exec.
-    pub(super) fn enter(&self) -> io::Result<()> {
+    pub(in crate::host) fn enter(&self) -> io::Result<()> {
         // SAFETY: paths are NUL-terminated, buffers are passed with their length, the descriptor is
         // open, and the process is single-threaded.
         unsafe {

@@ -15,7 +15,7 @@ use crate::faults::link::conditions::{Conditions, Loss};
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::ActiveConditions;
 use crate::faults::link::{Link, one_way};
-use crate::host::fabric::link::{Links, port_address};
+use crate::host::fabric::link::Links;
 use crate::host::fabric::netlink::{self, Batch, Step};
 use crate::host::refused::Refused;
 use crate::topology::node::NodeId;
@@ -28,7 +28,7 @@ const RULES_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Rules {
     socket: OwnedFd,
-    nodes: usize,
+    addresses: Vec<Ipv4Addr>,
 }
 
 impl Rules {
@@ -57,7 +57,8 @@ impl Rules {
             });
             make.send(&socket, meaning)?;
         }
-        Ok(Rules { socket, nodes })
+        let addresses = links.addresses().to_vec();
+        Ok(Rules { socket, addresses })
     }
 
     pub(super) fn install(&self, impositions: &ActiveConditions) -> Result<(), Refused> {
@@ -117,7 +118,7 @@ impl Rules {
     }
 
     fn address(&self, node: NodeId) -> Ipv4Addr {
-        port_address(node.0, self.nodes)
+        self.addresses[node.0]
     }
 }
 

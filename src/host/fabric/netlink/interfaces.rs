@@ -76,9 +76,10 @@ impl Batch {
         });
     }
 
-    pub(in super::super) fn address(&mut self, index: i32, address: Ipv4Addr) {
+    pub(in super::super) fn address(&mut self, index: i32, address: Ipv4Addr, has_subnet: bool) {
+        let bits = if has_subnet { PREFIX_BITS } else { HOST_BITS };
         // struct ifaddrmsg: family, prefix length, flags, scope, interface.
-        let mut header = vec![libc::AF_INET as u8, PREFIX_BITS, 0, 0];
+        let mut header = vec![libc::AF_INET as u8, bits, 0, 0];
         header.extend(index.to_ne_bytes());
         let kind = (libc::RTM_NEWADDR, CREATE);
         self.request("RTM_NEWADDR", kind, &header, |given| {

@@ -1,0 +1,146 @@
+//! Runs a process in a container: its own mount, PID and IPC namespaces, on an image's files.
+//!
+//! There is no runtime process. A temporary thread enters the namespaces, builds the file system
+//! and forks. The container's first process is therefore our child, like any other node's process.
+//!
+//! A container keeps programs apart as Docker does, but it is not a security boundary.
+
+mod identity;
+mod mounts;
+mod settings;
+
+use std::ffi::{CString, OsStr};
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::BorrowedFd;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::sched::{CloneFlags, setns, unshare};
+
+pub use identity::{Account, Identity, Method, has_many_ids};
+pub use mounts::{FileSystem, Mount, Overlay, Source, make_mount_points};
+pub use settings::{Limit, signal_number};
+
+/// The namespaces that a container's processes share, besides the node's network.
+const SHARED: [(&str, CloneFlags); 3] = [
+    ("ipc", CloneFlags::CLONE_NEWIPC),
+    ("pid", CloneFlags::CLONE_NEWPID),
+    ("mnt", CloneFlags::CLONE_NEWNS),
+];
+
+/// How a process runs in a container.
+#[derive(Debug, Clone)]
+pub struct Inside {
+    pub way_in: WayIn,
+    pub hostname: String,
+    pub workdir: PathBuf,
+    pub identity: Identity,
+    pub limits: Vec<Limit>,
+    /// The signal that asks the process to end.
+    pub stop_signal: i32,
+}
+
+#[derive(Debug, Clone)]
+pub enum WayIn {
+    /// The process is the first of a new container, which ends with it.
+    Create(FileSystem),
+    /// The process joins the container whose first process has this id, as with `docker exec`.
+    Join(i32),
+}
+
+impl Inside {
+    /// Moves the calling thread into the container. Its next child is a process of the container.
+    /// The thread cannot leave again, and cannot start threads.
+    pub(super) fn enter(&self, network: Option<BorrowedFd<'_>>) -> io::Result<()> {
+        unshare(CloneFlags::CLONE_FS).map_err(failed("unshare"))?;
+        if let Some(network) = network {
+            setns(network, CloneFlags::CLONE_NEWNET).map_err(failed("entering the network"))?;
+        }
+        match &self.way_in {
+            WayIn::Create(files) => {
+                let all = SHARED.iter().map(|(_, flag)| *flag).collect();
+                unshare(all).map_err(failed("creating the container's namespaces"))?;
+                if network.is_some() {
+                    // As in Docker, any user may listen on any port of the node's network.
+                    let setting = "/proc/sys/net/ipv4/ip_unprivileged_port_start";
+                    fs::write(setting, "0").map_err(failed(setting))?;
+                }
+                files.enter(&self.workdir)?;
+            }
+            WayIn::Join(pid) => {
+                for (name, flag) in SHARED {
+                    let namespace = File::open(format!("/proc/{pid}/ns/{name}"));
+                    let gone = |_| io::Error::other("the container is not running");
+                    setns(namespace.map_err(gone)?, flag).map_err(failed("setns"))?;
+                }
+            }
+        }
+        let workdir = format!("changing to {}", self.workdir.display());
+        std::env::set_current_dir(&self.workdir).map_err(failed(&workdir))
+    }
+
+    /// What the child must do between fork and exec.
+    pub(super) fn steps(&self) -> io::Result<Steps> {
+        Ok(Steps {
+            is_first: matches!(self.way_in, WayIn::Create(_)),
+            hostname: CString::new(self.hostname.as_str())?,
+            limits: self.limits.clone(),
+            identity: self.identity.prepared(),
+        })
+    }
+}
+
+/// These methods only make system calls, so they are safe between fork and exec.
+pub(super) struct Steps {
+    is_first: bool,
+    hostname: CString,
+    limits: Vec<Limit>,
+    identity: identity::Prepared,
+}
+
+impl Steps {
+    /// The process must already have its own UTS namespace.
+    pub(super) fn while_privileged(&self) -> io::Result<()> {
+        if self.is_first {
+            mounts::mount_proc()?;
+        }
+        // SAFETY: the name is passed with its length.
+        let named =
+            unsafe { libc::sethostname(self.hostname.as_ptr(), self.hostname.count_bytes()) };
+        Errno::result(named)?;
+        self.limits.iter().try_for_each(Limit::apply)
+    }
+
+    pub(super) fn become_user(&self) -> io::Result<()> {
+        self.identity.assume()
+    }
+}
+
+/// Looks for a program as `execvp` would. Call this on a thread that has entered the container.
+pub(super) fn find_program(program: &Path, path: &OsStr) -> io::Result<PathBuf> {
+    let is_program = |file: &PathBuf| {
+        let found = fs::metadata(file);
+        found.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
+    };
+    if program.as_os_str().as_encoded_bytes().contains(&b'/') {
+        let missing = || io::Error::other("the container has no such executable file");
+        return Some(program.to_owned())
+            .filter(is_program)
+            .ok_or_else(missing);
+    }
+    let mut places = std::env::split_paths(path).map(|dir| Path::new(".").join(dir).join(program));
+    places.find(is_program).ok_or_else(|| {
+        let path = path.display();
+        io::Error::other(format!("the container has no such program in {path}"))
+    })
+}
+
+/// Adds what was being done to an error.
+fn failed<E: Into<io::Error>>(what: &str) -> impl Fn(E) -> io::Error {
+    move |error| {
+        let error: io::Error = error.into();
+        io::Error::new(error.kind(), format!("{what}: {error}"))
+    }
+}
