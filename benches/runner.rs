@@ -53,6 +53,8 @@ fn plan() -> Plan {
         bug: None,
         options: BTreeMap::new(),
         binaries: BTreeMap::new(),
+        images: BTreeMap::new(),
+        ids: None,
         upgrades: BTreeMap::new(),
         nodes: 5,
         leaderless: false,

@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod drive;
 pub mod guest;
 mod hosts;
+pub mod images;
 pub mod lifecycle;
 mod local;
 pub mod log_limit;
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::faults::trigger::{Event, Trigger};
 use crate::host::fabric::FabricChoice;
-use crate::host::sandbox::{self, ProcessTracking};
+use crate::host::sandbox::{self, ProcessTracking, UserNamespace};
 use crate::plan::{Plan, PlanError, Setting};
 use crate::runner::{Progress, Silent};
 use crate::targets;
@@ -79,10 +80,7 @@ pub trait Backend: Sync {
 
     /// Fails if the plan cannot run here, for example because a program is not installed.
     fn check(&self, plan: &Plan) -> Result<(), RunError> {
-        let target = targets::build(&plan.setting).map_err(RunError::Refused)?;
-        let checked = target.description.check_plan(plan);
-        let checked = checked.and_then(|()| target.check_installed());
-        checked.map_err(RunError::Refused)
+        checked_target(plan).map(drop).map_err(RunError::Refused)
     }
 
     /// The sandbox that a process must enter before it records a run. Settles the options that
@@ -93,6 +91,13 @@ pub trait Backend: Sync {
 
     /// Starts the nodes, and [drives](drive::drive) them through the plan.
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError>;
+}
+
+/// The plan's target, if it suits the plan and its programs are installed.
+fn checked_target(plan: &Plan) -> Result<targets::Target, String> {
+    let target = targets::build(&plan.setting)?;
+    target.description.check_plan(plan)?;
+    target.check_installed().map(|()| target)
 }
 
 /// How several runs can be in progress at once.
@@ -144,6 +149,9 @@ pub struct Options {
     pub capture: bool,
     /// `None` picks the best fabric that the host supports.
     pub fabric: Option<FabricChoice>,
+    /// The sandbox maps the user's ranges of ids. This follows from the plans.
+    #[serde(skip)]
+    pub maps_id_range: bool,
     pub twice: Twice,
     /// What Maelstrom nodes print while they run.
     pub messages: maelstrom::options::Output,
@@ -166,6 +174,7 @@ impl Default for Options {
             keep_data: false,
             capture: false,
             fabric: None,
+            maps_id_range: false,
             twice: Twice::Never,
             messages: maelstrom::options::Output::default(),
             verbose: 0,
@@ -246,7 +255,10 @@ pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunErro
     };
     let sandbox = sandbox::Options {
         kept_by,
-        ..sandbox::Options::default()
+        user_namespace: match options.maps_id_range {
+            true => UserNamespace::WithRange,
+            false => UserNamespace::WhenNeeded,
+        },
     };
     let entered = sandbox::enter_to_write(sandbox, &options.store);
     Ok(entered.map(drop).map_err(|error| error.to_string())?)

@@ -6,6 +6,7 @@
 mod bring_up;
 mod clocks;
 mod command;
+pub(super) mod containers;
 mod disks;
 mod events;
 mod exits;
@@ -31,6 +32,7 @@ use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
 pub use super::drive::{Deployment, Ending};
+use super::images::Images;
 use crate::faults::Needs;
 use crate::faults::testbed::StartMode;
 use crate::host::fabric::Fabric;
@@ -49,6 +51,7 @@ use crate::topology::node::NodeId;
 
 use clocks::Clocks;
 use command::NodeTask;
+use containers::Containers;
 use disks::Disks;
 use member::Member;
 use network::Clients;
@@ -58,6 +61,7 @@ use nodes::Nodes;
 pub struct Cluster {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
+    containers: Containers,
     disks: Disks,
     target: Target,
     members: Vec<Member>,
@@ -84,6 +88,18 @@ impl Cluster {
         dir: &Path,
         needs: Needs,
     ) -> Result<Cluster, String> {
+        Cluster::with_images(fabric, target, &Images::default(), dir, needs)
+    }
+
+    /// Like [`Cluster::new`], for a target that may have containers.
+    pub fn with_images(
+        fabric: Arc<Fabric>,
+        mut target: Target,
+        images: &Images,
+        dir: &Path,
+        needs: Needs,
+    ) -> Result<Cluster, String> {
+        containers::add_health_checks(&mut target, images);
         let description = &target.description;
         fabric.leave_out(&description.missing_links())?;
         let nodes = NodeId::all(fabric.nodes());
@@ -104,12 +120,14 @@ impl Cluster {
             })
         };
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
+        let disks = Disks::new(&members, needs);
         Ok(Cluster {
             clients: network(target.description.clients),
             watch: network(ClientPlacement::Outside),
             access: target.access(&addresses)?,
             addresses,
-            disks: Disks::new(&members, needs),
+            containers: Containers::new(&target, images, &fabric, (&members, &disks))?,
+            disks,
             clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
             fabric,
             target,
@@ -152,7 +170,10 @@ impl Cluster {
         let mut place = self.target.place(node, &self.addresses, &data);
         place.removed = &removed;
         let kind = &self.target.description.processes(node)[process];
-        let command = self.target.start_command(kind, &place, state.mode)?;
+        let (command, inside) = match self.container_start(&place, state.mode) {
+            Some((command, inside)) => (command, Some(inside)),
+            None => (self.target.start_command(kind, &place, state.mode)?, None),
+        };
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
         if let Some(tripwires) = self.disks.tripwires(node) {
@@ -170,17 +191,18 @@ impl Cluster {
             clock: self.clocks.of(node),
             user: self.user(node, process)?,
         }
-        .start()
+        .start_maybe_in(inside.as_ref())
         .map_err(|error| format!("cannot start {}: {error}", self.name(node, process)))?;
         state.started(process, started, log_starts);
         Ok(())
     }
 
-    /// The user that the process appears to run as.
+    /// The user that the process appears to run as. A container has its own users.
     fn user(&self, node: NodeId, process: usize) -> Result<Option<User>, String> {
         let user = self.target.description.processes(node)[process]
             .user
             .as_deref();
+        let user = user.filter(|_| self.target.description.container(node).is_none());
         user.map_or(Ok(None), User::named)
     }
 
@@ -225,6 +247,10 @@ impl Cluster {
             if let Err(error) = self.kill_node(node) {
                 tracing::warn!("{error}");
             }
+        }
+        if self.target.description.has_containers() {
+            self.end_commands();
+            self.containers.finish();
         }
         shared_memory::clear();
     }

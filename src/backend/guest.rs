@@ -179,6 +179,8 @@ impl Kernel {
         fs::create_dir_all(&exchange)?;
         let inherited = |name: &&str| Some((name.to_string(), env::var(name).ok()?));
         let path = search_path::normalized(&env::var_os("PATH").unwrap_or_default());
+        let has_images = !plan.setting.images.is_empty();
+        let store = has_images.then(super::images::store).transpose()?;
         let target = crate::targets::build(&plan.setting)?;
         // The guest reads the compose file again, and must get the same result.
         let composed = target.description.composed.iter();
@@ -188,6 +190,7 @@ impl Kernel {
             program: env::current_exe()?,
             env: env.chain([("PATH".to_owned(), path)]).collect(),
             found: target.found_programs(),
+            images: store.map(|store| store.dir().to_owned()),
             keep_data: options.keep_data,
             capture: options.capture,
         };

@@ -98,7 +98,9 @@ impl<'a> Running<'a> {
 
     /// Runs the plan on its backend. The process must have [entered](super::enter) its sandbox.
     pub fn execute(mut self) -> Result<Judged, RunError> {
-        let recorded = super::check(&self.plan)?.record(&mut self)?;
+        let backend = super::check(&self.plan)?;
+        super::images::pin(&mut self.plan.setting)?;
+        let recorded = backend.record(&mut self)?;
         self.judge(recorded)
     }
 

@@ -1,21 +1,25 @@
 //! The local backend: real processes on this machine, each node in its own network namespace.
 
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::Runtime;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, containers};
 use super::drive::{drive, no_runtime};
+use super::images::{self, Images};
 use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
 use super::{Backend, Options, RunError};
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Fabric, FabricChoice};
+use crate::host::image::Store;
 use crate::host::sandbox::ProcessTracking;
 use crate::plan::{Plan, Setting};
 use crate::runner::stop::Stop;
-use crate::targets;
+use crate::targets::{self, Target};
+use crate::topology::node::NodeId;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
 pub struct Local;
@@ -59,6 +63,15 @@ impl Backend for Local {
         excluded
     }
 
+    fn check(&self, plan: &Plan) -> Result<(), RunError> {
+        let check = |target: Target| {
+            let addresses = static_addresses(&target, &plan.setting);
+            Fabric::check_addresses(&addresses).map_err(|error| error.to_string())?;
+            containers::check(&target, &Images::of(&target, &plan.setting)?)
+        };
+        (super::checked_target(plan).and_then(check)).map_err(RunError::Refused)
+    }
+
     fn sandbox(&self, options: &mut Options) -> Result<Option<ProcessTracking>, RunError> {
         let fabric = options.fabric.take().map_or_else(best_fabric, Ok)?;
         Ok(Some(match options.fabric.insert(fabric).backend {
@@ -68,8 +81,19 @@ impl Backend for Local {
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
+        let fabric = run.options.fabric.as_ref();
+        if fabric.is_some_and(|it| it.backend == fabric::Backend::Loopback)
+            && !run.plan.setting.images.is_empty()
+        {
+            return Err(RunError::Refused(
+                "containers need namespaces, which the loopback fabric does not have; use \
+                 --virtual, or see `faultbench doctor`"
+                    .to_owned(),
+            ));
+        }
         let dir = run.dir()?;
-        Ok(record(run.take_plan(), &dir, run.options, run.stop)?.into())
+        let plan = run.take_plan();
+        Ok(record(plan, &dir, run.options, run.stop, images::store)?.into())
     }
 }
 
@@ -92,14 +116,25 @@ pub(super) fn record(
     dir: &RunDir,
     options: &Options,
     stop: &Stop,
+    store: impl Fn() -> Result<Store, String>,
 ) -> Result<FinishedRun, String> {
-    let fabric = network(&plan.setting, dir, options)?;
+    let target = targets::build(&plan.setting)?;
+    let images = Images::in_store(store, &target, &plan.setting)?;
+    let fabric = network(&target, &plan.setting, dir, options)?;
     let network = fabric.backend().backend.to_string();
     let needs = plan.needs();
     let runtime = runtime_in_hub(&fabric)?;
-    let target = targets::build(&plan.setting)?;
-    let target_version = runtime.block_on(targets::version::detect(&target));
-    let cluster = Arc::new(Cluster::new(fabric, target, &dir.nodes(), needs)?);
+    let is_installed = target.description.container(NodeId(0)).is_none();
+    let detect = || runtime.block_on(targets::version::detect(&target));
+    let of_host = is_installed.then(detect).flatten();
+    let cluster = Arc::new(Cluster::with_images(
+        fabric,
+        target,
+        &images,
+        &dir.nodes(),
+        needs,
+    )?);
+    let target_version = of_host.or_else(|| cluster.version_of_image());
     let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);
     runtime.shutdown_background();
     Ok(FinishedRun {
@@ -109,16 +144,22 @@ pub(super) fn record(
     })
 }
 
+fn static_addresses(target: &Target, setting: &Setting) -> Vec<Option<Ipv4Addr>> {
+    let address = |node: usize| target.description.layout.get(node)?.address;
+    (0..setting.nodes).map(address).collect()
+}
+
 /// Builds the network between the nodes, with its baseline conditions.
-fn network(setting: &Setting, dir: &RunDir, options: &Options) -> Result<Arc<Fabric>, String> {
-    let (nodes, seed) = (setting.nodes, setting.seed);
-    let fabric = match &options.fabric {
-        // Which fabric in user space works can differ inside the sandbox.
-        Some(choice) if !choice.backend.is_in_user_space() => {
-            Fabric::build_on(nodes, seed, choice.clone())
-        }
-        _ => Fabric::build(nodes, seed),
-    };
+fn network(
+    target: &Target,
+    setting: &Setting,
+    dir: &RunDir,
+    options: &Options,
+) -> Result<Arc<Fabric>, String> {
+    // Which fabric in user space works can differ inside the sandbox.
+    let choice = options.fabric.clone();
+    let choice = choice.filter(|choice| !choice.backend.is_in_user_space());
+    let fabric = Fabric::build_at(&static_addresses(target, setting), setting.seed, choice);
     let fabric = fabric.map_err(|error| error.to_string())?;
     fabric.always(&setting.network)?;
     if options.capture {

@@ -60,9 +60,10 @@ impl Action for CorruptFile {
         let mut rng = ChaCha8Rng::seed_from_u64(self.0);
         let mut flipped = Vec::new();
         for node in down.silenced() {
-            let data = testbed.files()?.data(node)?;
-            let flips =
-                flip(&data, &mut rng).map_err(|error| format!("{}: {error}", data.display()))?;
+            let files = testbed.files()?;
+            let data = files.data(node)?;
+            let flips = flip(&data, |file| files.is_supplied(node, file), &mut rng);
+            let flips = flips.map_err(|error| format!("{}: {error}", data.display()))?;
             let node = testbed.name(node);
             flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
         }
@@ -77,9 +78,14 @@ impl Action for CorruptFile {
 }
 
 /// Flips random bits and returns their locations. Larger files are more likely to be hit.
-fn flip(data: &Path, rng: &mut ChaCha8Rng) -> io::Result<Vec<String>> {
+fn flip(
+    data: &Path,
+    is_spared: impl Fn(&Path) -> bool,
+    rng: &mut ChaCha8Rng,
+) -> io::Result<Vec<String>> {
     let mut files = Vec::new();
     list(data, &mut files)?;
+    files.retain(|(file, _)| !is_spared(file));
     files.sort();
     let mut places = Vec::new();
     for _ in 0..FLIPS {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io;
 use std::ops::AddAssign;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -186,6 +186,11 @@ pub trait Disks: Sync {
 pub trait Files: Sync {
     /// The node's data directory.
     fn data(&self, node: NodeId) -> Result<PathBuf, String>;
+
+    /// Whether a file there is as the node's image supplied it, and so is not the node's data.
+    fn is_supplied(&self, _node: NodeId, _file: &Path) -> bool {
+        false
+    }
 
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Requires a virtual disk.

@@ -144,10 +144,6 @@ impl Process {
         })
     }
 
-    pub fn is_in_container(&self) -> bool {
-        self.stop_signal.is_some()
-    }
-
     /// Sends SIGTERM to the process and its descendants. In a container, sends the stop signal to
     /// the process alone, as Docker does.
     pub fn ask_to_end(&self) -> Result<(), ProcessError> {

@@ -14,6 +14,7 @@ use super::{signals, worker};
 use crate::backend::lifecycle::{Judged, Running};
 use crate::backend::{self, Backend, Options, Parallelism, RunError};
 use crate::plan::Plan;
+use crate::plan::images::Ids;
 use crate::runner::stop::{Stop, Stopper, stop_pair};
 use crate::text::log;
 use crate::verdict::results::Results;
@@ -75,6 +76,7 @@ impl Series {
         let jobs = jobs.unwrap_or_else(|| if real.is_empty() { cores() } else { 1 });
         // A process can enter only one sandbox, and a sandbox holds one cluster at a time.
         if let (1, [backend]) = (jobs, &real[..]) {
+            options.maps_id_range = like.iter().any(|it| it.setting.ids == Some(Ids::Range));
             backend::enter(*backend, &mut options)?;
             return Series::of(&backends, options, None);
         }
@@ -277,6 +279,9 @@ fn checked(
     jobs: Option<usize>,
 ) -> Result<Vec<&'static dyn Backend>, RunError> {
     let mut backends: Vec<_> = plans.iter().map(backend::check).collect::<Result<_, _>>()?;
+    for plan in plans {
+        backend::images::announce(&plan.setting).map_err(RunError::Refused)?;
+    }
     backends.sort_by_key(|backend| backend.name());
     backends.dedup_by_key(|backend| backend.name());
     if !backends.is_empty() {

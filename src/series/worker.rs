@@ -18,6 +18,7 @@ use super::signals;
 use crate::backend::lifecycle::{Judged, Running};
 use crate::backend::{self, Options, RunError, outcome};
 use crate::plan::Plan;
+use crate::plan::images::Ids;
 use crate::runner::stop::{Stop, stop_pair};
 use crate::text::log;
 use crate::verdict::Exit;
@@ -36,6 +37,7 @@ pub(super) fn execute(
     abandoned: &Stop,
 ) -> Result<Judged, RunError> {
     backend::check(&plan)?;
+    backend::images::pin(&mut plan.setting)?;
     let dir = outcome::begin(&options.store, &plan, SystemTime::now())?;
     plan.ops = Vec::new();
     let said = supervise(&dir, options, stop, abandoned);
@@ -103,6 +105,7 @@ fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
     prctl::set_pdeathsig(Signal::SIGKILL).map_err(|error| error.to_string())?;
     let plan = Plan::load(&dir.plan()).map_err(RunError::Refused)?;
     options.store = dir.path().to_owned();
+    options.maps_id_range = plan.setting.ids == Some(Ids::Range);
     backend::enter(backend::of(&plan.setting), &mut options)?;
     options.log = log::init_worker(options.verbose);
     let (stopper, stop) = stop_pair();

@@ -4,16 +4,17 @@ use super::description::{ClientKind, ClientPlacement, Description};
 use crate::text::names;
 
 /// The built-in targets whose clients a target file may use, with each client's options.
-const CLIENTS: [(&str, &[&str]); 7] = [
+const CLIENTS: [(&str, &[&str]); 8] = [
     ("etcd", &["reads", "fencing", "lease"]),
     ("nats", &[]),
     ("rabbitmq", &["queue"]),
+    ("raft", &[]),
     ("redis-cluster", &["wait", "wait-ms"]),
     ("redis-sentinel", &["wait", "wait-ms", "lease"]),
     ("tarantool", &["reads"]),
     ("zookeeper", &["sync"]),
 ];
-const WITHOUT_LOGIN: [&str; 2] = ["tarantool", "zookeeper"];
+const WITHOUT_LOGIN: [&str; 3] = ["raft", "tarantool", "zookeeper"];
 
 /// Fills in a target file's defaults, such as options and port, from the built-in target.
 pub fn complete(file: &mut Description) -> Result<(), String> {

@@ -91,6 +91,7 @@ impl Target {
         let nowhere = [Ipv4Addr::LOCALHOST];
         let place = self.place(NodeId(0), &nowhere, Path::new("/"));
         let started = self.description.all_processes();
+        let started = started.filter(|(node, _)| self.description.container(*node).is_none());
         let started: Vec<String> = started
             .filter_map(|(_, process)| Some(self.render(process.command.first()?, &place)))
             .collect();

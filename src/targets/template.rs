@@ -46,6 +46,11 @@ enum Piece {
 }
 
 impl Template {
+    /// Text in which braces mean nothing.
+    pub fn literal(text: &str) -> Template {
+        Template(vec![Piece::Text(text.to_owned())])
+    }
+
     pub fn of(text: &str) -> Template {
         let mut pieces = Vec::new();
         let mut plain = String::new();

@@ -146,7 +146,7 @@ impl RunDir {
         for node in fs::read_dir(self.nodes())? {
             let node = node?.path();
             // A node with a virtual disk keeps its files in `disk`.
-            for data in ["data", "disk"].map(|name| node.join(name)) {
+            for data in ["data", "disk", "container"].map(|name| node.join(name)) {
                 if data.exists() {
                     fs::remove_dir_all(data)?;
                 }

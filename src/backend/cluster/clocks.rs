@@ -77,7 +77,7 @@ impl Cluster {
     /// readings does not affect the result.
     fn measure_clock_offset(&self, node: NodeId) -> Result<i64, String> {
         let argv = ["{faultbench}", "time"].map(Template::of);
-        let (mut process, output) = self.task(node, &argv)?.start_with_stdout()?;
+        let (mut process, output) = self.task_on_host(node, &argv)?.start_with_stdout()?;
         let mut line = String::new();
         let read = BufReader::new(File::from(output)).read_line(&mut line);
         read.map_err(|error| error.to_string())?;

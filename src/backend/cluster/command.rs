@@ -15,6 +15,7 @@ use parking_lot::{RwLock, RwLockWriteGuard};
 
 use super::clocks::Clocks;
 use super::{Cluster, log};
+use crate::host::container::Inside;
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User};
 use crate::targets::NodeCommand;
@@ -84,6 +85,8 @@ pub struct NodeTask {
     node: NodeId,
     name: String,
     command: NodeCommand,
+    /// Set if the command runs in the node's container.
+    inside: Option<Inside>,
     /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
     pub within: Duration,
@@ -165,7 +168,7 @@ impl NodeTask {
         let generation = || self.running.generation.load(Ordering::Relaxed);
         let first = generation();
         let mut process = spawn
-            .start()
+            .start_maybe_in(self.inside.as_ref())
             .map_err(|error| self.failed(true, &error.to_string()))?;
         let start = Instant::now();
         loop {
@@ -179,7 +182,7 @@ impl NodeTask {
         }
     }
 
-    /// Starts the command and returns a pipe from its stdout.
+    /// Starts a command of this machine and returns a pipe from its stdout.
     pub fn start_with_stdout(&self) -> Result<(Process, OwnedFd), String> {
         let started = self.spawn().start_piped();
         let (process, _input, output) = started.map_err(|error| error.to_string())?;
@@ -227,24 +230,40 @@ impl NodeTask {
 }
 
 impl Cluster {
-    /// Prepares to run one of the target's commands on a node. Output goes to `commands.log`.
+    /// Prepares to run one of the target's commands on a node, in its container if it has one.
+    /// Output goes to `commands.log`.
     pub(super) fn task(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
-        let member = &self.members[node.0];
-        let data = member.data();
+        let data = self.members[node.0].data();
         let place = self.target.place(node, &self.addresses, &data);
-        Ok(NodeTask {
+        match self.container_command(&place, argv) {
+            Some((command, inside)) => Ok(self.task_of(node, command, Some(inside))),
+            None => self.task_on_host(node, argv),
+        }
+    }
+
+    /// Like [`Cluster::task`], but always with this machine's programs.
+    pub(super) fn task_on_host(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
+        let data = self.members[node.0].data();
+        let place = self.target.place(node, &self.addresses, &data);
+        Ok(self.task_of(node, self.target.command_on_node(argv, &place)?, None))
+    }
+
+    fn task_of(&self, node: NodeId, command: NodeCommand, inside: Option<Inside>) -> NodeTask {
+        let member = &self.members[node.0];
+        NodeTask {
             fabric: Arc::clone(&self.fabric),
             clocks: Arc::clone(&self.clocks),
             running: Arc::clone(&member.commands),
             is_abandoned: Arc::default(),
             node,
             name: self.topology.name(node),
-            command: self.target.command_on_node(argv, &place)?,
+            command,
+            inside,
             user: None,
             within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),
-            cwd: data,
-        })
+            cwd: member.data(),
+        }
     }
 
     /// Runs the command on every node that serves clients. Does nothing if `argv` is empty.

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Cluster;
@@ -86,6 +86,11 @@ impl Disks {
         self.0.as_ref().map(drop).map_err(String::clone)
     }
 
+    /// Where the files of the node's virtual disk are; `None` without virtual disks.
+    pub fn backing(&self, node: NodeId) -> Option<PathBuf> {
+        Some(self.0.as_ref().ok()?[node.0].backing().to_owned())
+    }
+
     pub fn tripwires(&self, node: NodeId) -> Option<&Arc<Tripwires>> {
         Some(self.0.as_ref().ok()?[node.0].tripwires())
     }
@@ -104,14 +109,17 @@ impl Disks {
     }
 }
 
-/// Deletes a directory's contents. Adds the deleted files and bytes to `removed`.
-pub(super) fn empty(dir: &Path, removed: &mut Contents) -> io::Result<()> {
+/// Deletes a directory's contents, but only empties the directories in `kept`. Adds the deleted
+/// files and bytes to `removed`.
+pub(super) fn empty(dir: &Path, kept: &[PathBuf], removed: &mut Contents) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let path = entry.path();
         if entry.file_type()?.is_dir() {
-            empty(&path, removed)?;
-            fs::remove_dir(path)?;
+            empty(&path, kept, removed)?;
+            if !kept.contains(&path) {
+                fs::remove_dir(path)?;
+            }
         } else {
             removed.files += 1;
             removed.bytes += entry.metadata()?.len();

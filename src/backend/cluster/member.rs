@@ -134,6 +134,10 @@ impl State {
         }
     }
 
+    pub fn first_pid(&self) -> Option<i32> {
+        self.processes.first()?.as_ref().map(Process::pid)
+    }
+
     fn is_down(&self) -> bool {
         self.processes.iter().all(Option::is_none)
     }

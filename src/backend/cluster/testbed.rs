@@ -1,7 +1,7 @@
 //! Implements [`Testbed`] for a cluster of real processes.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -169,7 +169,9 @@ impl Restarts for Cluster {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
             tripwires.release(true);
         }
-        self.members[node.0].stop(STOP_TIMEOUT)
+        let container = self.target.description.container(node);
+        let within = container.and_then(|container| container.stop_timeout);
+        self.members[node.0].stop(within.unwrap_or(STOP_TIMEOUT))
     }
 
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
@@ -188,9 +190,12 @@ impl Restarts for Cluster {
 
 impl Disks for Cluster {
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
+        if let Some(replaced) = self.replace_container(node) {
+            return replaced;
+        }
         let data = self.members[node.0].data();
         let mut removed = Contents::default();
-        let emptied = disks::empty(&data, &mut removed);
+        let emptied = disks::empty(&data, &[], &mut removed);
         emptied.map_err(|error| format!("cannot empty {}: {error}", data.display()))?;
         Ok(removed)
     }
@@ -204,6 +209,10 @@ impl Disks for Cluster {
 impl Files for Cluster {
     fn data(&self, node: NodeId) -> Result<PathBuf, String> {
         Ok(self.members[node.0].data())
+    }
+
+    fn is_supplied(&self, node: NodeId, file: &Path) -> bool {
+        self.containers.is_supplied(node, file)
     }
 
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {

@@ -33,6 +33,8 @@ pub struct Job {
     pub env: BTreeMap<String, String>,
     /// Where the host has found the target's programs.
     pub found: BTreeMap<String, PathBuf>,
+    /// The cache of images, if the plan has any.
+    pub images: Option<PathBuf>,
     pub keep_data: bool,
     pub capture: bool,
 }

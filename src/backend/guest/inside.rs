@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 
 use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost};
 use crate::backend::{Options, local};
+use crate::host::image::Store;
 use crate::host::sandbox;
 use crate::host::uml::init;
 use crate::plan::Plan;
@@ -95,7 +96,8 @@ fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box
     };
     // Do not append to the host's log: its size varies, which would break determinism.
     options.log.switch_to(&run.path().join("guest.log"))?;
-    let ran = local::record(plan, run, &options, &interrupts()?).map(Box::new);
+    let store = || Ok(Store::at(job.images.clone().unwrap_or_default()));
+    let ran = local::record(plan, run, &options, &interrupts()?, store).map(Box::new);
     ran.map_or_else(Event::Failed, Event::Finished)
         .send(io::stdout());
     Ok(())

@@ -73,9 +73,12 @@ impl<'a> Spawn<'a> {
         Ok((process, input.into(), output.into()))
     }
 
-    /// Like [`Spawn::start`], in a container. `program` is looked up there, `env` is the whole
-    /// environment, and `inside` replaces `cwd` and `user`.
-    pub fn start_in(&self, inside: &Inside) -> Result<Process, ProcessError> {
+    /// Like [`Spawn::start`], in a container if one is given. `program` is then looked up there,
+    /// `env` is the whole environment, and `inside` replaces `cwd` and `user`.
+    pub fn start_maybe_in(&self, inside: Option<&Inside>) -> Result<Process, ProcessError> {
+        if inside.is_none() {
+            return self.start();
+        }
         let mut logs = Vec::new();
         let mut pipe_to = |path: &Option<PathBuf>| {
             let Some(path) = path.clone() else {
@@ -91,7 +94,7 @@ impl<'a> Spawn<'a> {
             pipe_to(&self.stdout)?,
             pipe_to(&self.stderr)?,
         ];
-        let mut process = self.execute(streams, Some(inside))?;
+        let mut process = self.execute(streams, inside)?;
         process.logs = logs;
         Ok(process)
     }
