@@ -91,7 +91,7 @@ fn partition_of_a_single_node_cluster_is_skipped() -> Outcome {
 }
 
 /// Skips the test unless the host has an ability.
-fn needs(lab: &Lab, name: &str) -> Outcome {
+pub fn needs(lab: &Lab, name: &str) -> Outcome {
     let doctor = lab.faultbench(&["doctor", "--json"]).json();
     let mut abilities = doctor["abilities"].as_array().unwrap().iter();
     let ability = abilities.find(|ability| ability["name"] == name).unwrap();

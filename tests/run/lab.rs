@@ -23,6 +23,7 @@ pub struct Lab {
     dir: tempfile::TempDir,
     program: PathBuf,
     uid: Option<u32>,
+    has_own_cache: bool,
 }
 
 pub struct Ended {
@@ -47,6 +48,7 @@ impl Lab {
             dir: tempfile::tempdir().unwrap(),
             program: env!("CARGO_BIN_EXE_faultbench").into(),
             uid: None,
+            has_own_cache: false,
         }
     }
 
@@ -85,18 +87,42 @@ impl Lab {
     }
 
     fn command(&self, args: &[&str]) -> Command {
+        let mut command = self.command_of(&self.program, args);
+        if let Some(uid) = self.uid {
+            command.uid(uid).gid(uid);
+        }
+        command
+    }
+
+    fn command_of(&self, program: &Path, args: &[&str]) -> Command {
         let path = std::env::var("PATH").unwrap_or_default();
-        let mut command = Command::new(&self.program);
+        let mut command = Command::new(program);
         command
             .args(args)
             // Lets a test override programs by putting scripts in this directory.
             .env("PATH", format!("{}:{path}", self.dir.path().display()))
             .current_dir(self.dir.path())
             .stdin(Stdio::null());
-        if let Some(uid) = self.uid {
-            command.uid(uid).gid(uid);
+        if self.has_own_cache {
+            command.env("XDG_CACHE_HOME", self.path("cache"));
+            let kernel = faultbench::execute::virtual_time::kernel();
+            command.envs(kernel.map(|path| ("FAULTBENCH_KERNEL", path)));
         }
         command
+    }
+
+    /// Keeps the cache of images in the lab's directory `cache`.
+    pub fn with_own_cache(mut self) -> Lab {
+        self.has_own_cache = true;
+        self
+    }
+
+    /// Runs faultbench as the arguments of the shell command `wrapper`, which chooses the user.
+    pub fn wrapped(&self, wrapper: &str, args: &[&str]) -> Ended {
+        let script = format!("exec {wrapper} \"$@\"");
+        let shell = ["-c", &script, "sh", self.program.to_str().unwrap()];
+        let mut command = self.command_of(Path::new("sh"), &[&shell, args].concat());
+        self.finished(&mut command, args)
     }
 
     pub fn faultbench(&self, args: &[&str]) -> Ended {

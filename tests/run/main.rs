@@ -13,6 +13,8 @@ mod clients;
 #[cfg(target_os = "linux")]
 mod compare;
 #[cfg(target_os = "linux")]
+mod containers;
+#[cfg(target_os = "linux")]
 mod extending;
 #[cfg(target_os = "linux")]
 mod faults;
@@ -88,6 +90,8 @@ fn main() -> std::process::ExitCode {
         saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,
+        containers::TESTS,
+        containers::sources::TESTS,
         backends::TESTS,
         real::TESTS,
         signals::TESTS,
