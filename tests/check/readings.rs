@@ -243,3 +243,11 @@ fn a_map_names_fields_in_any_letter_case() {
     let table = "OP,VALUE,STATUS,START,END\nwrite,5,stored,1,2\nread,5,ok,3,4\n";
     expect(&["--map", "status:stored=ok"], table, 0, "valid");
 }
+
+#[test]
+fn a_preview_shows_the_operations_and_what_would_stop_the_check() {
+    let history = |f| events(&[(0, f, "1", "1"), (0, "read", "null", "1")]);
+    expect(&["--preview"], &history("write"), 0, "register");
+    expect(&["--preview"], &history("frob"), 254, "frob 1");
+    expect(&["--preview"], &history("frob"), 254, "no model supports");
+}

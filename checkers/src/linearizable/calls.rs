@@ -171,6 +171,9 @@ pub(crate) trait CallLog {
     /// Describes the operation, for example as "read of 3".
     fn describe(&self, call: u32) -> String;
 
+    /// See [`Vocabulary::is_read`].
+    fn is_read(&self, call: u32) -> bool;
+
     fn key(&self, key: ValueId) -> &Value;
 
     /// The event at a position; `None` for [`NEVER`].
@@ -201,6 +204,10 @@ impl<V: Vocabulary> CallLog for Calls<V> {
             Some(interval) => self.vocabulary.describe(&interval.op),
             None => self.vocabulary.describe(&self.calls[call as usize].op),
         }
+    }
+
+    fn is_read(&self, call: u32) -> bool {
+        self.vocabulary.is_read(&self.calls[call as usize].op)
     }
 
     fn key(&self, key: ValueId) -> &Value {

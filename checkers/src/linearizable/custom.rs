@@ -221,6 +221,10 @@ impl Vocabulary for Cached {
         (call.f != "read").then(|| Arc::clone(call))
     }
 
+    fn is_read(&self, op: &Arc<Operation>) -> bool {
+        op.f == "read"
+    }
+
     fn describe(&self, op: &Arc<Operation>) -> String {
         let f = &op.f;
         match (&op.value, op.result.as_ref()) {

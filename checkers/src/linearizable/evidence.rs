@@ -77,6 +77,10 @@ impl Explainer<'_> {
         }
     }
 
+    pub fn is_read(&self, op: u32) -> bool {
+        self.history.is_read(self.calls[op as usize])
+    }
+
     /// Describes the operation briefly, as in `read of 3`.
     pub fn name(&self, op: u32) -> String {
         self.history.describe(self.calls[op as usize])

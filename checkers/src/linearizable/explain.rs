@@ -68,8 +68,7 @@ pub(crate) fn explain(
         stuck,
         core,
         refused,
-        // A read of a versioned register may change what the model knows, but is still a read.
-        is_read: is_read(cause.about()) || explainer.name(cause.about()).starts_with("read of"),
+        is_read: is_read(cause.about()) || explainer.is_read(cause.about()),
         was_once_correct: here.is_some_and(|stuck| was_once_correct(object, ops, stuck)),
         last_write: here.and_then(|stuck| stuck.prefix.iter().copied().rfind(|op| !is_read(*op))),
     })

@@ -48,6 +48,11 @@ pub trait Vocabulary: Send + Sync {
     /// Describes an operation, such as "read of 3".
     fn describe(&self, op: &Self::Op) -> String;
 
+    /// Whether the operation is a read to the client, although it may change the model's state.
+    fn is_read(&self, _op: &Self::Op) -> bool {
+        false
+    }
+
     /// Describes a state, to fill the gap in "the register could only have had ... at that point".
     fn describe_state(&self, state: &<Self::Model as Model>::State) -> String;
 

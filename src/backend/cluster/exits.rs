@@ -38,10 +38,18 @@ impl Cluster {
                 let logs = self.logs(node, exit.process);
                 let panic = log::panic_excerpt(&logs, exit.log_starts);
                 let is_excused = self.is_excused(node, &exit, panic.is_some());
+                let has_succeeded = exit.status.as_ref().is_ok_and(|it| it.success());
+                let advice = kind.filter(|_| has_succeeded).map(|kind| {
+                    format!(
+                        " (if it is meant to, set `once = true` in [role.{}])",
+                        kind.role
+                    )
+                });
                 let crash = format!(
-                    "{} exited unexpectedly: {}; see {}{}",
+                    "{} exited unexpectedly: {}{}; see {}{}",
                     self.name(node, exit.process),
                     exit.how(),
+                    advice.unwrap_or_default(),
                     log::written(&logs).display(),
                     panic.unwrap_or_else(|| log::failure_excerpt_since(&logs, exit.log_starts))
                 );

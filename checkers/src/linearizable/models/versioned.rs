@@ -191,6 +191,11 @@ impl Vocabulary for VersionedRegisters {
         })
     }
 
+    /// A read may be the first to reveal its version.
+    fn is_read(&self, op: &VersionedOp) -> bool {
+        matches!(op, VersionedOp::Access(access) if !access.writes())
+    }
+
     fn describe(&self, op: &VersionedOp) -> String {
         let access = match op {
             VersionedOp::Access(access) => access,
