@@ -4,6 +4,7 @@
 //! [`Driver`] implements the client side of a built-in target.
 
 pub mod access;
+mod admin;
 mod built_in_client;
 pub mod compose;
 pub mod description;
@@ -56,12 +57,10 @@ use crate::text::names;
 use crate::topology::node::NodeId;
 use description::{ClientKind, ClientPlacement, Description};
 pub use driver::Driver;
-use driver::NO_DIGEST;
 use location::ClientLocation;
 use place::Place;
 pub use programs::assume_found;
 use sql::client::SqlClient;
-use sql::error::SqlError;
 pub use status::{NodeStatus, newest_leader, one_leads, one_leads_in};
 pub use table::{TARGETS, TargetKind};
 use template::Template;
@@ -206,21 +205,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
             return Err(format!("target {name}: {missing}"));
         }
     }
-    if description.roles() != setting.roles {
-        return Err(format!(
-            "target {name} has other roles or nodes than when the plan was made; restore its file"
-        ));
-    }
-    let (min, max) = (description.nodes.min, description.nodes.max);
-    if !(min..=max).contains(&setting.nodes) {
-        let nodes = setting.nodes;
-        return Err(if min == max {
-            let needed = names::counted(min, "node");
-            format!("target {name} needs {needed}, not {nodes}")
-        } else {
-            format!("target {name} needs {min} to {max} nodes, not {nodes}")
-        });
-    }
+    check_nodes(&description, setting)?;
     description.check_setting(setting)?;
     start_modes::check(&description, setting)?;
     let options = choose(&description, &setting.options)?;
@@ -255,6 +240,26 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     };
     target.check_upgrades()?;
     Ok(target)
+}
+
+fn check_nodes(description: &Description, setting: &Setting) -> Result<(), String> {
+    let name = &description.name;
+    if description.roles() != setting.roles {
+        return Err(format!(
+            "target {name} has other roles or nodes than when the plan was made; restore its file"
+        ));
+    }
+    let (min, max) = (description.nodes.min, description.nodes.max);
+    if !(min..=max).contains(&setting.nodes) {
+        let nodes = setting.nodes;
+        return Err(if min == max {
+            let needed = names::counted(min, "node");
+            format!("target {name} needs {needed}, not {nodes}")
+        } else {
+            format!("target {name} needs {min} to {max} nodes, not {nodes}")
+        });
+    }
+    Ok(())
 }
 
 /// Validates the requested options and fills in the defaults.
@@ -332,96 +337,12 @@ impl Target {
         })
     }
 
-    /// A driver knows only the nodes that serve clients. They come first.
-    fn among_servers(&self, location: &ClientLocation) -> ClientLocation {
-        let servers = self
-            .description
-            .role_of(NodeId(0), location.addresses.len());
-        ClientLocation {
-            addresses: location.addresses[servers].into(),
-            ..location.clone()
-        }
-    }
-
-    /// The driver, if it can talk to the location's node.
-    fn driver_at(&self, location: &ClientLocation) -> Option<(&dyn Driver, ClientLocation)> {
-        let driver = self.driver.as_deref()?;
-        let serves = self.description.serves_clients(location.node);
-        serves.then(|| (driver, self.among_servers(location)))
-    }
-
     fn sql_client(&self, location: &ClientLocation) -> Option<SqlClient> {
         let serves = self.description.serves_clients(location.node);
         let (dialect, database) = sql::spoken(&self.description.client).filter(|_| serves)?;
         let place = self.place(location.node, &location.addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
         Some(SqlClient::new(location.clone(), dialect, database, render))
-    }
-
-    /// Creates the objects that clients need, such as tables. Fails if these objects are not
-    /// visible on `location.node` yet.
-    pub async fn prepare(&self, location: &ClientLocation) -> Result<(), String> {
-        let Some(mut client) = self.sql_client(location) else {
-            return match self.driver_at(location) {
-                Some((driver, at)) => driver.prepare(&at).await,
-                None => Ok(()),
-            };
-        };
-        match client.prepare().await {
-            // A retry cannot fix this error, so save it for the first operation to report.
-            Err(SqlError::Misconfigured(problem)) => {
-                let _ = self.client_error.set(problem);
-                Ok(())
-            }
-            prepared => prepared.map_err(|error| error.reason().to_owned()),
-        }
-    }
-
-    /// See [`Driver::status`].
-    pub async fn status(&self, location: &ClientLocation) -> Option<NodeStatus> {
-        let (driver, at) = self.driver_at(location)?;
-        driver.status(&at).await
-    }
-
-    /// See [`Driver::has_caught_up`].
-    pub async fn has_caught_up(&self, location: &ClientLocation) -> bool {
-        match (self.driver_at(location), self.sql_client(location)) {
-            (_, Some(mut client)) => client.has_caught_up().await,
-            (Some((driver, at)), None) => driver.has_caught_up(&at).await,
-            (None, None) => true,
-        }
-    }
-
-    /// See [`Driver::remove`].
-    pub async fn remove(
-        &self,
-        location: &ClientLocation,
-        node: NodeId,
-        add_back: bool,
-    ) -> Result<String, String> {
-        match self.driver_at(location) {
-            Some((driver, at)) => driver.remove(&at, node, add_back).await,
-            None => Err("the target file has no `replace` command".to_owned()),
-        }
-    }
-
-    /// See [`Driver::maintain`].
-    pub async fn maintain(&self, location: &ClientLocation, name: &str) -> Result<String, String> {
-        let (driver, at) = self.driver_at(location).ok_or("it has no `command`")?;
-        driver.maintain(&at, name).await
-    }
-
-    /// See [`Driver::digest`].
-    pub async fn digest(&self, location: &ClientLocation) -> Result<String, String> {
-        let (driver, at) = self.driver_at(location).ok_or(NO_DIGEST)?;
-        driver.digest(&at).await
-    }
-
-    /// See [`Driver::says_leader`].
-    pub fn says_leader(&self) -> bool {
-        self.driver
-            .as_ref()
-            .is_some_and(|driver| driver.says_leader())
     }
 
     /// Expands a template for a node.

@@ -18,7 +18,7 @@ pub struct Role {
     /// One of the nodes can be found to be the leader.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub has_leader: bool,
-    /// The nodes run to their end while the cluster starts, and get no faults. Such roles come last.
+    /// The nodes finish while the cluster starts, and get no faults. Such roles come last.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub once: bool,
     /// The other roles that it is known to talk to.

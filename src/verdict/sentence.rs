@@ -20,10 +20,7 @@ pub fn of_run(
     report: Option<&Report>,
     facts: &RunFacts,
 ) -> String {
-    let target = match &setting.bug {
-        Some(bug) => format!("{} with the bug {bug}", setting.target_name()),
-        None => setting.target_name().to_owned(),
-    };
+    let target = subject(setting);
     let promise = report.map_or("consistency", |report| report.promise.as_str());
     let faults = faults_phrase(setting, facts, verdict.exit());
     let nodes = counted(setting.nodes, "node");
@@ -83,6 +80,13 @@ pub fn of_run(
             "{target} is not judged: {}",
             first_problem(&verdict.harness)
         ),
+    }
+}
+
+fn subject(setting: &Setting) -> String {
+    match &setting.bug {
+        Some(bug) => format!("{} with the bug {bug}", setting.target_name()),
+        None => setting.target_name().to_owned(),
     }
 }
 

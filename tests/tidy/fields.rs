@@ -66,6 +66,10 @@ fn described(
     path: &[&str],
     visit: &mut dyn FnMut(&[&str], &str, bool),
 ) {
+    // A role's `node` tables have the type of the role, but cannot be nested.
+    if path.iter().filter(|step| **step == "node").count() > 1 {
+        return;
+    }
     let list = |keyword| schema[keyword].as_array().into_iter().flatten();
     let named = schema["$ref"]
         .as_str()

@@ -145,7 +145,7 @@ pub(super) trait Nodes: Testbed {
         self.until_caught_up(within).await
     }
 
-    /// Asks the serving nodes for their status. A node's entry is `None` if the node does not respond.
+    /// Asks the serving nodes for their status. An entry is `None` if the node does not respond.
     async fn statuses(&self) -> Vec<Option<NodeStatus>> {
         join_all(self.topology().servers().map(|node| self.status(node))).await
     }

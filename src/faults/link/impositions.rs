@@ -20,7 +20,7 @@ pub struct ActiveConditions {
     /// In the order they were imposed.
     imposed: BTreeMap<Imposed, (Vec<Link>, Conditions)>,
     next: u64,
-    /// The merged conditions of each link, at index `from * (nodes + 1) + to`. The clients come last.
+    /// The merged conditions of each link, at index `from * (nodes + 1) + to`. Clients come last.
     merged: Vec<Conditions>,
 }
 

@@ -1,3 +1,5 @@
+//! Tests of the roles in target files.
+
 use std::path::Path;
 
 use super::*;
