@@ -181,7 +181,8 @@ impl CrashPoints {
         let workloads = workloads(space, &first.during);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
-        rounds.victims = space.target.nodes_of(first.role.as_deref(), nodes);
+        let victims = space.target.nodes_of(first.role.as_deref(), nodes);
+        rounds.victims = victims.into_iter().map(|it| space.place(it)).collect();
         // Stress can also hide a bug, for example by writing data sooner.
         rounds.draft.settings = match (first.is_new(), first.is_plain) {
             (true, true) if (first.during == LOAD) == (first.misses == 0) => Vec::new(),
@@ -304,7 +305,10 @@ impl CrashPoints {
             operations == [Operation::Create, Operation::Remove].into()
         };
         let all = &results.file_operations;
-        for seen in all.iter().filter(|seen| has_effect(seen, all)) {
+        for seen in all
+            .iter()
+            .filter(|seen| has_effect(seen, all) && is_fair(space, seen))
+        {
             let Some(may_cut_power) = rounds::may_cut_power(space, &seen.during) else {
                 continue;
             };
@@ -369,6 +373,15 @@ impl CrashPoints {
     pub(super) fn resume_after_recordings(&mut self, recordings: usize) {
         self.recordings = recordings;
     }
+}
+
+/// False for the start-up of a role that others wait for. Their own first start, such as a
+/// migration or a copy of the data, need not survive its crash.
+fn is_fair(space: &Space, seen: &FileCount) -> bool {
+    let layout = &space.target.layout;
+    let mut awaited = layout.iter().flat_map(|node| &node.after);
+    let is_awaited = awaited.any(|(node, _)| seen.role.as_ref() == Some(&layout[node.0].role));
+    !(is_awaited && seen.during == START_UP)
 }
 
 /// False for the sync of a file or a directory that has not changed in the same activity. Some

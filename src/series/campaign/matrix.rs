@@ -47,6 +47,7 @@ pub struct Matrix {
     /// The options that the user has left open.
     pub(super) options: BTreeMap<String, Choices>,
     notices: Duration,
+    has_roles: bool,
 }
 
 impl Matrix {
@@ -84,6 +85,7 @@ impl Matrix {
             rate_per_s: None,
             control_fault: None,
             options,
+            has_roles: !target.role.is_empty(),
             notices: target.notices.unwrap_or_default(),
         }
     }
@@ -129,9 +131,7 @@ impl Matrix {
         for (f, fault) in self.faults.iter().enumerate() {
             for (w, workload) in self.workloads.iter().enumerate() {
                 for setting in &self.settings {
-                    // Lower ranks run first. The fault's index counts double, so the campaign tries
-                    // new workloads and settings sooner than new faults.
-                    let rank = 2 * f + w + usize::from(setting.is_some());
+                    let rank = self.rank(f, w, setting.is_some());
                     if setting.iter().all(|setting| affects(setting, workload)) {
                         ranked.push((
                             rank,
@@ -164,6 +164,15 @@ impl Matrix {
             .into_iter()
             .map(|(_, combination)| combination)
             .collect()
+    }
+
+    /// Lower ranks run first. New workloads and settings come sooner than new faults. With roles it
+    /// is the other way round, because each fault reaches another part of the system.
+    fn rank(&self, fault: usize, workload: usize, has_setting: bool) -> usize {
+        match self.has_roles {
+            true => fault + 2 * workload + self.faults.len() * usize::from(has_setting),
+            false => 2 * fault + workload + usize::from(has_setting),
+        }
     }
 
     /// Each run has one fault, which lasts long enough for the target to detect it. The load
@@ -216,6 +225,20 @@ fn option_of(setting: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_role_and_each_link_between_roles_gets_faults() {
+        let faults = Matrix::of(&crate::targets::describe("seaweedfs").unwrap(), &[]).faults;
+        for fault in [
+            "partition:filer/volume",
+            "delay=150ms:volume/master",
+            "kill:leader@master",
+            "pause:one@volume",
+            "kill:one@filer",
+        ] {
+            assert!(faults.iter().any(|it| it == fault), "{fault}: {faults:?}");
+        }
+    }
 
     #[test]
     fn all_custom_faults_are_included() {

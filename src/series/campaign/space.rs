@@ -8,9 +8,13 @@ use rand_chacha::ChaCha8Rng;
 
 use super::matrix::HEALTH_RATE_PER_S;
 use super::{Combination, Matrix, Strategy, case};
+use crate::faults::FAMILIES;
+use crate::faults::choice::choice_named;
 use crate::faults::request::Request;
 use crate::series::spec::RunSpec;
 use crate::targets::description::{Choices, ClientKind, Description};
+use crate::text::names::same;
+use crate::topology::node::NodeId;
 
 /// The cluster sizes to try besides the target's default.
 const SIZES: [usize; 3] = [1, 3, 5];
@@ -75,6 +79,14 @@ impl Space {
     pub fn allows(&self, family: &str) -> bool {
         let mut caveats = self.target.caveat.iter().flat_map(|caveat| &caveat.faults);
         !self.excluded.contains(&family) && caveats.all(|it| it != family)
+    }
+
+    /// How a schedule names the node: by its number if its name is also a mode or a selector.
+    pub fn place(&self, node: NodeId) -> String {
+        let name = self.target.name_of(node);
+        let mut modes = FAMILIES.iter().flat_map(|family| family.modes);
+        let is_taken = choice_named(&name).is_some() || modes.any(|mode| same(&name, mode.name));
+        if is_taken { node.to_string() } else { name }
     }
 
     /// The data-losing faults that the target promises to survive, if they can be injected.

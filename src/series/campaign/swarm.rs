@@ -210,6 +210,20 @@ mod tests {
     }
 
     #[test]
+    fn mixes_reach_every_role() {
+        let (space, mut swarm) = (Space::of_built_in("seaweedfs"), Swarm::default());
+        let topology = space.target.topology(0);
+        let mut hit = BTreeSet::new();
+        for seed in 0..40 {
+            let draft = swarm.draw(&space, &Avoided::default(), seed).unwrap();
+            let faults = draft.outline(&space, seed).faults;
+            let kills = faults.iter().filter(|it| it.fault.family() == "kill");
+            hit.extend(kills.flat_map(|it| it.nodes()).map(|it| topology.name(it)));
+        }
+        assert_eq!(hit.len(), topology.size(), "{hit:?}");
+    }
+
+    #[test]
     fn the_nodes_that_take_over_are_hit_while_the_old_leader_is_away() {
         let (space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
         let drafts = (0..40).map(|seed| swarm.draw(&space, &Avoided::default(), seed).unwrap());

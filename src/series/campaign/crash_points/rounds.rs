@@ -70,7 +70,7 @@ pub struct Rounds {
     pub draft: Draft,
     pub crashes: Vec<Crash>,
     /// The nodes that take turns to crash.
-    pub victims: Vec<NodeId>,
+    pub victims: Vec<String>,
     during: String,
     cause: Cause,
     /// How long a trigger is armed.
@@ -142,7 +142,11 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Stri
         .filter(|(name, _)| space.allows(name))
     {
         add(
-            if work.on.is_some() { name.clone() } else { format!("{name}:n1") },
+            if work.on.is_some() {
+                name.clone()
+            } else {
+                format!("{name}:{}", space.place(NodeId(0)))
+            },
             500,
             300,
         );
@@ -152,20 +156,21 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Stri
             group.nodes().next_back().unwrap_or(NodeId(0)),
             group.size() > 1,
         );
+        let place = space.place(last);
         if has_peers {
-            add(format!("pause:{last}"), AWAY_MS, RECOVERY_MS_MIN);
+            add(format!("pause:{place}"), AWAY_MS, RECOVERY_MS_MIN);
         }
         // A trigger makes the run count file operations.
         let recovery_ms = space.felt_ms();
         add(
-            format!("kill:{last} when write:* within {AWAY_MS}ms"),
+            format!("kill:{place} when write:* within {AWAY_MS}ms"),
             AWAY_MS,
             recovery_ms,
         );
         for request in space.survived().iter().filter(|_| has_peers) {
             let is_meant = request.may_hit(&group, last);
             if is_meant && cause(space, request.family()) == Some(Cause::Loss) {
-                add(format!("{}:{last}", request.family()), recovery_ms, 500);
+                add(format!("{}:{place}", request.family()), recovery_ms, 500);
             }
         }
     }
@@ -199,7 +204,7 @@ impl Rounds {
                 ..draft(workload, nodes, name)
             },
             crashes: Vec::new(),
-            victims: NodeId::all(nodes).collect(),
+            victims: NodeId::all(nodes).map(|it| space.place(it)).collect(),
             during: during.to_owned(),
             cause,
             window_ms: match cause {
@@ -267,12 +272,8 @@ impl Rounds {
             .map_or(0, |crash| usize::from(crash.node));
         let rounds = self.crashes.iter().enumerate();
         let schedule = rounds.flat_map(|(round, crash)| {
-            let node = self.victims[(first + round) % self.victims.len()].to_string();
-            self.round(
-                crash,
-                &node,
-                FIRST_ROUND_MS + round as u64 * self.round_ms(),
-            )
+            let node = &self.victims[(first + round) % self.victims.len()];
+            self.round(crash, node, FIRST_ROUND_MS + round as u64 * self.round_ms())
         });
         Draft {
             schedule: schedule.collect(),
