@@ -192,6 +192,8 @@ pub struct RunFacts {
     pub updates_refused: Vec<RefusedUpdate>,
     /// The nodes that did not serve at the end, although they may refuse as followers.
     pub followers_refusing: Vec<(NodeId, Unserved)>,
+    /// The nodes whose recovery shows only in that they are running.
+    pub unprobed: Vec<NodeId>,
     /// The store's answers that did not fit their calls.
     pub malformed: Option<Malformed>,
     /// The functions that the client does not have.
@@ -234,6 +236,8 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     facts.client_broken = broken;
     facts.clients_ended = context.trouble.all_ended(&*context.system);
     facts.clients_stuck = context.trouble.all_stuck();
+    let nodes = context.topology.nodes();
+    facts.unprobed = nodes.filter(|it| !context.system.is_probed(*it)).collect();
     facts.malformed = context.answers.malformed();
     facts.unsupported = context.answers.unsupported();
     facts

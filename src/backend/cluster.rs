@@ -42,7 +42,7 @@ use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, CpuUse, System};
 use crate::targets::Target;
 use crate::targets::access::Access;
-use crate::targets::description::{ClientKind, ClientPlacement};
+use crate::targets::description::{ClientKind, ClientPlacement, Probe};
 use crate::targets::location::{ClientLocation, Network};
 use crate::targets::template::Template;
 use crate::text::shell::Output;
@@ -292,6 +292,13 @@ impl System for Cluster {
             self.until_other_roles_serve(within).await?;
             self.until_settled(within).await
         })
+    }
+
+    fn is_probed(&self, node: NodeId) -> bool {
+        let description = &self.target.description;
+        let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
+        description.client != ClientKind::Health && description.serves_clients(node)
+            || probes.any(|probe| !matches!(probe, Probe::None))
     }
 
     fn health(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {

@@ -90,6 +90,11 @@ pub trait System: Send + Sync {
         Box::pin(async { Err("health checks need a local cluster".to_owned()) })
     }
 
+    /// False if neither clients nor a probe can show that the node works.
+    fn is_probed(&self, _node: NodeId) -> bool {
+        true
+    }
+
     /// `None` unless the node runs in real time on this machine.
     fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
         None

@@ -12,6 +12,7 @@ use super::{Cause, Part};
 use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
+use crate::topology::node::NodeId;
 
 /// A custom workload's function may be declined for good reasons, but not this many times.
 const ATTEMPTS_MIN: u64 = 10;
@@ -148,6 +149,14 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let unseen = &BTreeSet::from_iter(kinds) - &observed_kinds(&facts.faults);
     let unseen = crate::text::names::joined(&Vec::from_iter(unseen)).filter(|_| setting.mixed);
     warnings.extend(unseen.map(|kinds| format!("in this mix, no effect was observed of {kinds}")));
+    let is_hit = |node: &NodeId| facts.faults.iter().any(|it| it.nodes.contains(node));
+    let unprobed = Vec::from_iter(facts.unprobed.iter().copied().filter(is_hit));
+    warnings.extend((!unprobed.is_empty()).then(|| {
+        let nodes = setting.topology().names(&unprobed);
+        format!(
+            "a running process was taken for a recovery of {nodes}; add `ready` or a health check"
+        )
+    }));
     warnings.extend(facts.followers_refusing.first().map(|(node, why)| {
         let (node, why) = (setting.topology().name(*node), why.reason());
         format!("{node} did not serve requests after the load ended: {why}")

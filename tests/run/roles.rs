@@ -92,6 +92,11 @@ fn faults_hit_only_the_selected_roles_and_links() -> Outcome {
         &lab.latest_history(),
         "app-2"
     ));
+    assert!(
+        results["warnings"]
+            .to_string()
+            .contains("recovery of idle;")
+    );
     assert!(lab.latest().join("nodes/app-2/stderr.log").exists());
     Ok(())
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::container::Container;
 use super::process::SetupStep;
 use super::{Argv, Nodes, Probe, ProcessKind, Start};
 use crate::targets::template::Template;
-use crate::text::duration;
+use crate::text::{duration, typed};
 
 /// A `[role.NAME]` table, or a `[role.NAME.node.NAME]` table that overrides it for one node.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -23,6 +23,7 @@ pub struct RoleTable {
     /// The nodes by name, instead of `nodes`.
     #[serde(default)]
     pub node: BTreeMap<String, RoleTable>,
+    #[serde(default, deserialize_with = "port")]
     pub port: Option<u16>,
     /// The template for each node in `{peers}`.
     pub peers: Option<Template>,
@@ -72,6 +73,10 @@ pub struct RoleTable {
     pub stop_timeout: Option<Duration>,
     /// The soft and the hard value of each limit.
     pub ulimits: Option<BTreeMap<String, [i64; 2]>>,
+}
+
+fn port<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u16>, D::Error> {
+    typed::whole(from).map(Some)
 }
 
 /// How far a node has come in its first start.
