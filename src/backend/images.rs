@@ -88,7 +88,10 @@ impl Images {
             let planned = given.find(|(given, _)| is_same_name(&name, given));
             let planned = planned.map(|(_, it)| it.clone()).unwrap_or_default();
             let found = find_once(&store, &name, planned);
-            let found = found.map_err(|problem| format!("image {name}: {problem}"))?;
+            let compose = target.description.composed.as_ref();
+            let build = compose.and_then(|compose| compose.builds.get(&name));
+            let build = build.map_or(String::new(), |it| format!("\nTo build it, run: {it}"));
+            let found = found.map_err(|problem| format!("image {name}: {problem}{build}"))?;
             by_name.insert(name, found);
         }
         Ok(Images { by_name, ids })

@@ -91,6 +91,7 @@ fn main() -> std::process::ExitCode {
         hosts::healing::TESTS,
         hosts::faults::TESTS,
         containers::TESTS,
+        containers::compose::TESTS,
         containers::sources::TESTS,
         backends::TESTS,
         real::TESTS,
