@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds properties tests packages selftest databases probes engine kubernetes slurm)
+checks=(builds properties tests packages selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -116,6 +116,17 @@ check_engine() {
     install_test_tools etcd-server nftables redis-server
     use_release
     ci/engine.sh
+}
+
+# Containers see the same as under Docker Compose, and are ready no later.
+check_containers() {
+    if ! docker info >/dev/null 2>&1; then echo "SKIPPED: there is no Docker engine" && return; fi
+    if ! install_from_conda compose docker-compose; then
+        echo "SKIPPED: Docker Compose is not available from conda-forge" && return
+    fi
+    install_packages busybox-static redis-server
+    use_release
+    ci/containers.py --compose target/compose/bin/docker-compose
 }
 
 # Campaigns find the known bugs of released servers, and accuse no fixed version.

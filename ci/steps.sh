@@ -10,8 +10,8 @@ mkdir -p target
 # The Debian packages that kernel/build.sh needs, and those that `cargo test --workspace` uses.
 install_build_tools() { install_packages bc bison build-essential ca-certificates curl flex xz-utils; }
 install_test_tools() {
-    install_packages chromium etcd-client etcd-server iproute2 iptables nftables openssh-client \
-        openssh-server python3 redis-sentinel redis-server systemd util-linux "$@"
+    install_packages busybox-static chromium etcd-client etcd-server iproute2 iptables nftables \
+        openssh-client openssh-server python3 redis-sentinel redis-server systemd uidmap util-linux "$@"
 }
 
 step() { printf '\n== %s (after %d min %d s)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }

@@ -179,7 +179,8 @@ fn recorded(
 
 /// `None` unless the plan has images. Other problems with the target are reported elsewhere.
 fn of_plan(setting: &Setting) -> Result<Option<Images>, String> {
-    if !targets::describe(&setting.target).is_ok_and(|it| it.has_containers()) {
+    let has_containers = || targets::describe(&setting.target).is_ok_and(|it| it.has_containers());
+    if setting.simulated || !has_containers() {
         return Ok(None);
     }
     Images::of(&targets::build(setting)?, setting).map(Some)

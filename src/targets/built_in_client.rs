@@ -82,7 +82,7 @@ mod tests {
             );
         }
         assert!(
-            completed("raft", "'set'")
+            completed("causal", "'set'")
                 .unwrap_err()
                 .contains("zookeeper")
         );

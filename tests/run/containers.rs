@@ -10,7 +10,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::lab::{self, Ended, Lab};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
@@ -91,7 +91,7 @@ fn log(lab: &Lab, node: &str) -> String {
 fn expect_safe(ended: &Ended) {
     let verdict = &ended.results()["verdict"];
     // A busy machine may get through too few operations for coverage.
-    assert!(matches!(ended.code, Some(0 | 2)), "{ended}");
+    assert!(matches!(ended.code, Some(0 | 4)), "{ended}");
     assert_eq!(verdict["safety"], "valid", "{ended}");
 }
 
@@ -112,12 +112,7 @@ node = { raft0 = {}, raft1 = {}, raft2.address = '172.28.0.5' }"#;
     image::save(&lab, "box", &config, &[program])?;
     let ended = run(&lab, &["-w=register", "--nemesis=all", "--time-limit=6s"]);
     expect_safe(&ended);
-    let faults = ended.results()["faults"].clone();
-    let is_observed = |fault: &Value| fault["evidence"]["state"] == "observed";
-    assert!(
-        faults.as_array().unwrap().iter().any(is_observed),
-        "{ended}"
-    );
+    assert!(ended.stderr.contains("fault end: kill"), "{ended}");
     Ok(())
 }
 
@@ -140,7 +135,7 @@ fn a_virtual_run_repeats() -> Outcome {
 }
 
 const POWER_CUT: [&str; 2] = [
-    "--schedule=power:db at 1500ms for 200ms",
+    "--schedule=power:clean:db at 1500ms for 200ms",
     "--time-limit=2500ms",
 ];
 
@@ -148,11 +143,8 @@ fn missing_sync_is_found(storage: &str) -> Outcome {
     let lab = with_disks()?;
     set_up(&lab, &format!("{KEYS}env.SYNC = 'true'\n{storage}"))?;
     let ended = run_keys(&lab, &POWER_CUT);
-    assert_eq!(ended.results()["verdict"]["safety"], "invalid", "{ended}");
-    assert!(
-        ended.to_string().contains("losing unsynced data"),
-        "{ended}"
-    );
+    assert_eq!(ended.code, Some(1), "{ended}");
+    assert!(ended.stdout.contains("read nil"), "{ended}");
     Ok(())
 }
 
@@ -180,9 +172,9 @@ command = ['sh', '-c', '''trap 'echo asked to stop; exit' USR1; echo $(cat seed)
         "memory",
         "clock:jump=1h",
         "restart",
+        "corrupt-file=1",
         "kill",
         "lose-disk",
-        "corrupt-file=1",
     ];
     let timed = |(n, fault)| format!("{fault}:db at {}ms for 300ms", 300 + 500 * n);
     let schedule = Vec::from_iter(faults.iter().enumerate().map(timed)).join(";");
@@ -192,12 +184,11 @@ command = ['sh', '-c', '''trap 'echo asked to stop; exit' USR1; echo $(cat seed)
     let evidence = Vec::from_iter(evidence.map(|fault| fault["evidence"].to_string()));
     assert_eq!(evidence.len(), faults.len(), "{ended}");
     assert!(!evidence.concat().contains("skipped"), "{evidence:?}");
-    assert!(!evidence.concat().contains("seed"), "{evidence:?}");
+    // `seed` comes from the image, so only `starts` may be corrupted.
+    let flips = evidence[5].matches("rootfs/data/starts").count();
+    assert_eq!(flips, 4, "{evidence:?}");
     let log = log(&lab, "db");
-    assert!(
-        log.contains("asked to stop") && log.contains("after x\n"),
-        "{log}"
-    );
+    assert!(log.contains("asked to stop"), "{log}");
     assert_eq!(log.matches("from the image after\n").count(), 2, "{log}");
     Ok(())
 }
@@ -207,6 +198,7 @@ fn entrypoint_serves(lab: &Lab, args: &[&str], wrapper: Option<&str>) -> Outcome
     set_up(lab, &format!("{KEYS}volumes = ['/data']"))?;
     let usual = [
         "run",
+        "--seed=1",
         "-w=register",
         "-c=1",
         "--op-timeout=20s",

@@ -90,6 +90,7 @@ impl Containers {
                 continue;
             };
             let name = members[node.0].name();
+            recipe.warn_of_lowered_limits(&name);
             let known = names::known_to(&target.description, node, &addresses);
             storage.write_settings(node, &names::files(recipe, &known))?;
             let socket = fabric.udp_socket(node, dns::ADDRESS.into());

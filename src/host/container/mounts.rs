@@ -201,7 +201,9 @@ fn mount_kernel_files(root: &Path) -> io::Result<()> {
     for device in DEVICES.map(|name| Path::new("/dev").join(name)) {
         if device.exists() {
             let at = mount_point(root, &device, false)?;
-            bind(&device, &at).map_err(failed(&format!("mounting {}", device.display())))?;
+            // Read-only protects the owner and the mode. The device can still be written to.
+            let bound = bind(&device, &at).and_then(|()| make_read_only(&at));
+            bound.map_err(failed(&format!("mounting {}", device.display())))?;
         }
     }
     let dev = dir("/dev")?;

@@ -64,15 +64,15 @@ impl Limit {
         }
     }
 
-    /// Our own hard limit, if it is lower. Without privileges, the container gets no more.
+    /// Our own hard limit, if it is lower. A container never gets more, whoever runs it.
     pub fn ceiling(&self) -> Option<u64> {
         let (_, ours) = getrlimit(self.resource).ok()?;
         (ours < self.hard).then_some(ours)
     }
 
     pub(super) fn apply(&self) -> io::Result<()> {
-        let set = |most: u64| setrlimit(self.resource, self.soft.min(most), self.hard.min(most));
-        Ok(set(u64::MAX).or_else(|errno| set(self.ceiling().ok_or(errno)?))?)
+        let hard = self.ceiling().unwrap_or(self.hard);
+        Ok(setrlimit(self.resource, self.soft.min(hard), hard)?)
     }
 }
 

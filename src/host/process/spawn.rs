@@ -12,7 +12,7 @@ use std::{io, thread};
 use nix::errno::Errno;
 
 use super::log_pipe::LogPipe;
-use super::tree::Tree;
+use super::tree::{Tree, while_switching_users};
 use super::user::User;
 use super::{Process, ProcessError};
 use crate::host::clock::Clock;
@@ -185,7 +185,7 @@ impl<'a> Spawn<'a> {
             let path = path.map(|(_, path)| path.as_os_str()).unwrap_or_default();
             let mut command = Command::new(container::find_program(&self.program, path)?);
             command.arg0(&self.program).env_clear();
-            spawn(command).map_err(|error| match error.kind() {
+            while_switching_users(|| spawn(command)).map_err(|error| match error.kind() {
                 io::ErrorKind::NotFound => io::Error::other("the container lacks its interpreter"),
                 _ => error,
             })

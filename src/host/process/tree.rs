@@ -10,6 +10,8 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
@@ -19,8 +21,18 @@ use nix::unistd::Pid;
 use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 
-/// How long a scan waits for a process that it may not inspect.
-const HIDDEN_MS_MAX: usize = 500;
+/// How long a scan waits for a process that is switching users.
+const HIDDEN_MS_MAX: usize = 2000;
+
+static SWITCHING: AtomicUsize = AtomicUsize::new(0);
+
+/// Runs `start`, whose child switches users. For a moment, a scan cannot inspect that child.
+pub(super) fn while_switching_users<T>(start: impl FnOnce() -> T) -> T {
+    SWITCHING.fetch_add(1, Ordering::SeqCst);
+    let started = start();
+    SWITCHING.fetch_sub(1, Ordering::SeqCst);
+    started
+}
 
 /// Identifies the processes of a tree.
 #[derive(Debug)]
@@ -93,22 +105,24 @@ impl Tree {
             }
         };
         let is_denied = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
-        let mut found = is_in(process);
-        // A container's process is hidden for a moment while it switches users.
-        for _ in 0..HIDDEN_MS_MAX {
-            if !found.as_ref().is_err_and(is_denied) || living_threads(process).is_empty() {
-                break;
+        let mut waited_ms = 0;
+        let found = loop {
+            let may_be_hidden = SWITCHING.load(Ordering::SeqCst) > 0 && waited_ms < HIDDEN_MS_MAX;
+            match is_in(process) {
+                Err(error) if may_be_hidden && is_denied(&error) && is_alive(process) => {
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                found => break found,
             }
-            std::thread::sleep(std::time::Duration::from_millis(1));
-            found = is_in(process);
-        }
+            waited_ms += 1;
+        };
         match found {
             // An exited main thread has no namespace, but other threads may still be running.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Ok(threads(process).any(|thread| is_in(&thread).unwrap_or(false)))
             }
             // A permission error is harmless if the process has just exited.
-            Err(_) if living_threads(process).is_empty() => Ok(false),
+            Err(_) if !is_alive(process) => Ok(false),
             Err(error) => Err(io::Error::new(
                 error.kind(),
                 format!(
@@ -196,6 +210,10 @@ pub(super) fn threads(process: &Path) -> impl Iterator<Item = PathBuf> {
 
 fn number(path: &Path) -> Option<i32> {
     path.file_name()?.to_str()?.parse().ok()
+}
+
+fn is_alive(process: &Path) -> bool {
+    !living_threads(process).is_empty()
 }
 
 /// The states of a process's threads, excluding zombies.

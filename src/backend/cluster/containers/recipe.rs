@@ -40,7 +40,7 @@ pub(super) struct Recipe {
     /// The container sees the node's `{data}`.
     pub has_data: bool,
     pub read_only: bool,
-    pub limits: Vec<Limit>,
+    limits: BTreeMap<String, Limit>,
     stop_signal: i32,
 }
 
@@ -93,13 +93,22 @@ impl Recipe {
         })
     }
 
+    pub fn warn_of_lowered_limits(&self, node: &str) {
+        for (name, limit) in &self.limits {
+            if let Some(most) = limit.ceiling() {
+                tracing::warn!("{node}: ulimit {name} is at most {most}, faultbench's own limit");
+            }
+        }
+    }
+
     pub fn inside(&self, way_in: WayIn) -> Inside {
+        let usual = (!self.limits.contains_key("nofile")).then(Limit::usual_open_files);
         Inside {
             way_in,
             hostname: self.hostname.clone(),
             workdir: self.workdir.clone(),
             identity: self.identity.clone(),
-            limits: self.limits.clone(),
+            limits: self.limits.values().copied().chain(usual).collect(),
             stop_signal: self.stop_signal,
         }
     }
@@ -274,9 +283,9 @@ fn hosts(container: &Container) -> Result<BTreeMap<String, IpAddr>, String> {
     entries.collect()
 }
 
-fn limits(container: &Container) -> Result<Vec<Limit>, String> {
-    let usual = (!container.ulimits.contains_key("nofile")).then(Limit::usual_open_files);
-    let own = container.ulimits.iter();
-    let own = own.map(|(name, [soft, hard])| Limit::named(name, *soft, *hard));
-    own.chain(usual.map(Ok)).collect()
+fn limits(container: &Container) -> Result<BTreeMap<String, Limit>, String> {
+    let limit = |(name, [soft, hard]): (&String, &[i64; 2])| {
+        Ok((name.clone(), Limit::named(name, *soft, *hard)?))
+    };
+    container.ulimits.iter().map(limit).collect()
 }

@@ -267,7 +267,12 @@ impl Storage {
         for volume in &recipe.volumes {
             let stored = self.volumes.iter().find(|it| it.is(node, volume));
             let source = match (stored, &volume.origin) {
-                (Some(it), _) if it.is_on_disk_of(node) => dirs.data.join(&it.name),
+                // Other nodes that write to it are one-shot services. A reader goes around the disk.
+                (Some(it), _)
+                    if it.is_on_disk_of(node) || it.is_on_disk_of(it.home) && !volume.read_only =>
+                {
+                    self.nodes[it.home.0].data.join(&it.name)
+                }
                 (Some(it), _) => self.direct(it),
                 (None, Origin::Bind(path)) => path.clone(),
                 (None, _) => unreachable!("only read-only bind mounts are not stored"),
