@@ -49,7 +49,7 @@ stat -c '%n %h' /old/*
 for path in /data /order /run /tmp /conf /conf/file /etc/hosts /dev/shm /proc /proc/sys /sys /; do
     echo "$path $(awk -v path=$path '$2 == path { mode = substr($4, 1, 2) } END { print mode }' /proc/mounts)"
 done
-cat /conf/file; ls /dev/null /dev/fd/1 /dev/ptmx; grep nameserver /etc/resolv.conf
+cat /conf/file; ls -d /dev/null /dev/fd/1 /dev/ptmx /sys/class/net/eth0; grep nameserver /etc/resolv.conf
 for name in $NAMES; do echo "$name $(nslookup -type=a $name | grep -c '^Address: 1')"; done
 grep extra /etc/hosts
 [ -z "$STATIC" ] || nslookup -type=a first | grep '^Address: 1'

@@ -68,18 +68,16 @@ impl Images {
     ) -> Result<Images, String> {
         let nodes = NodeId::all(target.description.layout.len());
         let names = BTreeSet::from_iter(nodes.filter_map(|node| name_of(target, node)));
+        if names.is_empty() {
+            return Ok(Images::default());
+        }
         let is_used = |given: &&String| names.iter().any(|name| is_same_name(name, given));
         if let Some(unused) = setting.images.keys().find(|given| !is_used(given)) {
             let missing = names::missing("image", unused, names.iter().map(String::as_str));
             return Err(match setting.images[unused].digest {
                 Some(_) => format!("the plan ran image {unused}, but the target no longer has it"),
-                None if names.is_empty() => "--image: the target has no `image`".to_owned(),
                 None => format!("--image: {missing}"),
             });
-        }
-        if names.is_empty() {
-            let unused = |_| Err("--ids: the target has no `image`".to_owned());
-            return setting.ids.map_or(Ok(Images::default()), unused);
         }
         let (ids, store) = (ids(setting)?, store()?);
         let mut by_name = BTreeMap::new();
@@ -181,6 +179,9 @@ fn recorded(
 fn of_plan(setting: &Setting) -> Result<Option<Images>, String> {
     let has_containers = || targets::describe(&setting.target).is_ok_and(|it| it.has_containers());
     if setting.simulated || !has_containers() {
+        if setting.ids.is_some() || !setting.images.is_empty() {
+            return Err("the target has no `image`, so --image and --ids do not apply".to_owned());
+        }
         return Ok(None);
     }
     Images::of(&targets::build(setting)?, setting).map(Some)

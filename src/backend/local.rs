@@ -1,6 +1,5 @@
 //! The local backend: real processes on this machine, each node in its own network namespace.
 
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -13,7 +12,7 @@ use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
 use super::{Backend, Options, RunError};
 use crate::host::abilities::{self, Abilities};
-use crate::host::fabric::{self, Fabric, FabricChoice};
+use crate::host::fabric::{self, Attachment, Fabric, FabricChoice};
 use crate::host::image::Store;
 use crate::host::sandbox::ProcessTracking;
 use crate::plan::{Plan, Setting};
@@ -65,8 +64,8 @@ impl Backend for Local {
 
     fn check(&self, plan: &Plan) -> Result<(), RunError> {
         let check = |target: Target| {
-            let addresses = static_addresses(&target, &plan.setting);
-            Fabric::check_addresses(&addresses).map_err(|error| error.to_string())?;
+            let attached = attachments(&target, &plan.setting);
+            Fabric::check_addresses(&attached).map_err(|error| error.to_string())?;
             containers::check(&target, &Images::of(&target, &plan.setting)?)
         };
         (super::checked_target(plan).and_then(check)).map_err(RunError::Refused)
@@ -144,9 +143,16 @@ pub(super) fn record(
     })
 }
 
-fn static_addresses(target: &Target, setting: &Setting) -> Vec<Option<Ipv4Addr>> {
-    let address = |node: usize| target.description.layout.get(node)?.address;
-    (0..setting.nodes).map(address).collect()
+fn attachments(target: &Target, setting: &Setting) -> Vec<Attachment> {
+    let attachment = |node: NodeId| Attachment {
+        address: target
+            .description
+            .layout
+            .get(node.0)
+            .and_then(|it| it.address),
+        is_container: target.description.container(node).is_some(),
+    };
+    NodeId::all(setting.nodes).map(attachment).collect()
 }
 
 /// Builds the network between the nodes, with its baseline conditions.
@@ -159,7 +165,7 @@ fn network(
     // Which fabric in user space works can differ inside the sandbox.
     let choice = options.fabric.clone();
     let choice = choice.filter(|choice| !choice.backend.is_in_user_space());
-    let fabric = Fabric::build_at(&static_addresses(target, setting), setting.seed, choice);
+    let fabric = Fabric::build_at(&attachments(target, setting), setting.seed, choice);
     let fabric = fabric.map_err(|error| error.to_string())?;
     fabric.always(&setting.network)?;
     if options.capture {

@@ -38,7 +38,7 @@ use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 
 pub use backend::{Backend, FabricChoice, Lacks};
 pub use capture::CAPTURE_BYTES_MAX;
-pub use link::{Port, StrayCounters};
+pub use link::{Attachment, Port, StrayCounters};
 pub use loopback::Diversion;
 pub(in crate::host) use loopback::Diverted;
 
@@ -61,7 +61,7 @@ use wire::Wiring;
 /// The maximum number of nodes. One forwarding thread and a /24 subnet easily handle this many.
 pub const FABRIC_NODES_MAX: usize = 64;
 
-/// The fabric's interface in each namespace.
+/// The fabric's interface in each namespace but a container's.
 pub const INTERFACE: &str = "fb0";
 
 /// Probes go to the discard port (RFC 863), where nothing listens.
@@ -111,25 +111,25 @@ impl Fabric {
     /// Fails if `nodes` is out of range or the host denies a system call. Outside the sandbox,
     /// building a fabric usually requires privileges.
     pub fn build(nodes: usize, seed: u64) -> Result<Fabric, FabricError> {
-        Fabric::build_at(&vec![None; nodes], seed, None)
+        Fabric::build_at(&vec![Attachment::default(); nodes], seed, None)
     }
 
-    /// Like [`Fabric::build`], with each node's static address, if it has one. `choice` names a
-    /// backend to use instead.
+    /// Like [`Fabric::build`], with a choice of each node's address and interface. `choice`
+    /// names a backend to use instead.
     pub fn build_at(
-        fixed: &[Option<Ipv4Addr>],
+        attached: &[Attachment],
         seed: u64,
         choice: Option<FabricChoice>,
     ) -> Result<Fabric, FabricError> {
         if let Some(choice) = choice {
-            return Fabric::wire(fixed, seed, choice);
+            return Fabric::wire(attached, seed, choice);
         }
         let choice = FabricChoice::of_host();
-        match Fabric::wire(fixed, seed, choice.clone()) {
+        match Fabric::wire(attached, seed, choice.clone()) {
             Err(FabricError::Refused(refused)) if choice.backend == Backend::Tun => {
                 let backend = Backend::PacketSocket;
                 let why = format!("TUN is unavailable: {refused}");
-                Fabric::wire(fixed, seed, FabricChoice { backend, why })
+                Fabric::wire(attached, seed, FabricChoice { backend, why })
             }
             built => built,
         }
@@ -137,36 +137,36 @@ impl Fabric {
 
     /// Like [`Fabric::build`], but with the given backend.
     pub fn build_on(nodes: usize, seed: u64, choice: FabricChoice) -> Result<Fabric, FabricError> {
-        Fabric::wire(&vec![None; nodes], seed, choice)
+        Fabric::wire(&vec![Attachment::default(); nodes], seed, choice)
     }
 
     /// Fails if a static address cannot be used on a fabric, or if two nodes would share one.
-    pub fn check_addresses(fixed: &[Option<Ipv4Addr>]) -> Result<(), FabricError> {
-        let links = Links::at_addresses(fixed);
+    pub fn check_addresses(attached: &[Attachment]) -> Result<(), FabricError> {
+        let links = Links::attached(attached);
         let is_taken = |it: &Ipv4Addr| links.addresses().iter().filter(|o| *o == it).count() > 1;
         let is_special =
             |it: &Ipv4Addr| matches!(it.octets(), [0 | 127 | 224.., ..] | [10, 77, 0, 0 | 255]);
-        let wrong = fixed
+        let wrong = attached
             .iter()
-            .flatten()
+            .filter_map(|it| it.address)
             .find(|it| is_taken(it) || is_special(it));
-        wrong.map_or(Ok(()), |&address| Err(FabricError::Address { address }))
+        wrong.map_or(Ok(()), |address| Err(FabricError::Address { address }))
     }
 
     fn wire(
-        fixed: &[Option<Ipv4Addr>],
+        attached: &[Attachment],
         seed: u64,
         choice: FabricChoice,
     ) -> Result<Fabric, FabricError> {
-        let nodes = fixed.len();
+        let nodes = attached.len();
         if nodes == 0 || nodes > FABRIC_NODES_MAX {
             return Err(FabricError::Nodes { nodes });
         }
-        Fabric::check_addresses(fixed)?;
-        if choice.backend == Backend::Loopback && fixed.iter().any(Option::is_some) {
+        Fabric::check_addresses(attached)?;
+        if choice.backend == Backend::Loopback && attached.iter().any(|it| it.address.is_some()) {
             return Err(FabricError::NoStaticAddresses);
         }
-        let links = Arc::new(Links::at_addresses(fixed));
+        let links = Arc::new(Links::attached(attached));
         let control = Arc::new(Control::new(nodes)?);
         let (shared, shared_control) = (Arc::clone(&links), Arc::clone(&control));
         let switch = |wiring: Wiring| -> Result<Carrier, Refused> {
@@ -177,10 +177,8 @@ impl Fabric {
             })
         };
         let carrier = match choice.backend {
-            Backend::Tun => switch(wire_in_thread(|| tun::wire(links.addresses()))?)?,
-            Backend::PacketSocket => {
-                switch(wire_in_thread(|| packet_socket::wire(links.addresses()))?)?
-            }
+            Backend::Tun => switch(wire_in_thread(|| tun::wire(&links))?)?,
+            Backend::PacketSocket => switch(wire_in_thread(|| packet_socket::wire(&links))?)?,
             Backend::Kernel => {
                 Carrier::Kernel(wire_in_thread(|| Kernel::new(&links, shared_control))?)
             }

@@ -7,7 +7,7 @@
 //! names/HASH        the digest that a name, or an engine's image id, last stood for
 //! ```
 //!
-//! `sources` gets an archive from an engine, `archive` finds an image in it, and `layers` unpacks it.
+//! `sources` gets an archive, `archive` finds an image in it, and `layers` unpacks that image.
 
 mod archive;
 mod config;
@@ -24,9 +24,12 @@ use sha2::{Digest, Sha256};
 use archive::Archive;
 pub use config::Config;
 use layers::Flattener;
-pub use layers::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
 pub use owners::{Owner, Owners};
 pub use sources::Source;
+
+/// Limits on all layers of an image together, uncompressed.
+pub const IMAGE_BYTES_MAX: u64 = 32 << 30;
+pub const IMAGE_FILES_MAX: u64 = 2_000_000;
 
 const ROOT: &str = "root";
 const OWNERS: &str = "owners";

@@ -267,7 +267,7 @@ command = ['sh', '/look']"#;
 xargs -0 -n1 </proc/1/environ | sort | xargs
 for file in /x /tmp/x /dev/shm/x /data/x /look; do touch $file && echo $file; done
 for name in web-2 front far; do nc $name 80 </dev/null && echo $name; done 2>&1
-grep extra /etc/hosts
+grep extra /etc/hosts; ls /sys/class/net | grep eth
 nslookup -type=a web | grep -c 10.77.0"#;
     fs::write(lab.path("t.toml"), target).unwrap();
     fs::write(lab.path("look"), look).unwrap();
@@ -281,7 +281,7 @@ nslookup -type=a web | grep -c 10.77.0"#;
     expect_safe(&ended);
     let expected = "eye 192.168.7.255 999 /new 100 from the image
 A={ip} B=role HOME=/data HOSTNAME=eye PATH=/bin\n/tmp/x\n/dev/shm/x\n/data/x
-web-2\nfront\nnc: bad address 'far'\n10.1.2.3\textra\n2\n";
+web-2\nfront\nnc: bad address 'far'\n10.1.2.3\textra\neth0\n2\n";
     assert_eq!(log(&lab, "look"), expected);
     let probes = fs::read_to_string(lab.latest().join("nodes/web-1/commands.log"));
     assert!(probes.unwrap().contains("{healthy}"));
@@ -307,7 +307,7 @@ fn a_killed_run_leaves_nothing_and_changes_nothing() -> Outcome {
     let target = r#"[role.db]
 image = 'box'
 user = 'root'
-volumes = ['./mine:/mine', './mine/file:/file', './missing:/missing']
+volumes = ['./mine:/mine', './mine/file:/file', './missing:/missing', '/mine/inner']
 ready = { log = 'done' }
 entrypoint = ['sh', '-ec', '''cat /mine/file; rm /mine/file /data/seed; chmod 0 /www; chown 5 /entrypoint
     echo new | tee /file /etc/passwd /missing/new; echo done; sleep 1d; : {dir}''']"#;

@@ -77,6 +77,8 @@ pub enum Method {
     Pretend,
     /// It stays root. Changing users or owners succeeds, but does nothing.
     Fake,
+    /// Both: it starts as the account that it would have switched to.
+    PretendAndFake,
 }
 
 #[derive(Debug, Clone)]
@@ -139,18 +141,20 @@ fn entry<'a>(file: &'a str, wanted: &str) -> Option<(u32, Vec<&'a str>)> {
 }
 
 /// An [`Identity`] that can be assumed without allocating memory.
-pub(super) enum Prepared {
-    Real(Account),
-    Pretend(User),
-    Fake(Vec<sock_filter>),
+pub(super) struct Prepared {
+    real: Option<Account>,
+    pretended: Option<User>,
+    faking: Option<Vec<sock_filter>>,
 }
 
 impl Identity {
     pub(super) fn prepared(&self) -> Prepared {
-        match self.method {
-            Method::Real => Prepared::Real(self.account.clone()),
-            Method::Pretend => Prepared::Pretend(User::of(self.account.uid, self.account.gid)),
-            Method::Fake => Prepared::Fake(faking_filter()),
+        let Identity { account, method } = self;
+        let pretends = matches!(method, Method::Pretend | Method::PretendAndFake);
+        Prepared {
+            real: (*method == Method::Real).then(|| account.clone()),
+            pretended: pretends.then(|| User::of(account.uid, account.gid)),
+            faking: matches!(method, Method::Fake | Method::PretendAndFake).then(faking_filter),
         }
     }
 }
@@ -173,59 +177,43 @@ fn faking_filter() -> Vec<sock_filter> {
 impl Prepared {
     /// Only makes system calls. The process must have a single thread.
     pub(super) fn assume(&self) -> io::Result<()> {
-        if let Prepared::Pretend(user) = self {
-            user.enter()?;
+        self.pretended.as_ref().map_or(Ok(()), User::enter)?;
+        let control = |option, value: libc::c_ulong| {
+            // SAFETY: the options used here take only an integer.
+            Errno::result(unsafe { libc::prctl(option, value, 0, 0, 0) })
+        };
+        for unwanted in (0..u64::BITS).filter(|n| CAPABILITIES >> n & 1 == 0) {
+            match control(libc::PR_CAPBSET_DROP, unwanted.into()) {
+                // The kernel has no more capabilities.
+                Err(Errno::EINVAL) => break,
+                dropped => dropped?,
+            };
         }
-        // SAFETY: the filter and the groups are passed with their lengths, and the kernel copies
-        // them. All other arguments are integers.
-        unsafe {
-            for unwanted in
-                (0..libc::c_ulong::from(u64::BITS)).filter(|n| CAPABILITIES >> n & 1 == 0)
-            {
-                match Errno::result(libc::prctl(libc::PR_CAPBSET_DROP, unwanted, 0, 0, 0)) {
-                    // The kernel has no more capabilities.
-                    Err(Errno::EINVAL) => break,
-                    dropped => dropped?,
-                };
+        if let Some(account) = &self.real {
+            let (uid, gid, groups) = (account.uid, account.gid, &account.groups);
+            // SAFETY: the groups are passed with their number. All other arguments are integers.
+            unsafe {
+                Errno::result(libc::syscall(
+                    libc::SYS_setgroups,
+                    groups.len(),
+                    groups.as_ptr(),
+                ))?;
+                Errno::result(libc::syscall(libc::SYS_setresgid, gid, gid, gid))?;
+                Errno::result(libc::syscall(libc::SYS_setresuid, uid, uid, uid))?;
             }
-            match self {
-                Prepared::Pretend(_) => {}
-                Prepared::Real(Account {
-                    uid, gid, groups, ..
-                }) => {
-                    Errno::result(libc::syscall(
-                        libc::SYS_setgroups,
-                        groups.len(),
-                        groups.as_ptr(),
-                    ))?;
-                    Errno::result(libc::syscall(libc::SYS_setresgid, *gid, *gid, *gid))?;
-                    Errno::result(libc::syscall(libc::SYS_setresuid, *uid, *uid, *uid))?;
-                    // Switching users has hidden the process from the thread that sets its clock.
-                    Errno::result(libc::prctl(
-                        libc::PR_SET_DUMPABLE,
-                        1 as libc::c_ulong,
-                        0,
-                        0,
-                        0,
-                    ))?;
-                }
-                Prepared::Fake(filter) => {
-                    let program = libc::sock_fprog {
-                        len: filter.len() as libc::c_ushort,
-                        filter: filter.as_ptr().cast_mut(),
-                    };
-                    let (mode, fast) = (
-                        libc::SECCOMP_SET_MODE_FILTER,
-                        libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW,
-                    );
-                    Errno::result(libc::syscall(
-                        libc::SYS_seccomp,
-                        mode,
-                        fast,
-                        &raw const program,
-                    ))?;
-                }
-            }
+            // Switching users has hidden the process from the thread that sets its clock.
+            control(libc::PR_SET_DUMPABLE, 1)?;
+        }
+        if let Some(filter) = &self.faking {
+            let program = libc::sock_fprog {
+                len: filter.len() as libc::c_ushort,
+                filter: filter.as_ptr().cast_mut(),
+            };
+            let mode = libc::SECCOMP_SET_MODE_FILTER;
+            let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+            // SAFETY: the kernel copies the program, which is passed with its length.
+            let set = unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) };
+            Errno::result(set)?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A container's file system: an image with a writable layer, the kernel's file systems, and volumes.
+//! A container's files: an image with a writable layer, the kernel's file systems, and volumes.
 
 use std::ffi::CString;
 use std::fs::{self, File, Permissions};
@@ -92,23 +92,28 @@ impl Drop for Overlay {
     }
 }
 
-/// Creates what a container's start would create in `root`, so that it need not write there.
+/// Creates what a container's start would create, so that the start need not write to a virtual
+/// disk, where a trigger might hold it.
 pub fn make_mount_points(root: &Path, mounts: &[Mount], workdir: &Path) -> io::Result<()> {
-    for dir in [
-        Path::new("/proc"),
-        Path::new("/sys"),
-        Path::new("/dev"),
-        workdir,
-    ] {
-        mount_point(root, dir, true)?;
+    let dirs = ["/proc", "/sys", "/dev"]
+        .map(Path::new)
+        .into_iter()
+        .chain([workdir]);
+    let dirs = dirs.filter(|dir| mounts.iter().all(|it| it.target != *dir));
+    let others = mounts.iter().map(|it| (&*it.target, it.is_dir()));
+    for (target, is_dir) in dirs.map(|dir| (dir, true)).chain(others) {
+        let above = mounts.iter().filter(|it| it.target != target);
+        let above = above.filter_map(|it| Some((it, target.strip_prefix(&it.target).ok()?)));
+        match above.min_by_key(|(_, rest)| rest.components().count()) {
+            None => drop(mount_point(root, target, is_dir)?),
+            Some((outer, rest)) => {
+                if let (Source::Path(dir), false) = (&outer.source, outer.read_only) {
+                    mount_point(dir, rest, is_dir)?;
+                }
+            }
+        }
     }
-    let is_covered = |one: &Mount| {
-        let covers =
-            |other: &Mount| other.target != one.target && one.target.starts_with(&other.target);
-        mounts.iter().any(covers)
-    };
-    (mounts.iter().filter(|one| !is_covered(one)))
-        .try_for_each(|one| mount_point(root, &one.target, one.is_dir()).map(drop))
+    Ok(())
 }
 
 /// Creates `target` below `root` if it is missing, and returns its path from outside.

@@ -30,6 +30,8 @@ const FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
 pub(super) struct Kernel {
     /// The nodes' namespaces, followed by the hub's namespace.
     pub namespaces: Vec<Namespace>,
+    /// The nodes' interfaces.
+    interfaces: Vec<&'static str>,
     control: Arc<Control>,
     router: Mutex<Router>,
 }
@@ -45,7 +47,7 @@ impl Kernel {
     /// As a side effect, moves the calling thread into the router's namespace.
     pub(super) fn new(links: &Links, control: Arc<Control>) -> Result<Kernel, Refused> {
         let nodes = links.nodes();
-        let Veths { namespaces, middle } = veth::connect(links.addresses(), PORT_MAC)?;
+        let Veths { namespaces, middle } = veth::connect(links, PORT_MAC)?;
         middle.enter_to_wire()?;
         let mut routes = Batch::default();
         for (port, address) in links.addresses().iter().enumerate() {
@@ -65,6 +67,7 @@ impl Kernel {
         })?;
         Ok(Kernel {
             namespaces,
+            interfaces: (0..nodes).map(|port| links.interface(port)).collect(),
             control,
             router: Mutex::new(router),
         })
@@ -98,9 +101,10 @@ impl Kernel {
             let single = loss.is_some() || mtu_bytes.is_some() || rate_bits_per_s.is_some();
             wanted[link.from.0] |= single;
         }
-        for ((namespace, is), wanted) in self.namespaces.iter().zip(offload_disabled).zip(wanted) {
+        for (port, (is, wanted)) in offload_disabled.iter_mut().zip(wanted).enumerate() {
             if wanted != *is {
-                veth::send_as_on_a_wire(&namespace.netlink, wanted)?;
+                let socket = &self.namespaces[port].netlink;
+                veth::send_as_on_a_wire(socket, self.interfaces[port], wanted)?;
                 *is = wanted;
             }
         }

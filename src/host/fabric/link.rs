@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::{Deserialize, Serialize};
 
-use super::HUB_OCTET;
 use super::netlink::Batch;
 use super::packet::IPV4_HEADER_BYTES;
+use super::{HUB_OCTET, INTERFACE};
 use crate::faults::link::Link;
 use crate::faults::link::counters::LiveCounters;
 use crate::topology::node::NodeId;
@@ -30,6 +30,15 @@ impl fmt::Display for Port {
             Port::Hub => f.pad("hub"),
         }
     }
+}
+
+/// How a node is connected.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Attachment {
+    /// A static address, instead of the node's usual one.
+    pub address: Option<Ipv4Addr>,
+    /// The interface is called `eth0`, as images expect.
+    pub is_container: bool,
 }
 
 /// Counts of frames dropped because they belong to no link.
@@ -56,6 +65,7 @@ pub(super) enum Stray {
 #[derive(Debug)]
 pub(super) struct Links {
     nodes: usize,
+    attached: Vec<Attachment>,
     /// By port.
     addresses: Vec<Ipv4Addr>,
     /// Indexed by [`Links::at`].
@@ -66,16 +76,17 @@ pub(super) struct Links {
 impl Links {
     #[cfg(test)]
     pub(super) fn new(nodes: usize) -> Links {
-        Links::at_addresses(&vec![None; nodes])
+        Links::attached(&vec![Attachment::default(); nodes])
     }
 
     /// Nodes without a static address get their usual one.
-    pub(super) fn at_addresses(fixed: &[Option<Ipv4Addr>]) -> Links {
-        let (nodes, ports) = (fixed.len(), fixed.len() + 1);
-        let address = |port| fixed.get(port).copied().flatten();
+    pub(super) fn attached(attached: &[Attachment]) -> Links {
+        let (nodes, ports) = (attached.len(), attached.len() + 1);
+        let address = |port: usize| attached.get(port)?.address;
         let address = |port| address(port).unwrap_or(port_address(port, nodes));
         Links {
             nodes,
+            attached: attached.to_vec(),
             addresses: (0..ports).map(address).collect(),
             counters: (0..ports * ports)
                 .map(|_| LiveCounters::default())
@@ -133,6 +144,12 @@ impl Links {
 
     pub(super) fn address(&self, port: Port) -> Ipv4Addr {
         self.addresses[self.index(port)]
+    }
+
+    /// The name of a port's interface.
+    pub(super) fn interface(&self, port: usize) -> &'static str {
+        let is_container = self.attached.get(port).is_some_and(|it| it.is_container);
+        if is_container { "eth0" } else { INTERFACE }
     }
 
     /// The addresses of all ports, in index order.

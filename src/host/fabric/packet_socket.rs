@@ -4,11 +4,11 @@
 //! The peers have a different MAC address than the ports, so the network stack in the switch's
 //! namespace ignores the frames.
 
-use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::errno::Errno;
 
+use super::link::Links;
 use super::netlink;
 use super::netns::Namespace;
 use super::veth::{self, Mac, Veths};
@@ -22,18 +22,18 @@ const ETHERNET_HEADER_BYTES: usize = 14;
 /// Buffers a few thousand packets per port for the forwarding thread.
 const RECEIVE_BUFFER_BYTES: libc::c_int = 8 << 20;
 
-pub(super) fn wire(addresses: &[Ipv4Addr]) -> Result<Wiring, Refused> {
+pub(super) fn wire(links: &Links) -> Result<Wiring, Refused> {
     // The packet sockets keep the switch's namespace alive after this function returns.
     let Veths {
         namespaces,
         middle: switch,
-    } = veth::connect(addresses, SWITCH_MAC)?;
-    for namespace in &namespaces {
+    } = veth::connect(links, SWITCH_MAC)?;
+    for (port, namespace) in namespaces.iter().enumerate() {
         // Disable offloads. Otherwise the packet socket would see frames without checksums.
-        veth::send_as_on_a_wire(&namespace.netlink, true)?;
+        veth::send_as_on_a_wire(&namespace.netlink, links.interface(port), true)?;
     }
     switch.enter_to_wire()?;
-    let wires = (0..addresses.len())
+    let wires = (0..namespaces.len())
         .map(|port| open_wire(&switch, port))
         .collect::<Result<Vec<_>, _>>()?;
     Ok(Wiring { namespaces, wires })

@@ -2,16 +2,15 @@
 //! (Documentation/networking/tuntap.rst).
 
 use std::fs::OpenOptions;
-use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use nix::errno::Errno;
 
+use super::link::{self, Links};
 use super::netlink::{self, Batch, IfReq};
 use super::netns::Namespace;
 use super::wire::{Wire, Wiring};
-use super::{INTERFACE, link};
 use crate::host::refused::Refused;
 
 pub(super) const DEVICE: &str = "/dev/net/tun";
@@ -20,7 +19,8 @@ pub(super) const DEVICE: &str = "/dev/net/tun";
 /// packets whenever the forwarding thread has to wait for a CPU.
 const QUEUE_PACKETS: u32 = 10_000;
 
-pub(super) fn wire(addresses: &[Ipv4Addr]) -> Result<Wiring, Refused> {
+pub(super) fn wire(links: &Links) -> Result<Wiring, Refused> {
+    let addresses = links.addresses();
     let mut wiring = Wiring {
         namespaces: Vec::new(),
         wires: Vec::new(),
@@ -28,8 +28,8 @@ pub(super) fn wire(addresses: &[Ipv4Addr]) -> Result<Wiring, Refused> {
     for port in 0..addresses.len() {
         let namespace = Namespace::unshare()?;
         // The device is created in the namespace of the thread that opens it.
-        let fd = open_device()?;
-        let index = netlink::interface_index(&namespace.netlink, INTERFACE)?;
+        let fd = open_device(links.interface(port))?;
+        let index = netlink::interface_index(&namespace.netlink, links.interface(port))?;
         let mut batch = Batch::default();
         batch.link_up(index, 0, Some(QUEUE_PACKETS));
         link::configure(&mut batch, index, port, addresses);
@@ -43,7 +43,7 @@ pub(super) fn wire(addresses: &[Ipv4Addr]) -> Result<Wiring, Refused> {
     Ok(wiring)
 }
 
-fn open_device() -> Result<OwnedFd, Refused> {
+fn open_device(name: &str) -> Result<OwnedFd, Refused> {
     let meaning = "cannot create a TUN device for a node";
     let file = OpenOptions::new()
         .read(true)
@@ -54,7 +54,7 @@ fn open_device() -> Result<OwnedFd, Refused> {
             way_round: format!("make {DEVICE} readable and writable for the user"),
             ..Refused::io("open(/dev/net/tun)", &error, meaning)
         })?;
-    let mut request = IfReq::named(INTERFACE);
+    let mut request = IfReq::named(name);
     request.0.ifr_ifru.ifru_flags = (libc::IFF_TUN | libc::IFF_NO_PI) as libc::c_short;
     // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` outlives the call.
     let result = unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request.0) };

@@ -3,14 +3,13 @@
 //! All ports share one MAC address and do not use ARP (IFF_NOARP), so a frame can be forwarded to
 //! any port unchanged.
 
-use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::errno::Errno;
 
+use super::link::{self, Links};
 use super::netlink::{self, Batch, IfReq, VethEnd};
 use super::netns::Namespace;
-use super::{INTERFACE, link};
 use crate::host::refused::Refused;
 
 /// A locally administered MAC address (IEEE 802).
@@ -33,7 +32,8 @@ pub(super) fn far_end(port: usize) -> String {
 }
 
 /// Creates ports for the nodes and the hub. Their peers in `middle` get the address `far_mac`.
-pub(super) fn connect(addresses: &[Ipv4Addr], far_mac: Mac) -> Result<Veths, Refused> {
+pub(super) fn connect(links: &Links, far_mac: Mac) -> Result<Veths, Refused> {
+    let addresses = links.addresses();
     let namespaces = addresses
         .iter()
         .map(|_| Namespace::unshare())
@@ -47,7 +47,7 @@ pub(super) fn connect(addresses: &[Ipv4Addr], far_mac: Mac) -> Result<Veths, Ref
             mac: far_mac,
         };
         let there = VethEnd {
-            name: INTERFACE,
+            name: links.interface(port),
             mac: PORT_MAC,
         };
         pairs.veth(&here, &there, namespace.fd.as_raw_fd());
@@ -57,7 +57,7 @@ pub(super) fn connect(addresses: &[Ipv4Addr], far_mac: Mac) -> Result<Veths, Ref
     for (port, namespace) in namespaces.iter().enumerate() {
         let far_end = netlink::interface_index(&middle.netlink, &far_end(port))?;
         up.link_up(far_end, libc::IFF_NOARP, None);
-        let index = netlink::interface_index(&namespace.netlink, INTERFACE)?;
+        let index = netlink::interface_index(&namespace.netlink, links.interface(port))?;
         let mut batch = Batch::default();
         batch.link_up(index, libc::IFF_NOARP, None);
         link::configure(&mut batch, index, port, addresses);
@@ -73,7 +73,11 @@ pub(super) fn connect(addresses: &[Ipv4Addr], far_mac: Mac) -> Result<Veths, Ref
 /// Disables transmit offloads if `as_on_a_wire` is true, and enables them otherwise. With offloads,
 /// a veth skips checksums and segmentation, so its packets can exceed the MTU. `socket` must be in
 /// the port's namespace.
-pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<(), Refused> {
+pub(super) fn send_as_on_a_wire(
+    socket: &OwnedFd,
+    interface: &str,
+    as_on_a_wire: bool,
+) -> Result<(), Refused> {
     #[repr(C)]
     struct EthtoolValue {
         command: u32,
@@ -83,7 +87,7 @@ pub(super) fn send_as_on_a_wire(socket: &OwnedFd, as_on_a_wire: bool) -> Result<
         command: ETHTOOL_STXCSUM,
         data: (!as_on_a_wire).into(),
     };
-    let mut request = IfReq::named(INTERFACE);
+    let mut request = IfReq::named(interface);
     request.0.ifr_ifru.ifru_data = (&raw mut value).cast();
     // SAFETY: SIOCETHTOOL reads `request`, an ifreq that points to the command's `value`. Both
     // variables outlive the call.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::config::architecture;
-use super::layers::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
+use super::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
 
 /// The largest manifest, index or configuration, and the largest header of a tar entry.
 const METADATA_BYTES_MAX: u64 = 8 << 20;

@@ -17,11 +17,8 @@ use tar::{Entry, EntryType};
 
 use super::archive::{decompressed, limited_headers};
 use super::owners::{Owner, Owners};
+use super::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
 use crate::host::files::{resolve, set_modified};
-
-/// Limits on all layers of an image together, uncompressed.
-pub const IMAGE_BYTES_MAX: u64 = 32 << 30;
-pub const IMAGE_FILES_MAX: u64 = 2_000_000;
 
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..wh..opq";

@@ -22,7 +22,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Source::Program(program) => write!(f, "from {program}"),
-            Source::Cache => write!(f, "cached by an earlier run; no engine has this name now"),
+            Source::Cache => write!(f, "cached by an earlier run; no engine could confirm it"),
         }
     }
 }
@@ -83,9 +83,13 @@ impl Store {
             return Ok(image);
         }
         let cannot = |error| self.cannot_write(&error);
-        let file = tempfile::tempfile_in(&self.dir).map_err(cannot)?;
-        let to_file = file.try_clone().map_err(cannot)?;
-        output(engine, &["save", id], to_file.into())?;
+        let save = |format: &[&str]| {
+            let file = tempfile::tempfile_in(&self.dir).map_err(cannot)?;
+            let to_file = file.try_clone().map_err(cannot)?;
+            output(engine, &[&["save"], format, &[id]].concat(), to_file.into()).map(|_| file)
+        };
+        // Podman cannot convert zstd layers to Docker's format, which alone keeps health checks.
+        let file = save(&[]).or_else(|why| save(&["--format=oci-archive"]).or(Err(why)))?;
         let archive = Archive::of_tar(file).map_err(|error| error.to_string());
         let image = archive.and_then(|archive| self.add(&archive, id));
         image.map_err(|problem| format!("the output of `{engine} save {id}`: {problem}"))

@@ -140,7 +140,7 @@ impl<'a> Spawn<'a> {
             command.envs(self.env.iter().map(|(name, value)| (name, value)));
             command.envs(tree.mark().map(|mark| (mark.name, &mark.value)));
             // SAFETY: in a threaded process, only system calls are safe between fork and exec, and
-            // `prepare` does nothing else. All descriptors stay open until the child has called exec.
+            // `prepare` does nothing else. All descriptors stay open until the child's exec.
             unsafe { command.args(&self.args).pre_exec(prepare) }.spawn()
         };
         let started = match inside {

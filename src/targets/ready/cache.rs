@@ -10,7 +10,7 @@ use nix::unistd::geteuid;
 
 use super::CLIENTS;
 
-/// How many fallback directories (such as `faultbench-clients-N`) to try in the temporary directory. Naming
+/// How many fallback directories (`faultbench-WHAT-N`) to try in the temporary directory. Naming
 /// them after the user would not make them unique, because every user is root in a sandbox.
 const FALLBACKS_MAX: usize = 64;
 

@@ -22,6 +22,8 @@ const GROUPS: &str = "root:x:0:\nstore:x:999:\nkeys:x:77:store\n";
 /// What a database's image does: as root, hand over the data and start again as its user.
 const ENTRYPOINT: &str = r#"#!/bin/sh
 set -e
+[ -n "$SWITCHED" ] || chown 5:5 /tmp
+export SWITCHED=yes
 if [ "$(id -u)" = 0 ]; then
     chown -R store:store /data
     exec su store -c 'exec "$0" "$@"' -- "$0" "$@"

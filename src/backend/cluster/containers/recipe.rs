@@ -183,6 +183,7 @@ fn identity<'a>(
 ) -> Result<Identity, String> {
     let root = image.root();
     let mut account = Account::find(&root, user.unwrap_or_default())?;
+    let is_meant_as_root = account.uid == 0;
     let owner_of = |place| {
         owners
             .of(&resolve(&root, place).ok()?)
@@ -198,6 +199,7 @@ fn identity<'a>(
     let method = match ids {
         Ids::Real | Ids::Range => Method::Real,
         Ids::Single if account.uid == 0 => Method::Fake,
+        Ids::Single if is_meant_as_root => Method::PretendAndFake,
         Ids::Single => Method::Pretend,
     };
     Ok(Identity { account, method })

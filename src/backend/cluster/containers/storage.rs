@@ -29,7 +29,7 @@ use crate::topology::node::NodeId;
 /// The most that is copied for one writable bind mount.
 const BIND_BYTES_MAX: u64 = 4 << 30;
 
-/// The number of directories from a node's data up to the store: `store/TARGET/RUN/nodes/NODE/data`.
+/// The number of directories in `store/TARGET/RUN/nodes/NODE/data`.
 const STORE_DEPTH: usize = 6;
 
 pub(super) struct Storage {
@@ -127,7 +127,7 @@ impl Storage {
         NodeId::all(recipes.len()).try_for_each(|node| self.make_root(recipes, node))
     }
 
-    /// Deletes a node's files. Its volumes stay as empty directories, because others may mount them.
+    /// Deletes a node's files. Its volumes' directories stay, because others may mount them.
     pub fn empty(&self, node: NodeId) -> Result<Contents, String> {
         let (dirs, mut lost) = (&self.nodes[node.0], Contents::default());
         dirs.overlay.lock().take();
@@ -267,7 +267,7 @@ impl Storage {
         for volume in &recipe.volumes {
             let stored = self.volumes.iter().find(|it| it.is(node, volume));
             let source = match (stored, &volume.origin) {
-                // Other nodes that write to it are one-shot services. A reader goes around the disk.
+                // Other writers are one-shot services. A reader goes around the virtual disk.
                 (Some(it), _)
                     if it.is_on_disk_of(node) || it.is_on_disk_of(it.home) && !volume.read_only =>
                 {
