@@ -269,13 +269,14 @@ fn programs() -> i32 {
 /// Signals processes while their clock is being installed.
 fn signals() -> i32 {
     let clock = clock();
-    let executes = "while :; do date +%s%N; done";
+    // The first process executes too, so that we notice if an installation kills it.
+    let executes = r#"date +%s%N; exec sh -c "$0" "$0""#;
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("log");
     clock.jump(HOUR);
     let before = host_ns();
     for _ in 0..20 {
-        let mut spawn = spawn(&clock, &["sh", "-c", executes]);
+        let mut spawn = spawn(&clock, &["sh", "-c", executes, executes]);
         spawn.stdout = Some(log.clone());
         let mut process = started(spawn.start());
         for _ in 0..10 {

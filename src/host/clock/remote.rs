@@ -1,11 +1,16 @@
 //! Runs system calls inside a stopped tracee before its program starts.
 
+use std::ops::RangeInclusive;
+
 use nix::errno::Errno;
 
 use super::tracee::{Stop, Tracee};
 
 /// The value of the `cs` register in 64-bit programs.
 const USER_CS: u64 = 0x33;
+
+/// The kernel's own codes for a call that a signal has interrupted (`linux/errno.h`).
+const RESTARTS: RangeInclusive<i64> = 512..=516;
 
 /// A tracee whose registers have been saved. `give_back` restores them.
 pub(super) struct Remote<'a> {
@@ -73,6 +78,10 @@ impl<'a> Remote<'a> {
             }
         }
         let result = self.tracee.registers()?.rax as i64;
+        // A pause has interrupted the call. The next step takes the signal.
+        if RESTARTS.contains(&-result) {
+            return self.call(instruction, number, arguments);
+        }
         // The kernel returns errors as small negative numbers.
         if (-4095..0).contains(&result) {
             return Err(Errno::from_raw(-result as i32));
