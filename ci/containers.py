@@ -159,7 +159,7 @@ class Both:
         output(*self.faultbench)
         try:
             output(*self.docker, "up", "--wait")
-            found = []
+            found: list[str] = []
             for service in output(*self.docker, "config", "--services").split():
                 container = output(*self.docker, "ps", "--all", "--quiet", service).strip()
                 logs = subprocess.run(["docker", "logs", container], capture_output=True, text=True)

@@ -309,7 +309,7 @@ image = 'box'
 user = 'root'
 volumes = ['./mine:/mine', './mine/file:/file', './missing:/missing', '/mine/inner']
 ready = { log = 'done' }
-entrypoint = ['sh', '-ec', '''cat /mine/file; rm /mine/file /data/seed; chmod 0 /www; chown 5 /entrypoint
+entrypoint = ['sh', '-ec', '''cat /mine/file; rm /mine/file /data/seed; chmod 700 /www; chown 5 /entrypoint
     echo new | tee /file /etc/passwd /missing/new; echo done; sleep 1d; : {dir}''']"#;
     set_up(&lab, target)?;
     fs::create_dir(lab.path("mine")).unwrap();
