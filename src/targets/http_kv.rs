@@ -251,6 +251,7 @@ mod tests {
     use hyper::StatusCode;
 
     use super::*;
+    use crate::targets::mock_server;
 
     const READ: Call = Call::Read { key: 1 };
     const WRITE: Call = Call::Write { key: 1, value: 2 };
@@ -303,6 +304,27 @@ mod tests {
             answered("pointer = ''", &WRITE, 200, "false"),
             declined("the store answered false")
         );
+    }
+
+    #[tokio::test]
+    async fn a_workload_has_its_own_requests_and_each_call_its_own_header() {
+        let api = "url = 'http://127.0.0.1:1/kv/'\nheaders.X-Id = '{key}-{value}'\n\
+                   for.payments.pay = { method = 'GET', path = '/pay/{key}' }";
+        let mut api: HttpApi = toml::from_str(api).unwrap();
+        api.choose("payments");
+        let expect = |key: i64| -> mock_server::Answer {
+            Box::new(move |sent| {
+                let parts = [format!("GET /pay/{key} "), format!("x-id: {key}-10\r")];
+                let fits = parts.iter().all(|part| sent.contains(part));
+                mock_server::http(if fits { "200 OK" } else { "400 Bad" }, "")(sent)
+            })
+        };
+        let location = mock_server::location(vec![vec![expect(1), expect(2)]]).await;
+        let mut client = HttpClient::new(location, &api, |text| text.render(|_| None)).unwrap();
+        for key in [1, 2] {
+            let outcome = client.make(&Call::Pay { key, amount: 10 }).await;
+            assert_eq!(outcome, Outcome::Ok(None));
+        }
     }
 
     #[test]

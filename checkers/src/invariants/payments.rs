@@ -1,9 +1,9 @@
 //! Checks that each payment is applied exactly once.
 //!
 //! The amounts that one account receives are different powers of ten. Each digit of a balance
-//! therefore says how often one payment was applied, and no search is needed. A read must show every
-//! payment that was acknowledged before it began. It may show those that had begun when it ended,
-//! unless they failed.
+//! therefore says how often one payment was applied, and no search is needed. A read must show
+//! every payment that was acknowledged before it began. It may show those that had begun when it
+//! ended, unless they failed.
 
 use serde_json::json;
 

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::targets::description::Description;
 use crate::targets::template::Template;
 
 fn sample(file: &str) -> Compose {
@@ -175,6 +176,20 @@ fn a_role_of_the_target_file_overrides_each_of_its_services() {
     assert_eq!(nodes["db1"]["user"], "c".into());
     assert_eq!(nodes["db2"]["user"], "d".into());
     assert_eq!(nodes["db2"]["env"], table("A = '3'\nB = '2'").into());
+}
+
+#[test]
+fn a_target_file_adds_a_client_to_its_compose_file() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/webstack");
+    let target = Description::from_file(&dir.join("compose.toml")).unwrap();
+    let nodes = Vec::from_iter(target.layout.iter().map(|node| &*node.name));
+    assert_eq!(nodes, ["lb", "app1", "app2", "cache", "db", "replica"]);
+    assert_eq!(target.layout[2].env["RETRIES"], Template::of("{retries}"));
+    for (role, advice) in [("app1", "[role.app.node.app1]"), ("chache", "\"cache\"?")] {
+        let text = format!("compose = 'compose.yaml'\nrole.{role}.once = true");
+        let problem = Description::parse(&text, "t", dir.clone()).unwrap_err();
+        assert!(problem.contains(advice), "{problem}");
+    }
 }
 
 #[test]
