@@ -24,7 +24,7 @@ const OPTIONS: [(&str, &str); 7] = [
     ),
     (
         "System under test",
-        "target with reads binary upgrade-to bug nodes node-count bin topology recovery-deadline",
+        "target compose with reads binary upgrade-to bug nodes node-count bin topology recovery-deadline",
     ),
     (
         "Verdict",
@@ -40,7 +40,7 @@ const OPTIONS: [(&str, &str); 7] = [
     ),
     (
         "Where to run",
-        "virtual kernel-seed real-time fabric on print workers cpus memory image",
+        "virtual kernel-seed real-time fabric on print workers cpus memory image ids",
     ),
     (
         "Output",
