@@ -28,7 +28,7 @@ pub struct Role {
 
 #[cfg(test)]
 impl Role {
-    /// Two `app` nodes that serve clients, a `cache`, three `db` nodes with a leader, and `migrate`.
+    /// Two serving `app` nodes, a `cache`, three `db` nodes with a leader, and `migrate`.
     pub fn examples() -> Vec<Role> {
         let role = |name: &str, nodes: &str| Role {
             name: name.to_owned(),
