@@ -15,6 +15,7 @@ pub mod swarm;
 pub mod virtual_time;
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -123,9 +124,17 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// The target's display name. For a target file, this is the file stem.
+    /// The target's display name. For a target file, this is the file stem. A compose file with the
+    /// usual name goes by its directory, as in Compose.
     pub fn target_name(&self) -> &str {
-        let stem = Path::new(&self.target).file_stem();
+        let path = Path::new(&self.target);
+        let is_usual = |stem: &OsStr| stem == "compose" || stem == "docker-compose";
+        let is_yaml = path
+            .extension()
+            .is_some_and(|it| it == "yaml" || it == "yml");
+        let dir = path.parent().and_then(Path::file_name);
+        let dir = dir.filter(|_| is_yaml && path.file_stem().is_some_and(is_usual));
+        let stem = dir.or(path.file_stem());
         stem.and_then(|stem| stem.to_str()).unwrap_or(&self.target)
     }
 

@@ -8,6 +8,9 @@ const NESTING_LEVELS_MAX: usize = 16;
 
 pub type Values = BTreeMap<String, String>;
 
+/// A name and its value.
+type Assignment = (String, String);
+
 /// The variables of one compose project.
 #[derive(Default)]
 pub struct Variables {
@@ -134,7 +137,7 @@ impl Variables {
         &mut self,
         text: &'a str,
         known: &Values,
-    ) -> Result<(Option<(String, String)>, &'a str), String> {
+    ) -> Result<(Option<Assignment>, &'a str), String> {
         let (line, after_line) = text.split_once('\n').unwrap_or((text, ""));
         if line.starts_with('#') {
             return Ok((None, after_line));
