@@ -124,17 +124,14 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// The target's display name. For a target file, this is the file stem. A compose file with the
-    /// usual name goes by its directory, as in Compose.
+    /// The target's display name. For a target file, this is the file stem. With roles, a file that
+    /// has one of the usual names goes by its directory, as in Compose.
     pub fn target_name(&self) -> &str {
         let path = Path::new(&self.target);
-        let is_usual = |stem: &OsStr| stem == "compose" || stem == "docker-compose";
-        let is_yaml = path
-            .extension()
-            .is_some_and(|it| it == "yaml" || it == "yml");
+        let usual = ["compose", "docker-compose", "target"].map(|it| Some(OsStr::new(it)));
+        let is_nameless = !self.roles.is_empty() && usual.contains(&path.file_stem());
         let dir = path.parent().and_then(Path::file_name);
-        let dir = dir.filter(|_| is_yaml && path.file_stem().is_some_and(is_usual));
-        let stem = dir.or(path.file_stem());
+        let stem = dir.filter(|_| is_nameless).or(path.file_stem());
         stem.and_then(|stem| stem.to_str()).unwrap_or(&self.target)
     }
 
@@ -389,9 +386,10 @@ impl Plan {
                 .check(self.setting.leaderless)
                 .map_err(PlanError::Nemesis)?;
             let is_link = planned.fault.action.family().strikes == Scope::Links;
-            let named = planned.nodes().into_iter();
-            let mut named = named.filter(|node| !is_link || *node != NodeId::CLIENTS);
-            if let Some(node) = named.find(is_missing) {
+            let named = planned.fault.nodes().into_iter();
+            let named = named.filter(|node| !is_link || *node != NodeId::CLIENTS);
+            let watched = planned.when.iter().flat_map(|it| it.of.iter().copied());
+            if let Some(node) = named.chain(watched).find(is_missing) {
                 return Err(PlanError::Nemesis(format!(
                     "fault {} ({}) names {node}, but the cluster has only {}",
                     planned.id,

@@ -122,6 +122,7 @@ impl Store {
         let lock = File::create(dir.with_extension("lock")).map_err(cannot)?;
         lock.lock().map_err(cannot)?;
         if !dir.exists() {
+            errln!("unpacking image {name}, which later runs will find in the cache");
             let partial = dir.with_extension("partial");
             // A process that was killed may have left it.
             let _ = fs::remove_dir_all(&partial);

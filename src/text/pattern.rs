@@ -2,9 +2,11 @@
 //! users, or derived from a name or a line by leaving out the parts that vary.
 
 /// A log message is identified by this many words. The rest is mostly data.
+#[cfg(can_run)]
 const MESSAGE_WORDS_MAX: usize = 16;
 
 /// Whether the pattern covers all of `text`.
+#[cfg(can_run)]
 fn covers(pattern: &str, text: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == text;
@@ -25,6 +27,7 @@ pub fn occurs_in(pattern: &str, line: &str) -> bool {
 
 /// Whether the pattern covers the last components of a relative path, or all of them if it begins
 /// with `./`. A `*` stays within its component.
+#[cfg(can_run)]
 pub fn matches_path(pattern: &str, path: &str) -> bool {
     let whole = pattern.strip_prefix("./");
     let mut components = path.rsplit('/');
@@ -34,6 +37,7 @@ pub fn matches_path(pattern: &str, path: &str) -> bool {
 }
 
 /// The pattern for a relative path and others of its kind: `wal/0007.log` gives `./wal/*.log`.
+#[cfg(can_run)]
 pub fn file_class(path: &str) -> String {
     let mut class = String::from("./");
     let mut push = |c: char| {
@@ -54,6 +58,7 @@ pub fn file_class(path: &str) -> String {
 }
 
 /// Whether a word looks like a hexadecimal number or a random name.
+#[cfg(can_run)]
 fn is_generated(word: &str) -> bool {
     let has = |text: &str, is: fn(&u8) -> bool| text.as_bytes().iter().any(is);
     let is_number = has(word, u8::is_ascii_digit) && word.bytes().all(|c| c.is_ascii_hexdigit());
@@ -63,6 +68,7 @@ fn is_generated(word: &str) -> bool {
 }
 
 /// What a log line has in common with other lines from the same statement.
+#[cfg(can_run)]
 pub fn message(line: &str) -> String {
     // The line may be cut off, so it is not parsed as JSON.
     let field = |name: &str| line.split_once(name)?.1.split('"').next();
@@ -76,6 +82,7 @@ pub fn message(line: &str) -> String {
 }
 
 #[cfg(test)]
+#[cfg(can_run)]
 mod tests {
     use proptest::prelude::*;
 

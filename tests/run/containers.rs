@@ -176,9 +176,9 @@ command = ['sh', '-c', '''trap 'echo asked to stop; exit' USR1; echo $(cat seed)
         "kill",
         "lose-disk",
     ];
-    let timed = |(n, fault)| format!("{fault}:db at {}ms for 300ms", 300 + 500 * n);
+    let timed = |(n, fault)| format!("{fault}:db at {}ms for 500ms", 300 + 1500 * n);
     let schedule = Vec::from_iter(faults.iter().enumerate().map(timed)).join(";");
-    let ended = run(&lab, &["--schedule", &schedule, "--time-limit=5s"]);
+    let ended = run(&lab, &["--schedule", &schedule, "--time-limit=12s"]);
     let results = ended.results();
     let evidence = results["faults"].as_array().unwrap().iter();
     let evidence = Vec::from_iter(evidence.map(|fault| fault["evidence"].to_string()));

@@ -59,7 +59,9 @@ impl Lab {
         }
         // Other users may not have access to the build directory.
         let program = self.dir.path().join("faultbench");
-        fs::copy(&self.program, &program).unwrap();
+        // If this process wrote the copy, another test's fork could keep it open, and so unrunnable.
+        let copied = Command::new("cp").args([&self.program, &program]).status();
+        assert!(copied.unwrap().success());
         std::os::unix::fs::chown(self.dir.path(), Some(NOBODY), None).unwrap();
         self.program = program;
         self.uid = Some(NOBODY);

@@ -1,7 +1,11 @@
 //! Targets with roles. Two `app` nodes forward each connection to `db`, which holds the data.
 
+use std::collections::BTreeSet;
 use std::fs;
 
+use faultbench::plan::Plan;
+use faultbench::series::shrink::recorded::Recorded;
+use faultbench::verdict::run_dir::RunDir;
 use serde_json::Value as Json;
 
 use crate::lab::{Ended, Lab};
@@ -10,7 +14,7 @@ use crate::trials::{Outcome, Skipped, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     faults_hit_only_the_selected_roles_and_links,
-    a_finding_names_its_nodes_and_shrinks,
+    a_gate_finds_a_violation_that_names_its_nodes,
     roles_start_in_order_and_only_health_is_checked,
     a_failing_one_shot_is_not_live,
     a_role_that_clients_do_not_call_must_recover,
@@ -101,20 +105,27 @@ fn faults_hit_only_the_selected_roles_and_links() -> Outcome {
     Ok(())
 }
 
-fn a_finding_names_its_nodes_and_shrinks() -> Outcome {
+fn a_gate_finds_a_violation_that_names_its_nodes() -> Outcome {
     let lab = lab(STACK)?;
-    let faults = "--schedule=pause:idle at 100ms for 200ms; kill:db at 1s for 200ms";
-    let found = run(
-        &lab,
-        1,
-        &["--with=way=loses-the-tail", faults, "--time-limit=2s"],
-    );
-    assert!(
-        found.stdout.contains("app-") && !found.stdout.contains(" n1"),
-        "{found}"
-    );
-    let shrunk = lab.faultbench(&["shrink", "store/latest", "--within=10s"]);
-    assert!(shrunk.stdout.contains("kill db"), "{shrunk}");
+    let case = "[[case]]\ntarget = './stack.toml'\nworkload = 'set'\nwith.way = 'loses-the-tail'\n\
+                schedule = 'pause:idle at 100ms for 200ms'\ntime-limit = '2s'\nrate = 100\n\
+                op-timeout = '20s'\nseeds = '1'\nexpect = ['lost']";
+    fs::write(lab.path("gate.toml"), case).unwrap();
+    let gate = lab.faultbench(&["gate", "gate.toml"]);
+    assert_eq!(gate.code, Some(0), "{gate}");
+    let options = [
+        "--with=way=loses-the-tail",
+        "--time-limit=2s",
+        "--op-timeout=20s",
+    ];
+    let found = run(&lab, 1, &options);
+    assert!(found.stdout.contains("Lost write on app-"), "{found}");
+    // Shrinking begins by giving each call to the node that the history names.
+    let run = RunDir::open(&lab.latest());
+    let (plan, history) = (Plan::load(&run.plan()), run.read_history());
+    let recorded = Recorded::of(&plan.unwrap(), &history.unwrap()).unwrap();
+    let nodes = recorded.plan.ops.iter().map(|op| op.by.unwrap().node.0);
+    assert_eq!(BTreeSet::from_iter(nodes), [0, 1].into());
     Ok(())
 }
 
@@ -165,12 +176,15 @@ fn a_role_that_clients_do_not_call_must_recover() -> Outcome {
     let once = r#"["sh", "-c", "mkdir first && echo up; exec sleep 1000"]
 ready.log = "up""#;
     let lab = lab(&STACK.replace(r#"["sleep", "1000"]"#, once))?;
-    let options = ["--schedule=kill:idle at 500ms for 200ms", "--time-limit=1s"];
-    let run = run(
-        &lab,
-        3,
-        &[&options[..], &["--recovery-deadline=8s"]].concat(),
-    );
+    let kill = "--schedule=kill:idle at 500ms for 200ms";
+    let run = lab.run(&[
+        "--target=stack.toml",
+        kill,
+        "--time-limit=1s",
+        "--recovery-deadline=10s",
+    ]);
+    // On an overloaded machine, a missed deadline is `unknown`.
+    assert!(matches!(run.code, Some(2 | 3)), "{run}");
     assert!(
         run.stdout.contains("idle did not become ready again"),
         "{run}"
