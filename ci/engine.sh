@@ -49,8 +49,10 @@ echo "every fault is observed"
 test "$(grep -c '"state": "installed"' store/latest/results.json)" -eq 6
 
 echo "stale reads are found in containers that have been restarted"
+code=0
 "${run[@]}" --with reads=serializable --concurrency 18 --time-limit 12s \
-    --schedule "partition:leader at 1s for 9s" && exit 1 || test $? -eq 1
+    --schedule "partition:leader at 1s for 9s" || code=$?
+test $code -eq 1
 
 echo "a killed container comes back without faultbench"
 is_running() { test "$(docker inspect -f '{{.State.Running}}' "$name-cache")" = true; }
