@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::faults::needs;
 use crate::lab::{Ended, Lab};
 use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
@@ -39,6 +40,7 @@ fn text(value: &Value) -> &str {
 
 fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
     let lab = lab(&["python3"])?;
+    needs(&lab, "fuse-device")?;
     let campaign = |more: &[&str]| {
         let args = [
             "campaign",
@@ -82,6 +84,7 @@ fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
 
 fn a_held_write_shows_an_early_answer() -> Outcome {
     let lab = lab(&["python3"])?;
+    needs(&lab, "fuse-device")?;
     let flawed = run_store(&lab, &["--with=flaw=early-answer", HELD_WRITE]);
     assert_eq!(flawed.code, Some(1), "{flawed}");
     assert!(
@@ -140,6 +143,7 @@ while True:
 
 fn a_killed_node_never_sees_its_held_write_fail() -> Outcome {
     let lab = lab(&["python3"])?;
+    needs(&lab, "fuse-device")?;
     let dir = STORE.trim_end_matches("/store.toml");
     let file = fs::read_to_string(STORE).unwrap().replace("{dir}", dir);
     let file = file.replace("[[process]]", "[[process]]\nname = 'store'");
@@ -162,6 +166,7 @@ fn a_killed_node_never_sees_its_held_write_fail() -> Outcome {
 
 fn a_trigger_that_never_fires_names_the_files_and_fails_coverage() -> Outcome {
     let lab = lab(&["python3"])?;
+    needs(&lab, "fuse-device")?;
     let run = run_store(
         &lab,
         &["--schedule=kill at 2s for 100ms; kill when sync:*.wal"],
@@ -179,6 +184,7 @@ fn a_trigger_that_never_fires_names_the_files_and_fails_coverage() -> Outcome {
 
 fn a_node_is_killed_in_its_first_start() -> Outcome {
     let lab = lab(&["python3"])?;
+    needs(&lab, "fuse-device")?;
     let schedule = "--schedule=kill when after create:log at start-up for 100ms";
     let results = run_store(&lab, &[schedule]).results();
     assert_eq!(results["verdict"]["safety"], "valid", "{results}");
