@@ -16,6 +16,8 @@ pub const TESTS: &[Test] = tests![
     faults_hit_only_the_selected_roles_and_links,
     a_gate_finds_a_violation_that_names_its_nodes,
     roles_start_in_order_and_only_health_is_checked,
+    a_health_check_that_fails_after_a_fault_fails_the_run => stays_unhealthy("false"),
+    a_health_check_that_hangs_after_a_fault_fails_the_run => stays_unhealthy("sleep 1000"),
     a_failing_one_shot_is_not_live,
     a_role_that_clients_do_not_call_must_recover,
     a_crash_is_reported_although_the_node_restarts,
@@ -157,6 +159,33 @@ fn roles_start_in_order_and_only_health_is_checked() -> Outcome {
     assert!(run.stdout.contains("That is all"), "{run}");
     let order = fs::read_to_string(lab.path("order")).unwrap();
     assert_eq!(order, "db\nmigrate\nweb\ndb\n");
+    Ok(())
+}
+
+/// From the node's second start on, its health check runs `command`.
+fn stays_unhealthy(command: &str) -> Outcome {
+    // The hook holds the run until the second start has left its mark.
+    let lab = lab(&format!(
+        "[role.db]
+        command = ['sh', '-c', 'mkdir first || touch again; exec sleep 1000']
+        ready.command = ['sh', '-c', 'test -d first || exit; test ! -e again || {command}']
+        [[hook]]
+        when = 'end'
+        command = ['sh', '-c', 'until [ -e again ]; do sleep 0.1; done']"
+    ))?;
+    let limits = [
+        "--time-limit=2s",
+        "--op-timeout=1s",
+        "--recovery-deadline=5s",
+    ];
+    let kill = [
+        "--target=stack.toml",
+        "--schedule=kill:db at 200ms for 200ms",
+    ];
+    let run = lab.run(&[&kill[..], &limits].concat());
+    // On an overloaded machine, a missed deadline is `unknown`.
+    assert!(matches!(run.code, Some(2 | 3)), "{run}");
+    assert!(run.stdout.contains("db did not serve again"), "{run}");
     Ok(())
 }
 
