@@ -9,6 +9,7 @@ mod command;
 pub(super) mod containers;
 mod disks;
 mod events;
+pub mod exec;
 mod exits;
 mod first_start;
 pub mod hosts;

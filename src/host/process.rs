@@ -100,6 +100,13 @@ impl Process {
         self.child.id() as i32
     }
 
+    /// The ids of the process and its descendants that are alive, the process's own first.
+    pub fn pids(&self) -> Result<Vec<i32>, ProcessError> {
+        let mut pids = Vec::from_iter(self.scan()?.iter().map(|member| member.pid));
+        pids.sort_by_key(|pid| (*pid != self.pid(), *pid));
+        Ok(pids)
+    }
+
     /// The command line from /proc, starting with the program.
     pub fn command(&self) -> Result<Vec<String>, ProcessError> {
         let path = format!("/proc/{}/cmdline", self.pid());

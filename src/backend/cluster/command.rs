@@ -189,6 +189,12 @@ impl NodeTask {
         Ok((process, output))
     }
 
+    /// Starts the command with this stdin, stdout and stderr, and without a time limit.
+    pub fn start_with_streams(&self, streams: [OwnedFd; 3]) -> Result<Process, String> {
+        let started = self.spawn().start_with(streams, self.inside.as_ref());
+        started.map_err(|error| error.to_string())
+    }
+
     fn spawn(&self) -> Spawn<'_> {
         Spawn {
             program: self.command.program.clone(),

@@ -138,6 +138,12 @@ impl State {
         self.processes.first()?.as_ref().map(Process::pid)
     }
 
+    pub fn pids(&self) -> Result<Vec<i32>, String> {
+        let running = self.processes.iter().flatten();
+        let pids: Result<Vec<_>, _> = running.map(Process::pids).collect();
+        Ok(pids.map_err(|error| error.to_string())?.concat())
+    }
+
     fn is_down(&self) -> bool {
         self.processes.iter().all(Option::is_none)
     }

@@ -2,12 +2,13 @@
 
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
+use std::io::{self, IsTerminal};
 use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::{io, thread};
+use std::thread;
 
 use nix::errno::Errno;
 
@@ -61,13 +62,14 @@ impl<'a> Spawn<'a> {
     /// Starts the process and returns after its exec has succeeded.
     pub fn start(&self) -> Result<Process, ProcessError> {
         let stdout = log(self.stdout.as_deref())?;
-        self.execute([Stdio::null(), stdout, log(self.stderr.as_deref())?], None)
+        let streams = [Stdio::null(), stdout, log(self.stderr.as_deref())?];
+        self.execute(streams, None, false)
     }
 
     /// Like [`Spawn::start`], but also returns pipes for the process's stdin and stdout.
     pub fn start_piped(&self) -> Result<(Process, OwnedFd, OwnedFd), ProcessError> {
         let streams = [Stdio::piped(), Stdio::piped(), log(self.stderr.as_deref())?];
-        let mut process = self.execute(streams, None)?;
+        let mut process = self.execute(streams, None, false)?;
         let input = process.child.stdin.take().expect("stdin is piped");
         let output = process.child.stdout.take().expect("stdout is piped");
         Ok((process, input.into(), output.into()))
@@ -94,15 +96,27 @@ impl<'a> Spawn<'a> {
             pipe_to(&self.stdout)?,
             pipe_to(&self.stderr)?,
         ];
-        let mut process = self.execute(streams, inside)?;
+        let mut process = self.execute(streams, inside, false)?;
         process.logs = logs;
         Ok(process)
+    }
+
+    /// Like [`Spawn::start_maybe_in`], with this stdin, stdout and stderr. If stdin is a terminal
+    /// that no session has, it becomes the controlling terminal.
+    pub fn start_with(
+        &self,
+        streams: [OwnedFd; 3],
+        inside: Option<&Inside>,
+    ) -> Result<Process, ProcessError> {
+        let has_terminal = streams[0].is_terminal();
+        self.execute(streams.map(Stdio::from), inside, has_terminal)
     }
 
     fn execute(
         &self,
         streams: [Stdio; 3],
         inside: Option<&Inside>,
+        has_terminal: bool,
     ) -> Result<Process, ProcessError> {
         let cannot_start = |error| ProcessError::Start {
             program: self.program.clone(),
@@ -114,10 +128,8 @@ impl<'a> Spawn<'a> {
                 "a container needs namespaces",
             )));
         }
-        let steps = inside
-            .map(Inside::steps)
-            .transpose()
-            .map_err(cannot_start)?;
+        let steps = inside.map(Inside::steps).transpose();
+        let steps = steps.map_err(cannot_start)?;
         let network = self.namespace.map(|fd| fd.as_raw_fd());
         let common = tree.namespace().map(|fd| fd.as_raw_fd());
         let watch = self.clock.map(|clock| clock.watch(self.diversion.clone()));
@@ -128,7 +140,7 @@ impl<'a> Spawn<'a> {
         let installer = by_watch.or_else(|| diverted.as_ref().map(Diverted::installer));
         let user = self.user.clone().filter(|_| inside.is_none());
         let prepare = move || {
-            prepare(network, common)?;
+            prepare(network, common, has_terminal)?;
             steps.as_ref().map_or(Ok(()), Steps::while_privileged)?;
             user.as_ref().map_or(Ok(()), User::enter)?;
             installer.as_ref().map_or(Ok(()), Installer::install)?;
@@ -223,7 +235,7 @@ fn log(path: Option<&Path>) -> Result<Stdio, ProcessError> {
 }
 
 /// Runs in the child between fork and exec, so it may only make system calls.
-fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
+fn prepare(network: Option<RawFd>, common: Option<RawFd>, has_terminal: bool) -> io::Result<()> {
     // SAFETY: these calls do not access our memory. A bad descriptor only causes an error.
     unsafe {
         if let Some(fd) = network {
@@ -233,6 +245,10 @@ fn prepare(network: Option<RawFd>, common: Option<RawFd>) -> io::Result<()> {
             Errno::result(libc::setns(fd, libc::CLONE_NEWUTS))?;
         }
         Errno::result(libc::setsid())?;
+        if has_terminal {
+            // This fails if the terminal belongs to another session. It then works as a plain file.
+            libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0);
+        }
         // Ignored signals stay ignored across exec, so restore the defaults.
         for signal in 1..=libc::SIGSYS {
             if signal != libc::SIGKILL && signal != libc::SIGSTOP {
