@@ -9,6 +9,7 @@ pub mod images;
 pub mod lifecycle;
 mod local;
 pub mod log_limit;
+pub mod log_watch;
 pub mod maelstrom;
 pub mod outcome;
 pub mod simulation;

@@ -12,6 +12,7 @@ pub mod coverage;
 pub mod explanation;
 pub mod glossary;
 mod liveness;
+pub mod logs;
 mod part;
 pub mod results;
 pub mod run_dir;

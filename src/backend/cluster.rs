@@ -316,6 +316,15 @@ impl Deployment for Cluster {
         self.awaited.lock().clone()
     }
 
+    fn addresses(&self) -> Vec<(String, Ipv4Addr)> {
+        let names = self.members.iter().map(Member::name);
+        // On the loopback fabric, the clients' address may be everyone's.
+        let clients = Some(self.fabric.hub_address()).filter(|it| *it != Ipv4Addr::LOCALHOST);
+        let clients = clients.map(|address| ("clients".to_owned(), address));
+        let nodes = names.zip(self.addresses.iter().copied());
+        clients.into_iter().chain(nodes).collect()
+    }
+
     fn end_commands(&self) {
         for member in &self.members {
             drop(member.commands.end_all());

@@ -1,8 +1,10 @@
 //! Takes a backend's nodes through a plan: starts them, runs the runner, and releases them.
 
+use std::io;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use faultbench_workloads::Workload;
 use futures_util::FutureExt;
@@ -11,7 +13,7 @@ use tokio::runtime::{Runtime, RuntimeFlavor};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::log_limit::LogLimit;
+use super::log_watch::{LogWatch, Watching};
 use super::outcome::FinishedRun;
 use super::{Options, ProgressOf};
 use crate::faults::testbed::Testbed;
@@ -23,6 +25,7 @@ use crate::runner::recorder::Recorder;
 use crate::runner::start_up_faults::StartUpFaults;
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
+use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::results::Times;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
@@ -34,6 +37,16 @@ pub trait Deployment: System + Testbed {
     /// What [`Self::until_ready`] is waiting for.
     fn awaited(&self) -> Option<String> {
         None
+    }
+
+    /// The name and address of each node, and of the clients if they have their own.
+    fn addresses(&self) -> Vec<(String, Ipv4Addr)> {
+        Vec::new()
+    }
+
+    /// Puts the watch to work, until the result is dropped. With `None`, the nodes have kept it.
+    fn watch_logs(&self, watch: LogWatch) -> io::Result<Option<Watching>> {
+        watch.in_background().map(Some)
     }
 
     /// Kills the target's commands that are running, so that an interrupt need not wait for them.
@@ -87,11 +100,13 @@ pub fn drive(
         Recorder::create(path).map_err(|error| cannot_write(path, &error))
     };
     let recorder = file.map(create).transpose()?;
-    let logs = file
-        .and_then(Path::parent)
-        .map(|dir| RunDir::open(dir).nodes());
-    let limit = logs.map(LogLimit::start).transpose();
-    let _limit = limit.map_err(|error| format!("cannot watch the nodes' logs: {error}"))?;
+    let dir = file.and_then(Path::parent).map(RunDir::open);
+    let watch = |(dir, recorder)| {
+        let _clock = runtime.enter();
+        watch_logs(&*nodes, dir, recorder)
+    };
+    let watching = dir.as_ref().zip(recorder.as_ref()).map(watch).transpose();
+    let _watching = watching.map_err(|error| format!("cannot watch the nodes' logs: {error}"))?;
     let progress = options.progress;
     let run = supervised(Arc::clone(&nodes), plan, recorder, progress, stop.clone()).boxed();
     let (facts, reached) = match runtime.handle().runtime_flavor() {
@@ -128,6 +143,25 @@ pub fn drive(
         target_version: None,
     };
     Ok((run, recorder.map(Recorder::take).unwrap_or_default()))
+}
+
+/// Begins to stamp the logs, and saves what is needed to read them.
+fn watch_logs(
+    nodes: &dyn Deployment,
+    dir: &RunDir,
+    recorder: &Recorder,
+) -> io::Result<Option<Watching>> {
+    let watch = LogWatch::new(dir.nodes(), recorder.zero())?;
+    let addresses = nodes.addresses().into_iter();
+    if addresses.len() > 0 {
+        let zero = SystemTime::now() - recorder.zero().elapsed();
+        let cluster = ClusterFile {
+            time_zero: humantime::format_rfc3339_micros(zero).to_string(),
+            addresses: addresses.map(|(name, ip)| (name, ip.to_string())).collect(),
+        };
+        cluster.write(dir)?;
+    }
+    nodes.watch_logs(watch)
 }
 
 /// How far a run got.

@@ -4,62 +4,28 @@
 //! grown too large is therefore shortened in place: it keeps its beginning and its end.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Seek, Write};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::path::Path;
+
+use crate::verdict::logs::stamps::Stamp;
 
 pub const LOG_BYTES_MAX: u64 = 64 << 20;
-const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Watches the logs in the subdirectories of a directory until it is dropped.
-pub struct LogLimit(Option<(Sender<()>, JoinHandle<()>)>);
-
-impl LogLimit {
-    pub fn start(nodes: PathBuf) -> io::Result<LogLimit> {
-        let (sender, dropped) = mpsc::channel();
-        let watch = move || {
-            loop {
-                let is_over = dropped.recv_timeout(POLL_EVERY) != Err(RecvTimeoutError::Timeout);
-                limit_all(&nodes);
-                if is_over {
-                    return;
-                }
-            }
-        };
-        let thread = thread::Builder::new().name("logs".into()).spawn(watch)?;
-        Ok(LogLimit(Some((sender, thread))))
-    }
-}
-
-impl Drop for LogLimit {
-    fn drop(&mut self) {
-        if let Some((sender, thread)) = self.0.take() {
-            drop(sender);
-            // A panic has already been printed.
-            let _ = thread.join();
-        }
-    }
-}
-
-fn limit_all(nodes: &Path) {
-    let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten();
-    let files = entries(nodes).flat_map(|node| entries(&node.path()).collect::<Vec<_>>());
-    for log in files.map(|file| file.path()) {
-        if log.extension().is_some_and(|it| it == "log")
-            && let Err(error) = limit(&log, LOG_BYTES_MAX)
-        {
-            tracing::debug!("cannot shorten {}: {error}", log.display());
-        }
-    }
+/// How a log was shortened.
+pub(super) struct Cut {
+    /// The size of the beginning that stayed in place.
+    kept: u64,
+    /// Where the end was, and where it begins now.
+    pub old_end: Range<u64>,
+    new_end: u64,
 }
 
 /// If the log exceeds `most` bytes, keeps an eighth of that from each end.
-fn limit(log: &Path, most: u64) -> io::Result<()> {
+pub(super) fn limit(log: &Path, most: u64) -> io::Result<Option<Cut>> {
     if fs::metadata(log)?.len() <= most {
-        return Ok(());
+        return Ok(None);
     }
     let (mut file, kept) = (File::options().read(true).append(true).open(log)?, most / 8);
     let mut end =
@@ -67,9 +33,32 @@ fn limit(log: &Path, most: u64) -> io::Result<()> {
             .into_bytes();
     let note = end.len();
     end.resize(note + kept as usize, 0);
-    file.read_exact_at(&mut end[note..], file.metadata()?.len() - kept)?;
+    let bytes = file.metadata()?.len().max(kept);
+    file.read_exact_at(&mut end[note..], bytes - kept)?;
     file.set_len(kept)?;
-    file.write_all(&end)
+    file.write_all(&end)?;
+    Ok(Some(Cut {
+        kept,
+        old_end: bytes - kept..bytes,
+        new_end: file.stream_position()?.saturating_sub(kept),
+    }))
+}
+
+impl Cut {
+    /// The stamps for the shortened log. The note gets the time of the first byte that is left out.
+    pub(super) fn moved(&self, stamps: &[Stamp]) -> Vec<Stamp> {
+        let (first, rest) = stamps.split_at(stamps.partition_point(|it| it.bytes <= self.kept));
+        let note = rest.first().map(|stamp| Stamp {
+            bytes: self.new_end,
+            ..*stamp
+        });
+        let last = rest.iter().filter(|it| it.bytes > self.old_end.start);
+        let last = last.map(|stamp| Stamp {
+            bytes: stamp.bytes - self.old_end.start + self.new_end,
+            ..*stamp
+        });
+        first.iter().copied().chain(note).chain(last).collect()
+    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Finishes a run: checks its history and writes the results to its directory.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -17,6 +18,8 @@ use crate::runner::RunFacts;
 use crate::targets;
 use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Context;
+use crate::verdict::logs::cluster::ClusterFile;
+use crate::verdict::logs::unusual;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
@@ -111,6 +114,9 @@ impl FinishedRun {
             times_ms: self.times,
             dir: String::new(),
             explanations: Vec::new(),
+            unusual_lines: Vec::new(),
+            time_zero: None,
+            addresses: BTreeMap::new(),
             messages: None,
         };
         results.sentence += &sentence::evidence(&results);
@@ -172,6 +178,10 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
 pub fn save(dir: &RunDir, results: &mut Results) -> Result<(), String> {
     results.dir = dir.path().display().to_string();
     explain(dir, results);
+    if let Ok(Some(cluster)) = ClusterFile::read(dir) {
+        (results.time_zero, results.addresses) = (Some(cluster.time_zero), cluster.addresses);
+    }
+    unusual::add(dir, results);
     let written = results.write(&dir.results());
     written.map_err(|error| format!("cannot write {}: {error}", dir.results().display()))?;
     tracing::info!(exit = results.verdict.exit_code, "{}", results.sentence);

@@ -86,6 +86,11 @@ impl Recorder {
         }
     }
 
+    /// The moment from which event times are measured.
+    pub fn zero(&self) -> Instant {
+        self.start
+    }
+
     /// Makes the history use this cluster's names for nodes. Must come before the first call.
     pub fn name_nodes(&self, topology: Topology) {
         self.topology.get_or_init(|| topology);

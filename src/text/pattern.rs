@@ -2,8 +2,12 @@
 //! users, or derived from a name or a line by leaving out the parts that vary.
 
 /// A log message is identified by this many words. The rest is mostly data.
-#[cfg(can_run)]
-const MESSAGE_WORDS_MAX: usize = 16;
+const MESSAGE_WORDS_MAX: usize = 24;
+/// The words of a timestamp.
+const DATE_WORDS: [&str; 21] = [
+    "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec", "Mon",
+    "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "AM", "PM",
+];
 
 /// Whether the pattern covers all of `text`.
 #[cfg(can_run)]
@@ -68,17 +72,35 @@ fn is_generated(word: &str) -> bool {
 }
 
 /// What a log line has in common with other lines from the same statement.
-#[cfg(can_run)]
 pub fn message(line: &str) -> String {
     // The line may be cut off, so it is not parsed as JSON.
-    let field = |name: &str| line.split_once(name)?.1.split('"').next();
-    let text = field(r#""msg":""#).or_else(|| field(r#""message":""#));
-    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
-    let words = text.unwrap_or(line).split(is_separator);
-    let is_fixed = |word: &&str| {
-        !word.is_empty() && !word.contains(|c: char| c.is_ascii_digit()) && !is_generated(word)
-    };
-    Vec::from_iter(words.filter(is_fixed).take(MESSAGE_WORDS_MAX)).join(" ")
+    let field = |name: &&str| line.split_once(name)?.1.split('"').next();
+    let fields = [r#""msg":""#, r#""message":""#, r#" msg=""#];
+    let text = fields.iter().find_map(field).unwrap_or(line);
+    // A path has the name of the run in it.
+    let is_path = |piece: &&str| piece.find('/') != piece.rfind('/');
+    let pieces = text.split([' ', '"']).filter(|piece| !is_path(piece));
+    let words = pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphanumeric() && c != '_'));
+    Vec::from_iter(words.filter(|word| is_fixed(word)).take(MESSAGE_WORDS_MAX)).join(" ")
+}
+
+/// False for a number, a part of a date, or a random name such as `kPqXbTw`.
+fn is_fixed(word: &str) -> bool {
+    let (mut has_upper, mut lower, mut lower_max) = (false, 0, 0);
+    for byte in word.bytes() {
+        if byte.is_ascii_digit() {
+            return false;
+        }
+        has_upper |= byte.is_ascii_uppercase();
+        lower = if byte.is_ascii_lowercase() { lower + 1 } else { 0 };
+        lower_max = lower_max.max(lower);
+    }
+    match word.len() {
+        0 => false,
+        2 | 3 if has_upper => !DATE_WORDS.contains(&word),
+        6.. if has_upper => !(1..4).contains(&lower_max),
+        _ => true,
+    }
 }
 
 #[cfg(test)]
@@ -144,5 +166,7 @@ mod tests {
         assert_eq!(message(line), "INFO became leader at term");
         let json = r#"{"level":"info","msg":"saved snapshot","path":"/a/b"}"#;
         assert_eq!(message(json), "saved snapshot");
+        let java = "Sat Dec 26 kPqXbTw Unable to read /store/a-b/log: java.io.EOFException";
+        assert_eq!(message(java), "Unable to read java io EOFException");
     }
 }

@@ -16,6 +16,7 @@ use crate::runner::faults::FaultRecord;
 use crate::topology::Topology;
 use crate::verdict::analysis::Analysis;
 use crate::verdict::glossary;
+use crate::verdict::logs::line::UnusualLine;
 
 /// The maximum number of cited events to look up per finding. Wrong answers get the same limit.
 const EVENTS_MAX: usize = 16;
@@ -32,6 +33,9 @@ pub struct Explanation {
     /// The usual cause of such a finding and its remedy, if the evidence picks one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// The log lines near the finding that are most likely to explain it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unusual_lines: Vec<UnusualLine>,
 }
 
 /// Information about a history that is needed to explain its findings.
@@ -111,9 +115,8 @@ impl Explanation {
         Explanation {
             anomaly: finding.anomaly.to_owned(),
             title: title.to_owned(),
-            cause: None,
             text: format!("{}.", finding.summary),
-            operations: Vec::new(),
+            ..Explanation::default()
         }
     }
 

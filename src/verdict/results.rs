@@ -3,7 +3,7 @@
 //! `docs/reference/results.schema.json` is generated from these types. A new field needs a serde
 //! default, so that the files of released versions still open.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,6 +18,7 @@ use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
+use crate::verdict::logs::line::UnusualLine;
 use crate::verdict::{Exit, Verdict};
 
 pub const RESULTS_VERSION: u32 = 1;
@@ -35,6 +36,13 @@ pub struct Results {
     pub build: Name,
     /// When the run began, RFC 3339 in UTC.
     pub started: String,
+    /// The wall time at which the history's clock was zero, RFC 3339 in UTC. In virtual time, this
+    /// is the guest's wall time. Absent for simulations and Maelstrom nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zero: Option<String>,
+    /// The address of each node by its name, and that of the clients under `clients`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub addresses: BTreeMap<String, String>,
     pub setting: Setting,
     pub verdict: Verdict,
     /// The verdict in one sentence.
@@ -44,6 +52,9 @@ pub struct Results {
     /// The report's findings with their nodes, faults and operations.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
+    /// The unusual log lines of a liveness failure. Those of a finding are in its explanation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unusual_lines: Vec<UnusualLine>,
     pub statistics: Option<Statistics>,
     /// The traffic between Maelstrom nodes; `None` in other runs.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -214,6 +214,11 @@ impl Deployment for Hosts {
         })
     }
 
+    fn addresses(&self) -> Vec<(String, Ipv4Addr)> {
+        let names = self.hosts.iter().map(|host| host.node_name.clone());
+        names.zip(self.addresses.iter().copied()).collect()
+    }
+
     fn check_unused(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(self.check_keys_unused())
     }

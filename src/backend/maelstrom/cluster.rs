@@ -19,6 +19,7 @@ use tokio::time::{Instant, advance, timeout_at};
 
 use super::router::{Abort, Router};
 use crate::backend::drive::{Deployment, Ending};
+use crate::backend::log_watch::{LogWatch, Watching};
 use crate::faults::testbed::Testbed;
 use crate::seed::Seed;
 
@@ -88,6 +89,11 @@ impl Deployment for Cluster {
         })
     }
 
+    fn watch_logs(&self, watch: LogWatch) -> std::io::Result<Option<Watching>> {
+        self.router.lock().logs = Some(watch);
+        Ok(None)
+    }
+
     fn workload(&self) -> Option<Box<dyn Workload>> {
         Some(Box::new(self.exercise))
     }
@@ -98,6 +104,9 @@ impl Deployment for Cluster {
 
     /// The nodes end with the router. One that crashed has ended the run, and is in `abort`.
     fn finish(&self) -> Ending {
+        if let Some(mut logs) = self.router.lock().logs.take() {
+            logs.look_at_all();
+        }
         Ending {
             crashes: Vec::new(),
             damage: None,

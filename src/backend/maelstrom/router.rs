@@ -20,6 +20,7 @@ use super::options::{Options, Output};
 use super::program::{self, BUFFER_BYTES_MAX, Program};
 use super::protocol::{Address, Message, Undeliverable, quoted};
 use super::services::Services;
+use crate::backend::log_watch::LogWatch;
 use crate::host::clock::virtual_time::Timekeeper;
 use crate::plan::Setting;
 use crate::runner::client::CpuUse;
@@ -46,6 +47,8 @@ pub struct Router {
     pub nodes: PerNode<Node>,
     pub network: Network,
     pub journal: Journal,
+    /// Looked at in every round, because a thread could not keep up with the fast-forwarded clock.
+    pub logs: Option<LogWatch>,
     /// The first reason to end the run.
     pub abort: Option<Abort>,
     /// The first warning of each kind.
@@ -106,6 +109,7 @@ impl Router {
             nodes: PerNode::new(setting.topology(), node),
             network: Network::new(setting, options),
             journal: Journal::new(dir.path(), output),
+            logs: None,
             abort,
             warnings: BTreeMap::new(),
             services: Services::new(setting.seed),
@@ -293,6 +297,7 @@ impl Router {
             .zip(pipes)
             .filter(|(_, pipe)| pipe.any() == Some(true));
         let ready: Vec<NodeId> = ready.map(|(id, _)| id).collect();
+        self.logs.iter_mut().for_each(LogWatch::look);
         self.print_logs();
         ready.into_iter().for_each(|node| self.collect_from(node));
         polled != Ok(0)

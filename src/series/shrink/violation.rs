@@ -22,11 +22,10 @@ pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanati
         .iter()
         .any(|(phase, _)| *phase == Phase::Load);
     has_load.then(|| Explanation {
-        cause: None,
         anomaly: Violation::not_live().anomaly,
         title: "Not live".to_owned(),
         text: problem.clone(),
-        operations: Vec::new(),
+        ..Explanation::default()
     })
 }
 
