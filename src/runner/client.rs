@@ -9,6 +9,23 @@ use super::checks::CheckRules;
 use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 
+tokio::task_local! {
+    static OPERATION: u64;
+}
+
+/// Makes a call as the operation with this number: the index of its invocation in the history.
+pub async fn numbered(number: u64, client: &mut dyn Client, call: &Call) -> Outcome {
+    OPERATION
+        .scope(number, async { client.call(call).await })
+        .await
+}
+
+/// The number of the operation that a client is making. A client sends it along if its protocol has
+/// room, so that the server's logs can show it. `None` for requests that are not in the history.
+pub fn operation() -> Option<u64> {
+    OPERATION.try_with(|number| *number).ok()
+}
+
 /// A connection to one node, or a session that moves between nodes. A client connects on first use
 /// and reconnects after an error.
 pub trait Client: Send {
@@ -74,6 +91,9 @@ pub trait System: Send + Sync {
     fn complaints(&self, _node: NodeId) -> Option<String> {
         None
     }
+
+    /// Called once, just before the first call of the load.
+    fn load_begins(&self) {}
 
     /// False if the target is known not to have this call's function.
     fn supports(&self, _call: &Call) -> bool {

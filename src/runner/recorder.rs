@@ -103,6 +103,11 @@ impl Recorder {
 
     /// Records an invocation. Returns its time, in nanoseconds since the start.
     pub fn invoke(&self, caller: Caller, call: &Call) -> i64 {
+        self.invoke_numbered(caller, call).1
+    }
+
+    /// Records an invocation. Returns its index and its time.
+    pub(super) fn invoke_numbered(&self, caller: Caller, call: &Call) -> (u64, i64) {
         let op = self.client_op(caller, call, OpType::Invoke, call.value(), None);
         self.append(op)
     }
@@ -127,7 +132,7 @@ impl Recorder {
     /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
     /// its time, in nanoseconds since the start.
     pub fn event(&self, process: Process, f: &str, value: Value) -> i64 {
-        self.append(Op {
+        let (_, time) = self.append(Op {
             index: 0,
             time: None,
             kind: OpType::Info,
@@ -138,7 +143,8 @@ impl Recorder {
             node: None,
             error: None,
             is_final: false,
-        })
+        });
+        time
     }
 
     /// Sets whether the following calls are marked as final reads.
@@ -169,7 +175,7 @@ impl Recorder {
         }
     }
 
-    fn append(&self, mut op: Op) -> i64 {
+    fn append(&self, mut op: Op) -> (u64, i64) {
         let mut lines = self.shared.lock();
         let time = self.start.elapsed().as_nanos() as i64;
         op.index = lines.next_index;
@@ -177,7 +183,7 @@ impl Recorder {
         op.is_final = lines.are_calls_final && op.process.client().is_some();
         lines.next_index += 1;
         json_lines::write(&op, &mut lines.bytes);
-        time
+        (op.index, time)
     }
 
     /// Flushes and closes the history, and returns the number of events. Fails if any write failed,

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::RunContext;
-use super::client::{Client, Silence};
+use super::client::{Client, Silence, numbered};
 use super::queue::OpQueue;
 use super::recorder::Caller;
 use crate::topology::node::NodeId;
@@ -96,8 +96,8 @@ impl Worker {
             let why = format!("the client does not support `{}`", call.f());
             return Err(Unserved::Unsupported(why));
         }
-        let made = self.context.recorder.invoke(self.caller, call);
-        let answer = self.answer(call).await;
+        let (number, made) = self.context.recorder.invoke_numbered(self.caller, call);
+        let answer = self.answer(number, call).await;
         let late = answer.is_err();
         let no_answer = |waited| Outcome::Info(format!("no answer within {waited:?}"));
         let outcome = answer.unwrap_or_else(no_answer);
@@ -174,7 +174,7 @@ impl Worker {
     }
 
     /// Returns the outcome that the client reports, or the time waited if the call times out.
-    async fn answer(&mut self, call: &Call) -> Result<Outcome, Duration> {
+    async fn answer(&mut self, number: u64, call: &Call) -> Result<Outcome, Duration> {
         let timeout = match call {
             // Abandoning a drain would lose the elements it has already dequeued.
             Call::Drain => self.context.plan.setting.op_timeout().max(DRAINED_WITHIN),
@@ -184,7 +184,7 @@ impl Worker {
         let allowance = if starts { self.context.start_allowance.get() } else { Duration::ZERO };
         let within = timeout + allowance;
         let begun = Instant::now();
-        let answer = tokio::time::timeout(within, self.client.call(call)).await;
+        let answer = tokio::time::timeout(within, numbered(number, &mut *self.client, call)).await;
         if !self.fresh {
             return answer.map_err(|_| within);
         }

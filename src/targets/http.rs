@@ -17,6 +17,10 @@ use hyper_util::rt::TokioIo;
 use super::ANSWER_BYTES_MAX;
 use super::access::Login;
 use super::location::{ClientLocation, connected};
+use crate::runner::client::operation;
+
+/// Not `X-Request-Id`, by which some servers drop duplicates: the numbers recur in every run.
+const OPERATION_HEADER: &str = "x-faultbench-op";
 
 /// A connect timeout is a definite failure, because no request was sent.
 pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
@@ -109,6 +113,9 @@ impl Http {
         let mut request = Request::builder();
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);
+        }
+        if let Some(number) = operation() {
+            request = request.header(OPERATION_HEADER, number);
         }
         let mut request = request
             .method(method)

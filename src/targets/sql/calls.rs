@@ -6,6 +6,7 @@ use faultbench_workloads::{Call, Outcome, Step, ints};
 use super::error::{SqlError, unreadable};
 use super::tables::Tables;
 use super::{Answer, Connection, Dialect};
+use crate::runner::client::operation;
 use crate::targets::outcomes::{declined, unsupported};
 
 const COUNTER: i64 = 0;
@@ -83,7 +84,12 @@ impl Calls<'_> {
     }
 
     async fn run(&mut self, statement: &str) -> Result<Answer, SqlError> {
-        self.connection.run(statement).await
+        // The comment comes last, because proxies route a statement by its first word.
+        let numbered =
+            operation().map(|number| format!("{statement} /* faultbench op {number} */"));
+        self.connection
+            .run(numbered.as_deref().unwrap_or(statement))
+            .await
     }
 
     async fn begin(&mut self) -> Result<(), SqlError> {

@@ -86,6 +86,19 @@ async fn made(script: Script, database: &str, call: Call) -> (Outcome, Vec<Strin
     (outcome, sent)
 }
 
+#[tokio::test]
+async fn each_statement_of_an_operation_ends_with_its_number() {
+    let script = Script::default();
+    let mut client = client(script.clone(), "url = 'db'");
+    crate::runner::client::numbered(41, &mut client, &append()).await;
+    let sent = script.sent.lock().unwrap();
+    assert_eq!(sent[..2], ["CONNECT db", "BEGIN /* faultbench op 41 */"]);
+    assert!(
+        sent[2..].iter().all(|it| it.ends_with(" op 41 */")),
+        "{sent:?}"
+    );
+}
+
 fn append() -> Call {
     let ops = vec![Step::Append { key: 1, element: 5 }, Step::Read { key: 2 }];
     Call::Txn { ops }
