@@ -6,6 +6,7 @@ pub mod drive;
 pub mod guest;
 mod hosts;
 pub mod images;
+pub mod kept;
 pub mod lifecycle;
 mod local;
 pub mod log_limit;
@@ -20,7 +21,7 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::trigger::{Event, Trigger};
-use crate::host::fabric::FabricChoice;
+use crate::host::fabric::{CaptureMode, FabricChoice};
 use crate::host::sandbox::{self, ProcessTracking, UserNamespace};
 use crate::plan::{Plan, PlanError, Setting};
 use crate::runner::{Progress, Silent};
@@ -59,6 +60,14 @@ pub trait Backend: Sync {
     /// Whether faults can wait for the file operations and log lines of nodes.
     fn has_events(&self) -> bool {
         false
+    }
+
+    /// Why the nodes cannot be [kept] running after a failure; `None` if they can.
+    fn why_not_kept(&self) -> Option<String> {
+        let name = self.name();
+        Some(format!(
+            "--keep-running needs a local cluster, not this backend ({name})"
+        ))
     }
 
     fn parallelism(&self) -> Parallelism {
@@ -148,6 +157,10 @@ pub struct Options {
     pub keep_data: bool,
     /// Capture all packets.
     pub capture: bool,
+    pub capture_mode: CaptureMode,
+    /// Receives the cluster of a run that does not pass, still running.
+    #[serde(skip)]
+    pub keeper: Option<kept::Keeper>,
     /// `None` picks the best fabric that the host supports.
     pub fabric: Option<FabricChoice>,
     /// The sandbox maps the user's ranges of ids. This follows from the plans.
@@ -174,6 +187,8 @@ impl Default for Options {
             limits: Limits::default(),
             keep_data: false,
             capture: false,
+            capture_mode: CaptureMode::default(),
+            keeper: None,
             fabric: None,
             maps_id_range: false,
             twice: Twice::Never,
@@ -241,6 +256,10 @@ impl Options {
         }
         if self.capture && !backends.iter().any(|backend| backend.has_packets()) {
             return refuse("--pcap needs a local cluster; other nodes' packets cannot be captured");
+        }
+        let why_not_kept = backends.iter().find_map(|backend| backend.why_not_kept());
+        if let Some(why) = why_not_kept.filter(|_| self.keeper.is_some()) {
+            return refuse(&why);
         }
         match (&self.fabric, backends) {
             (Some(fabric), [backend]) => backend.check_fabric(fabric),

@@ -10,6 +10,8 @@ mod convert;
 #[cfg(feature = "run")]
 mod doctor;
 mod elle_cli;
+#[cfg(can_run)]
+mod exec;
 mod explain;
 #[cfg(can_run)]
 mod findings;
@@ -20,8 +22,11 @@ mod gate;
 mod help;
 mod index;
 mod input;
+#[cfg(can_run)]
+mod keep;
 #[cfg(feature = "run")]
 mod list;
+mod logs;
 #[cfg(can_run)]
 mod maelstrom;
 mod man;
@@ -139,6 +144,9 @@ enum Command {
     Replay(replay::ReplayArgs),
     #[cfg(can_run)]
     Shrink(shrink::ShrinkArgs),
+    Logs(logs::LogsArgs),
+    #[cfg(can_run)]
+    Exec(exec::ExecArgs),
     New(new::NewArgs),
     Serve(serve::ServeArgs),
     Index(index::IndexArgs),
@@ -192,7 +200,14 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
             return if wrong { Exit::Usage } else { Exit::Valid };
         }
     };
-    let result = match cli.command {
+    dispatch(cli.command).unwrap_or_else(|failure| {
+        errln!("faultbench: {}", failure.message);
+        failure.exit
+    })
+}
+
+fn dispatch(command: Command) -> CommandResult {
+    match command {
         #[cfg(can_run)]
         Command::Run(args) => run::main(&args),
         #[cfg(can_run)]
@@ -220,6 +235,9 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Replay(args) => replay::main(args),
         #[cfg(can_run)]
         Command::Shrink(args) => shrink::main(&args),
+        Command::Logs(args) => logs::main(&args),
+        #[cfg(can_run)]
+        Command::Exec(args) => exec::main(&args),
         Command::New(args) => new::main(&args),
         Command::Serve(args) => serve::main(&args),
         Command::Index(args) => index::main(&args),
@@ -238,11 +256,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Command::Guest => guest::inside::main(signals::interrupts).map_err(Failure::harness),
         #[cfg(can_run)]
         Command::Worker { dir, options } => worker::main(&dir, &options).map_err(Failure::usage),
-    };
-    result.unwrap_or_else(|failure| {
-        errln!("faultbench: {}", failure.message);
-        failure.exit
-    })
+    }
 }
 
 /// The plan that `faultbench sim` generates for these arguments and this seed.

@@ -4,6 +4,7 @@
 //! - `fabric` is the network between nodes.
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
 //! - `image` unpacks container images, `container` runs them, and `dns` resolves their names.
+//! - `handover` and `terminal` connect a user's command to a running cluster.
 //! - `uml` boots the kernel for runs in virtual time.
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
@@ -15,6 +16,7 @@ pub mod disk;
 pub mod dns;
 pub mod fabric;
 pub mod files;
+pub mod handover;
 pub mod image;
 mod listener;
 pub mod machine;
@@ -25,4 +27,5 @@ pub mod nss;
 pub mod process;
 pub mod refused;
 pub mod sandbox;
+pub mod terminal;
 pub mod uml;

@@ -15,6 +15,7 @@ pub mod gate;
 pub mod html;
 pub mod index;
 pub mod layout;
+pub mod logs;
 pub mod markup;
 pub mod messages;
 pub mod outage;

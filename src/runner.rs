@@ -262,6 +262,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         return;
     }
     let _watches = watch::begin(context);
+    context.system.load_begins();
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
     let events = context.testbed.as_ref().and_then(|it| it.events().ok());

@@ -25,6 +25,7 @@ mod testbed;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use faultbench_workloads::Call;
@@ -34,6 +35,7 @@ use tokio::task::block_in_place;
 
 pub use super::drive::{Deployment, Ending};
 use super::images::Images;
+use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
 use crate::faults::testbed::StartMode;
 use crate::host::fabric::Fabric;
@@ -78,6 +80,10 @@ pub struct Cluster {
     clients: Arc<dyn Network>,
     /// The network used for monitoring. It reaches every node regardless of partitions.
     watch: Arc<dyn Network>,
+    /// Whether the nodes outlast their run.
+    is_kept: AtomicBool,
+    /// Lasts until the nodes are stopped.
+    log_watch: Mutex<Option<Watching>>,
 }
 
 impl Cluster {
@@ -137,7 +143,14 @@ impl Cluster {
             awaited: Mutex::default(),
             started_in: Mutex::default(),
             membership: Arc::default(),
+            is_kept: AtomicBool::new(false),
+            log_watch: Mutex::default(),
         })
+    }
+
+    /// The nodes will run until [`Cluster::stop`], not only until the end of their run.
+    pub(super) fn keep_running(&self) {
+        self.is_kept.store(true, Ordering::Relaxed);
     }
 
     pub fn all(&self) -> impl Iterator<Item = NodeId> + Clone + use<> {
@@ -254,6 +267,7 @@ impl Cluster {
             self.containers.finish();
         }
         shared_memory::clear();
+        drop(self.log_watch.lock().take());
     }
 }
 
@@ -266,6 +280,10 @@ impl System for Cluster {
         let log = self.members[node.0].dir().join(network::CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn load_begins(&self) {
+        self.fabric.load_begins();
     }
 
     fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
@@ -325,6 +343,11 @@ impl Deployment for Cluster {
         clients.into_iter().chain(nodes).collect()
     }
 
+    fn watch_logs(&self, watch: LogWatch) -> std::io::Result<Option<Watching>> {
+        *self.log_watch.lock() = Some(watch.in_background()?);
+        Ok(None)
+    }
+
     fn end_commands(&self) {
         for member in &self.members {
             drop(member.commands.end_all());
@@ -342,7 +365,9 @@ impl Deployment for Cluster {
     fn finish(&self) -> Ending {
         let mut crashes = self.crashes();
         crashes.extend(self.logged_failures(&crashes));
-        self.stop();
+        if !self.is_kept.load(Ordering::Relaxed) {
+            self.stop();
+        }
         Ending {
             crashes,
             damage: None,

@@ -79,6 +79,12 @@ impl Backend for GuestKernel {
         true
     }
 
+    fn why_not_kept(&self) -> Option<String> {
+        let why = "--keep-running does not work with --virtual; to enter a node, use \
+                   `faultbench replay RUN --at TIME --shell NODE`";
+        Some(why.to_owned())
+    }
+
     fn check_fabric(&self, fabric: &FabricChoice) -> Result<(), RunError> {
         let problem = || RunError::Refused("--virtual supports only --fabric user".to_owned());
         let is_supported = fabric.backend.is_in_user_space();
@@ -193,6 +199,7 @@ impl Kernel {
             images: store.map(|store| store.dir().to_owned()),
             keep_data: options.keep_data,
             capture: options.capture,
+            capture_mode: options.capture_mode,
         };
         fs::write(exchange.join(JOB), serde_json::to_vec(&job)?)?;
         fs::write(exchange.join(EVENTS), "")?;

@@ -122,6 +122,11 @@ impl<'a> Running<'a> {
         let limits = self.options.limits;
         let mut results = recorded.run.judge(setting, self.started, history, limits);
         (recorded.amend)(&mut results)?;
+        if let Some(keeper) = &self.options.keeper
+            && (results.verdict.exit_code == 0 || results.interrupted)
+        {
+            drop(keeper.take());
+        }
         if let Some(dir) = &self.dir {
             if results.verdict.exit_code == 0 && !self.options.keep_data {
                 let removed = dir.remove_data();

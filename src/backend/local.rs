@@ -45,6 +45,10 @@ impl Backend for Local {
         true
     }
 
+    fn why_not_kept(&self) -> Option<String> {
+        None
+    }
+
     fn left_out_of_mixes(&self, fabric: Option<&FabricChoice>) -> Vec<&'static str> {
         static FOUND: OnceLock<Option<Abilities>> = OnceLock::new();
         let found = FOUND.get_or_init(|| abilities::probe(Path::new(".")).ok());
@@ -134,6 +138,9 @@ pub(super) fn record(
         needs,
     )?);
     let target_version = of_host.or_else(|| cluster.version_of_image());
+    if let Some(keeper) = &options.keeper {
+        keeper.keep(&cluster, dir);
+    }
     let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);
     runtime.shutdown_background();
     Ok(FinishedRun {
@@ -170,7 +177,7 @@ fn network(
     fabric.always(&setting.network)?;
     if options.capture {
         let file = dir.packets();
-        let begun = fabric.capture(&file);
+        let begun = fabric.capture_in(&file, options.capture_mode);
         begun.map_err(|error| cannot_write(&file, &error))?;
     }
     Ok(Arc::new(fabric))

@@ -8,7 +8,7 @@ const COMMANDS: [(&str, &str); 6] = [
     ("Test a system", "run probe campaign compare sim maelstrom"),
     (
         "Follow up on a run",
-        "replay shrink fixture serve index explain",
+        "logs exec replay shrink fixture serve index explain",
     ),
     ("Gate a change in CI", "gate"),
     ("Check recorded histories", "check convert"),
@@ -44,7 +44,7 @@ const OPTIONS: [(&str, &str); 7] = [
     ),
     (
         "Output",
-        "store keep keep-data pcap json junit markdown html quiet verbose log-stderr log-net-send log-net-recv",
+        "store keep keep-data keep-running pcap json junit markdown html quiet verbose log-stderr log-net-send log-net-recv",
     ),
 ];
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, value_parser};
 
+use super::keep::KeepOption;
 use super::options::VirtualOptions;
 use super::runs::{Runs, Shown, Until};
 use super::series::OutputOptions;
@@ -41,10 +42,14 @@ pub struct ReplayArgs {
 
     #[command(flatten)]
     output: OutputOptions,
+
+    #[command(flatten)]
+    keep: KeepOption,
 }
 
 pub fn main(args: ReplayArgs) -> CommandResult {
-    let options = args.output.options(progress::for_stderr);
+    let mut options = args.output.options(progress::for_stderr);
+    options.keeper = args.keep.keeper();
     let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
     let backend = RunSpec {
         virtual_time: args.virtual_time.asked(),

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use super::CommandResult;
+use super::keep::KeepOption;
 use super::options::PlanSource;
 use super::runs::{SeedOptions, Shown};
 use super::series::OutputOptions;
@@ -32,10 +33,14 @@ pub struct RunArgs {
 
     #[command(flatten)]
     output: OutputOptions,
+
+    #[command(flatten)]
+    keep: KeepOption,
 }
 
 pub fn main(args: &RunArgs) -> CommandResult {
-    let options = args.output.options(progress::for_stderr);
+    let mut options = args.output.options(progress::for_stderr);
+    options.keeper = args.keep.keeper();
     let spec = args.source.spec()?.fitted(options.fabric.as_ref());
     args.seeds
         .run_spec(spec, options, &args.output.series, Shown::All)

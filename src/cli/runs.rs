@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 
-use super::CommandResult;
 use super::options::fresh_seed;
 use super::series::SeriesOptions;
 use super::shrink::Shrinking;
+use super::{CommandResult, Failure, keep};
 use crate::backend::lifecycle::Judged;
 use crate::backend::{self, Options, RunError};
 use crate::plan::Plan;
@@ -128,7 +128,27 @@ impl Runs<'_> {
         options: Options,
         output: &SeriesOptions,
     ) -> CommandResult {
-        let repeats = backend::of(&self.like.setting).repeats();
+        let Some(keeper) = options.keeper.clone() else {
+            return self.each(until, options, output);
+        };
+        if output.jobs > Some(1) || until.shrink.is_some() {
+            let other = if until.shrink.is_some() { "--shrink" } else { "--jobs" };
+            let problem = format!("--keep-running holds one cluster at a time; omit {other}");
+            return Err(Failure::usage(problem));
+        }
+        let exit = self.each(until, options, output)?;
+        if let Some(Err(failure)) = keeper.take().map(keep::until_interrupt) {
+            // This does not change the verdict.
+            errln!("faultbench: {}", failure.message);
+        }
+        Ok(exit)
+    }
+
+    fn each(self, until: &Until, options: Options, output: &SeriesOptions) -> CommandResult {
+        let (repeats, keeps) = (
+            backend::of(&self.like.setting).repeats(),
+            options.keeper.is_some(),
+        );
         let mut series = output.start(&[self.like], options)?;
         let (is_one, shows_all) = (self.count == 1, self.count == 1 || self.shown == Shown::All);
         let keep = if shows_all { Keep::All } else { Keep::Failures(KEPT_MAX) };
@@ -156,7 +176,7 @@ impl Runs<'_> {
                 seeds.insert(results.setting.seed);
                 histories.insert(judged.digest());
             }
-            if !until.is_met_by(exit) || results.interrupted {
+            if !(until.is_met_by(exit) || keeps && exit != Exit::Valid) || results.interrupted {
                 return Ok(ControlFlow::Continue(()));
             }
             broken = judged.dir();

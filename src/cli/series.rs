@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::Failure;
 use super::store_dir::StoreDir;
 use crate::backend::{Options, ProgressOf, Twice};
-use crate::host::fabric::{Backend, FabricChoice};
+use crate::host::fabric::{Backend, CaptureMode, FabricChoice};
 use crate::plan::Plan;
 use crate::report::html;
 use crate::series::{JOBS_MAX, Series};
@@ -56,9 +56,11 @@ pub struct OutputOptions {
     #[arg(long)]
     keep_data: bool,
 
-    /// Capture all packets of nodes and clients to packets.pcapng in the run directory
-    #[arg(long)]
-    pcap: bool,
+    /// Capture the packets of nodes and clients to packets.pcapng in the run directory, each as it
+    /// is sent
+    #[arg(long, value_enum, value_name = "HOW", num_args = 0..=1, require_equals = true,
+          value_delimiter = ',')]
+    pcap: Option<Vec<CaptureArg>>,
 
     /// How packets travel between nodes [default: user, or loopback if the host does not allow
     /// namespaces]
@@ -68,6 +70,15 @@ pub struct OutputOptions {
     /// In virtual or simulated time: run twice, and report whether the histories are identical
     #[arg(long)]
     twice: bool,
+}
+
+/// A value of `--pcap`.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum CaptureArg {
+    /// Begin with the load, not with the start of the nodes
+    Load,
+    /// Record each packet again as it arrives, which shows delay and loss
+    Arrivals,
 }
 
 /// A value of `--fabric`.
@@ -143,9 +154,14 @@ fn warn_of_compose_files(plans: &[Plan]) {
 
 impl OutputOptions {
     pub fn options(&self, progress: ProgressOf) -> Options {
+        let has = |how| self.pcap.iter().flatten().any(|it| *it == how);
         Options {
             keep_data: self.keep_data,
-            capture: self.pcap,
+            capture: self.pcap.is_some(),
+            capture_mode: CaptureMode {
+                from_load: has(CaptureArg::Load),
+                arrivals: has(CaptureArg::Arrivals),
+            },
             fabric: self.fabric.map(FabricArg::choice),
             ..self.series.options(self.twice, progress)
         }
@@ -155,7 +171,6 @@ impl OutputOptions {
     pub fn args(&self) -> Vec<String> {
         let switches = [
             (self.keep_data, "--keep-data"),
-            (self.pcap, "--pcap"),
             (self.twice, "--twice"),
             (self.series.quiet, "--quiet"),
         ];
@@ -170,6 +185,12 @@ impl OutputOptions {
         let fabric = fabric.map(|name| format!("--fabric={name}"));
         let jobs = self.series.jobs.map(|jobs| format!("--jobs={jobs}"));
         let args = switches.map(|(_, switch)| switch.to_owned());
-        args.chain([budget]).chain(fabric).chain(jobs).collect()
+        let pcap = self.pcap.as_ref().map(|how| {
+            let how = Vec::from_iter(how.iter().filter_map(ValueEnum::to_possible_value));
+            let how = Vec::from_iter(how.iter().map(|it| it.get_name())).join(",");
+            format!("--pcap={how}").trim_end_matches('=').to_owned()
+        });
+        let args = args.chain(pcap).chain([budget]);
+        args.chain(fabric).chain(jobs).collect()
     }
 }

@@ -37,7 +37,7 @@ use std::thread::JoinHandle;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 
 pub use backend::{Backend, FabricChoice, Lacks};
-pub use capture::CAPTURE_BYTES_MAX;
+pub use capture::{CAPTURE_BYTES_MAX, CaptureMode};
 pub use link::{Attachment, Port, StrayCounters};
 pub use loopback::Diversion;
 pub(in crate::host) use loopback::Diverted;
@@ -366,6 +366,16 @@ impl Fabric {
     /// capture. The file size is limited to [`CAPTURE_BYTES_MAX`]. Fails on the kernel and loopback
     /// fabrics.
     pub fn capture(&self, path: &Path) -> io::Result<()> {
+        self.capture_in(path, CaptureMode::default())
+    }
+
+    /// Starts a capture that was waiting for the load.
+    pub fn load_begins(&self) {
+        self.control.begin_load();
+    }
+
+    /// Like [`Fabric::capture`], in the given mode.
+    pub fn capture_in(&self, path: &Path, mode: CaptureMode) -> io::Result<()> {
         let unseen = match self.carrier {
             Carrier::Switch { .. } => None,
             Carrier::Kernel(_) => Some("the kernel fabric bypasses the user-space switch"),
@@ -375,7 +385,7 @@ impl Fabric {
             let why = format!("{why}, so it cannot capture packets; use `--fabric user`");
             return Err(io::Error::new(io::ErrorKind::Unsupported, why));
         }
-        let capture = Capture::create(path, &self.links.ports())?;
+        let capture = Capture::create(path, &self.links.ports(), mode)?;
         self.control.start_capture(capture);
         Ok(())
     }

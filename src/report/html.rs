@@ -10,6 +10,7 @@ pub mod failures;
 mod harness_events;
 mod lanes;
 mod linearizations;
+pub mod logs;
 pub mod lookup;
 pub mod messages;
 pub mod picture;
@@ -29,6 +30,7 @@ use maud::{PreEscaped, html};
 
 use self::collect::Collector;
 use self::failures::STORY_CHARS_MAX;
+use self::logs::LogPane;
 use self::picture::Picture;
 use self::window::Window;
 pub use crate::compat::html::*;
@@ -49,7 +51,7 @@ const SOURCE_CHARS_MAX: usize = 300;
 
 pub(super) const STYLE: &str = include_str!("html/page.css");
 /// The scripts in dependency order. They are concatenated into one module.
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 10] = [
     include_str!("html/columns.js"),
     include_str!("html/view.js"),
     include_str!("html/draw.js"),
@@ -58,6 +60,7 @@ const SCRIPTS: [&str; 9] = [
     include_str!("html/overview.js"),
     include_str!("html/card.js"),
     include_str!("html/input.js"),
+    include_str!("html/logs.js"),
     include_str!("html/page.js"),
 ];
 
@@ -133,6 +136,7 @@ pub fn write_run_page(dir: &RunDir, results: &Results) -> Result<(), PageError> 
     let (history, page) = (dir.history(), dir.page());
     let details = lookup::of_run(&history, results.report.as_ref());
     let details = details.map_err(|error| PageError::Read(history, error))?;
+    let details = details.with_logs(LogPane::of(dir, Some(results)));
     let setting = &results.setting;
     let title = format!("{} {}", setting.target_name(), setting.workload);
     let written = write(&page, &PageContent::of_run(&title, results), details);
@@ -216,6 +220,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
             @if let Some(setting) = story.setting { (setup::table(setting, story.run)) }
         }
         main {
+            @if let Some(run) = story.run { (logs::unusual(&run.unusual_lines)) }
             @if let Some(report) = story.report {
                 (words::findings(picture, report, story.explanations))
             }
@@ -226,6 +231,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
                 (words::notes("window", &left_out(picture, window)))
                 (PreEscaped(include_str!("html/timeline.html")))
             }
+            (picture.logs.section())
             (words::faults(picture, story.statistics))
             @if let Some(report) = story.report { (words::lattice(report)) }
             section id="statistics" {

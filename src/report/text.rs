@@ -9,13 +9,14 @@ use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{Text, counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{explanation, service};
+use super::{explanation, logs, service};
 pub use crate::compat::text::*;
 use crate::plan::Setting;
 use crate::text::shell::{command, quote};
 use crate::verdict::analysis::Analysis;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::glossary;
+use crate::verdict::logs::line::UnusualLine;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
@@ -44,6 +45,7 @@ fn summarize(results: &Results, in_full: bool) -> Text {
         results.verdict.exit(),
         sentence::headline(results),
     );
+    logs::write_unusual(&mut out, &not_quoted(results));
     if let Some(report) = &results.report {
         findings(&mut out, report, &results.explanations, in_full);
         // Only verbose output shows the assumptions, since they just repeat the target file.
@@ -88,6 +90,11 @@ fn summarize(results: &Results, in_full: bool) -> Text {
         field(&mut out, "warning", warning);
     }
     out.push('\n');
+    next_steps(&mut out, results);
+    out
+}
+
+fn next_steps(out: &mut Text, results: &Results) {
     if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() {
         let shrink = format!("faultbench shrink {}", quote(&results.dir));
         out.copyable(
@@ -97,10 +104,29 @@ fn summarize(results: &Results, in_full: bool) -> Text {
             )],
         );
     }
+    let first = results.explanations.first();
+    if !first
+        .map_or(&results.unusual_lines, |it| &it.unusual_lines)
+        .is_empty()
+    {
+        let logs = format!("faultbench logs {} --finding 1", quote(&results.dir));
+        out.copyable("logs", [logs]);
+    }
     out.copyable("again", [again(&results.setting, &results.dir)]);
     let page = RunDir::open(Path::new(&results.dir)).page();
     out.copyable("page", [page.to_string_lossy()]);
-    out
+}
+
+/// The unusual lines of a liveness failure, except those that its problems quote.
+fn not_quoted(results: &Results) -> Vec<UnusualLine> {
+    let problems = results.verdict.liveness.problems.iter();
+    let quoted = Vec::from_iter(problems.flat_map(|it| it.split_whitespace())).join(" ");
+    let lines = results.unusual_lines.iter();
+    Vec::from_iter(
+        lines
+            .filter(|line| !quoted.contains(line.text.trim_end_matches('…')))
+            .cloned(),
+    )
 }
 
 /// The command that repeats a run.
@@ -174,6 +200,7 @@ fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: b
     let mut all = Explanation::of_each(&report.findings, known);
     for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
         explanation::write(out, &explained);
+        logs::write_unusual(out, &explained.unusual_lines);
         fields(out, "usual cause", explained.cause);
         let name = finding.anomaly;
         let hint =

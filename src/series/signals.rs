@@ -1,6 +1,7 @@
 //! Interrupts. The first signal ends the runs early, and the second exits.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -16,6 +17,8 @@ use crate::verdict::Exit;
 /// One interrupt can arrive as several signals, as when `timeout` signals a whole group.
 const DEBOUNCE: Duration = Duration::from_millis(300);
 
+static IS_AWAITED: AtomicBool = AtomicBool::new(false);
+
 /// Listens for the rest of the process's life. Starts a thread, so enter the sandbox first.
 pub fn interrupts() -> io::Result<Stop> {
     static STOP: OnceLock<Stop> = OnceLock::new();
@@ -27,6 +30,12 @@ pub fn interrupts() -> io::Result<Stop> {
         "interrupted: ending the run and checking its history; interrupt again to exit now";
     listen(Arc::new(stopper), Some(notice))?;
     Ok(STOP.get_or_init(|| stop).clone())
+}
+
+/// Like [`interrupts`], once no run is in progress. The interrupt then needs no notice.
+pub fn awaited_interrupt() -> io::Result<Stop> {
+    IS_AWAITED.store(true, Ordering::Relaxed);
+    interrupts()
 }
 
 /// Prints `notice` and requests a stop at the first interrupt.
@@ -49,6 +58,7 @@ pub(super) fn listen(stopper: Arc<Stopper>, notice: Option<&'static str>) -> io:
     let mut signals = runtime.block_on(signals)?;
     let wait = async move {
         next(&mut signals).await;
+        let notice = notice.filter(|_| !IS_AWAITED.load(Ordering::Relaxed));
         notice.inspect(|notice| errln!("{notice}"));
         stopper.request();
         let repeats = async {
@@ -58,7 +68,9 @@ pub(super) fn listen(stopper: Arc<Stopper>, notice: Option<&'static str>) -> io:
         };
         let _ = tokio::time::timeout(DEBOUNCE, repeats).await;
         next(&mut signals).await;
-        errln!("stopped without checking the history; use `faultbench check` to check it");
+        if !IS_AWAITED.load(Ordering::Relaxed) {
+            errln!("stopped without checking the history; use `faultbench check` to check it");
+        }
         std::process::exit(i32::from(Exit::Harness.code()));
     };
     in_background(move || runtime.block_on(wait))

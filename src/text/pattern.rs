@@ -95,10 +95,11 @@ fn is_fixed(word: &str) -> bool {
         lower = if byte.is_ascii_lowercase() { lower + 1 } else { 0 };
         lower_max = lower_max.max(lower);
     }
+    let vowels = || word.matches(|c| "aeiouyAEIOUY".contains(c)).count();
     match word.len() {
         0 => false,
         2 | 3 if has_upper => !DATE_WORDS.contains(&word),
-        6.. if has_upper => !(1..4).contains(&lower_max),
+        6.. if has_upper && lower_max > 0 => lower_max >= 4 && 6 * vowels() >= word.len(),
         _ => true,
     }
 }
@@ -166,7 +167,8 @@ mod tests {
         assert_eq!(message(line), "INFO became leader at term");
         let json = r#"{"level":"info","msg":"saved snapshot","path":"/a/b"}"#;
         assert_eq!(message(json), "saved snapshot");
-        let java = "Sat Dec 26 kPqXbTw Unable to read /store/a-b/log: java.io.EOFException";
+        let java =
+            "Sat Dec 26 kPqXbTw oxrbCjkq Unable to read /store/a-b/log: java.io.EOFException";
         assert_eq!(message(java), "Unable to read java io EOFException");
     }
 }

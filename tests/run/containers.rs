@@ -28,6 +28,7 @@ pub const TESTS: &[Test] = tests![
     an_entrypoint_serves_a_plain_user => entrypoint_serves(&new_lab()?.into_nobodys()?, &[], None),
     an_entrypoint_switches_users_in_a_range,
     a_container_sees_what_docker_would_show,
+    a_command_enters_a_kept_container,
     a_killed_run_leaves_nothing_and_changes_nothing,
 ];
 
@@ -285,6 +286,27 @@ web-2\nfront\nnc: bad address 'far'\n10.1.2.3\textra\neth0\n2\n";
     assert_eq!(log(&lab, "look"), expected);
     let probes = fs::read_to_string(lab.latest().join("nodes/web-1/commands.log"));
     assert!(probes.unwrap().contains("{healthy}"));
+    Ok(())
+}
+
+fn a_command_enters_a_kept_container() -> Outcome {
+    let lab = new_lab()?;
+    let target = "[role.db]\nimage = 'box'\nentrypoint = ['sleep', '1d']\nuser = 'store'
+ready = { command = ['false'] }";
+    set_up(&lab, target)?;
+    let args = ["--recovery-deadline=10ms", "--keep-running"];
+    let mut run = lab.start(&[RUN, args].concat());
+    lab::wait("the socket", || lab.latest().join("exec.sock").exists());
+    let script = "echo $(hostname) $(id -u) $(pwd) $(cat /proc/{pid}/comm)";
+    let inside = lab.faultbench(&["exec", "db", "--", "sh", "-c", script]);
+    let outside = lab.faultbench(&["exec", "db", "--outside", "--", "sh", "-c", script]);
+    lab::signal(&run, Signal::SIGINT);
+    assert_eq!(lab::ended(&mut run).code(), Some(3));
+    assert_eq!(inside.stdout, "db 999 /data sleep\n", "{inside}");
+    assert!(
+        outside.stdout.ends_with("/nodes/db/data sleep\n"),
+        "{outside}"
+    );
     Ok(())
 }
 

@@ -112,7 +112,7 @@ fn one_page_is_for_one_history() -> Outcome {
 }
 
 /// The DOM after the page's script and `acts` have run. Skips the test if there is no browser.
-fn drawn(page: &Path, acts: &str) -> Result<String, Skipped> {
+pub fn drawn(page: &Path, acts: &str) -> Result<String, Skipped> {
     let profile = TempDir::new().expect("a directory");
     let dom = profile.path().join("dom.html");
     // Use the same directory so that relative links still work.

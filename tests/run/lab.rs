@@ -88,7 +88,7 @@ impl Lab {
         self.dir.path().join(name)
     }
 
-    fn command(&self, args: &[&str]) -> Command {
+    pub fn command(&self, args: &[&str]) -> Command {
         let mut command = self.command_of(&self.program, args);
         if let Some(uid) = self.uid {
             command.uid(uid).gid(uid);

@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     faulty_nodes_fail_every_workload,
     only_a_durable_node_survives_every_fault,
     timers_agree_with_the_network,
+    log_lines_are_on_the_fast_forwarded_clock,
     limits_fail_the_run,
     nodes_start_at_different_times,
     committed_offsets_are_checked,
@@ -190,6 +191,32 @@ fn timers_agree_with_the_network() -> Outcome {
         let median = run.results()["messages"]["latency_median_ms"].as_u64();
         assert!(expected.contains(&median.unwrap()), "{run}");
     }
+    Ok(())
+}
+
+fn log_lines_are_on_the_fast_forwarded_clock() -> Outcome {
+    let lab = lab()?;
+    test(
+        &lab,
+        "logs",
+        "-w echo --node-count=1 --rate=1 --time-limit=35",
+        0,
+    );
+    let logs = lab.faultbench(&["logs", "--calls=all", "--grep=echo", "--json"]);
+    let times = |kind: &str| {
+        let rows = logs
+            .stdout
+            .lines()
+            .map(|row| row.parse::<serde_json::Value>().unwrap());
+        let rows = rows.filter(|row| row["kind"] == kind);
+        Vec::from_iter(rows.map(|row| row["time_ns"].as_i64().unwrap()))
+    };
+    let (calls, lines) = (times("call"), times("log"));
+    assert!(lines.len() >= 35, "{logs}");
+    assert!(
+        lines.iter().zip(&calls).all(|(line, call)| line >= call),
+        "{logs}"
+    );
     Ok(())
 }
 

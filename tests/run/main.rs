@@ -25,7 +25,11 @@ mod hosts;
 #[cfg(target_os = "linux")]
 mod html;
 #[cfg(target_os = "linux")]
+mod kept;
+#[cfg(target_os = "linux")]
 mod lab;
+#[cfg(target_os = "linux")]
+mod logs;
 #[cfg(target_os = "linux")]
 mod maelstrom;
 #[cfg(target_os = "linux")]
@@ -116,6 +120,8 @@ fn main() -> std::process::ExitCode {
         main_job::TESTS,
         clients::TESTS,
         selftest::TESTS,
+        logs::TESTS,
+        kept::TESTS,
         starts::TESTS,
         html::TESTS,
     ];

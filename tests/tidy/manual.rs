@@ -104,6 +104,10 @@ fn backends() -> String {
         format!("`shrink`, `--shrink`, `--jobs` | {is_parallel}"),
         format!("`--twice` | {}", marks(&|backend| backend.repeats())),
         format!("`--pcap` | {}", marks(&|backend| backend.has_packets())),
+        format!(
+            "`--keep-running` | {}",
+            marks(&|it| it.why_not_kept().is_none())
+        ),
     ];
     let supports = |name| (name, marks(&|backend| backend.refusal(name).is_none()));
     let faults = merged(
@@ -252,6 +256,37 @@ fn run_limits() -> String {
     table("limit | maximum", rows)
 }
 
+fn log_limits() -> String {
+    use faultbench::report::html::logs::{PANE_BYTES_MAX, PANE_READ_BYTES_MAX};
+    use faultbench::verdict::logs::{baseline, line, unusual};
+    let (passing, searched) = (baseline::PASSING_RUNS_MAX, baseline::SEARCHED_RUNS_MAX);
+    let rows = [
+        format!(
+            "part of a line that is shown and searched | {} KiB",
+            line::LINE_BYTES_MAX >> 10
+        ),
+        format!(
+            "findings that get unusual lines | the first {}",
+            unusual::FAILURES_MAX
+        ),
+        format!(
+            "logs read for a finding | the last {} MiB of its window",
+            unusual::WINDOW_BYTES_MAX >> 20
+        ),
+        format!(
+            "logs read for quiet periods, and for passing runs | the first {} MiB each",
+            baseline::BASELINE_BYTES_MAX >> 20
+        ),
+        format!("passing runs | {passing} among the target's {searched} newest runs"),
+        format!(
+            "lines in the page | {} MiB, chosen from {} MiB",
+            PANE_BYTES_MAX >> 20,
+            PANE_READ_BYTES_MAX >> 20
+        ),
+    ];
+    table("limit | maximum", rows)
+}
+
 fn leading_table(text: &str) -> impl Iterator<Item = &str> {
     text.split_inclusive('\n')
         .take_while(|line| line.starts_with('|'))
@@ -272,6 +307,7 @@ fn generated_tables_are_up_to_date() {
         ("reference/backends.md", "backends", backends()),
         ("reference/fabrics.md", "fabrics", fabrics()),
         ("reference/size-limits.md", "run-limits", run_limits()),
+        ("reference/size-limits.md", "log-limits", log_limits()),
         ("reference/target-files.md", "placeholders", placeholders()),
         ("guide/verdicts.md", "exit-codes", exit_codes()),
     ] {

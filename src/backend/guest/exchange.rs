@@ -37,6 +37,7 @@ pub struct Job {
     pub images: Option<PathBuf>,
     pub keep_data: bool,
     pub capture: bool,
+    pub capture_mode: crate::host::fabric::CaptureMode,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -90,6 +90,7 @@ fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box
     let options = Options {
         keep_data: job.keep_data,
         capture: job.capture,
+        capture_mode: job.capture_mode,
         log: log::init(0),
         progress: || Box::new(ToHost),
         ..Options::default()

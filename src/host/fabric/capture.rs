@@ -1,12 +1,14 @@
 //! Writes packet captures in pcapng format (draft-ietf-opsawg-pcapng) for Wireshark and tcpdump.
 //!
-//! A packet is recorded when it is sent and again when it is received, so a lost packet appears
-//! only once. Each port is an interface in the file, named `n1`, …, `hub`.
+//! A packet is recorded when it is sent, whether or not it arrives. Each port is an interface in
+//! the file, named `n1`, …, `hub`.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
 
 use super::link::Port;
 
@@ -32,15 +34,25 @@ pub(super) enum Direction {
     Sent = 2,
 }
 
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CaptureMode {
+    /// Leave out the packets before the load.
+    pub from_load: bool,
+    /// Record a packet again when it is received, which shows its delay or loss.
+    pub arrivals: bool,
+}
+
 pub(super) struct Capture {
+    pub mode: CaptureMode,
     file: BufWriter<File>,
     bytes: u64,
 }
 
 impl Capture {
     /// Creates the file. A port's position in `ports` must equal its port index.
-    pub(super) fn create(path: &Path, ports: &[Port]) -> io::Result<Capture> {
+    pub(super) fn create(path: &Path, ports: &[Port], mode: CaptureMode) -> io::Result<Capture> {
         let mut capture = Capture {
+            mode,
             file: BufWriter::new(File::create(path)?),
             bytes: 0,
         };

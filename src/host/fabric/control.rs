@@ -16,6 +16,7 @@ pub(super) struct Control {
     impositions: Mutex<ActiveConditions>,
     /// A new capture for the thread to pick up.
     capture: Mutex<Option<Capture>>,
+    has_load_begun: AtomicBool,
     stopped: AtomicBool,
     /// Wakes the thread when it is idle.
     pub wake: EventFd,
@@ -30,6 +31,7 @@ impl Control {
             version: AtomicU64::new(0),
             impositions: Mutex::new(ActiveConditions::new(nodes)),
             capture: Mutex::new(None),
+            has_load_begun: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake,
         })
@@ -57,6 +59,14 @@ impl Control {
 
     pub(super) fn take_capture(&self) -> Option<Capture> {
         self.capture.lock().take()
+    }
+
+    pub(super) fn begin_load(&self) {
+        self.has_load_begun.store(true, Ordering::Release);
+    }
+
+    pub(super) fn has_load_begun(&self) -> bool {
+        self.has_load_begun.load(Ordering::Acquire)
     }
 
     pub(super) fn stop(&self) {

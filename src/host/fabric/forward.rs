@@ -164,7 +164,7 @@ impl Switch {
                 .unwrap_or_default();
             match self.links.destination(from, packet) {
                 Ok(to) => {
-                    self.write_capture(|capture| capture.record(from, Direction::Sent, packet));
+                    self.record(from, Direction::Sent, packet);
                     self.forward(from, to, frame);
                 }
                 Err(stray) => self.links.stray(stray),
@@ -200,6 +200,8 @@ impl Switch {
         if let Some(answer) = answer
             && !self.lanes[back].as_deref().is_some_and(is_cut)
         {
+            // The reset seems to come from the receiver.
+            self.record(to, Direction::Sent, &answer[header_bytes..]);
             self.deliver(back, &answer);
         }
     }
@@ -219,7 +221,7 @@ impl Switch {
             count(&self.links.counters(link).overrun_packets);
             return;
         }
-        self.write_capture(|capture| capture.record(to, Direction::Received, packet));
+        self.record(to, Direction::Received, packet);
     }
 
     fn forward_due(&mut self) {
@@ -289,6 +291,15 @@ impl Switch {
                 lane.map_or(&none, Lane::conditions) != conditions
             })
             .collect()
+    }
+
+    fn record(&mut self, port: usize, direction: Direction, packet: &[u8]) {
+        if let Some(Capture { mode, .. }) = &self.capture
+            && (mode.arrivals || direction == Direction::Sent)
+            && (!mode.from_load || self.control.has_load_begun())
+        {
+            self.write_capture(|capture| capture.record(port, direction, packet));
+        }
     }
 
     /// An error stops the capture but not the run.

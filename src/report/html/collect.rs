@@ -7,6 +7,7 @@ use faultbench_checkers::{Op, OpType, Value};
 use rustc_hash::FxHashMap;
 
 use super::harness_events::{BAND_CHARS_MAX, BANDS_MAX};
+use super::logs::LogPane;
 use super::picture::{Band, Bar, Clock, Fault, Outcome, Picture};
 use super::survey::{Kind, Survey};
 use super::texts::{Texts, clipped};
@@ -26,6 +27,7 @@ pub struct Collector {
     texts: Texts,
     /// Maps a pending call's number to its bar.
     open: FxHashMap<usize, usize>,
+    logs: LogPane,
 }
 
 impl Collector {
@@ -35,6 +37,10 @@ impl Collector {
             survey,
             ..Collector::default()
         }
+    }
+
+    pub fn with_logs(self, logs: LogPane) -> Collector {
+        Collector { logs, ..self }
     }
 
     pub(super) fn survey(&self) -> &Survey {
@@ -163,6 +169,7 @@ impl Collector {
             tracks: Tracks::of(&self.survey),
             calls: calls.len() as u64,
             ops: self.bars,
+            logs: self.logs,
             texts: self.texts,
             leaders: self.survey.sightings.leaders,
             clocks: self.survey.sightings.clocks,

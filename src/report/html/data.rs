@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde::Serialize;
 
+use super::logs::PaneData;
 use super::picture::{Band, Bar, Clock, Failure, Fault, Outcome, Picture};
 use super::texts::{TextId, clipped};
 use super::tracks::Tracks;
@@ -39,6 +40,7 @@ struct Document<'a> {
     leaders: Vec<Stretch<'a>>,
     /// Clock offsets by node.
     clocks: BTreeMap<&'a str, Readings>,
+    logs: PaneData<'a>,
 }
 
 /// The calls on the timeline. Each column has one entry per call, which is drawn as a bar.
@@ -181,6 +183,7 @@ impl<'a> Encoder<'a> {
             tracks: self.picture.tracks.as_ref(),
             leaders: self.leaders(),
             clocks: self.clocks(),
+            logs: self.picture.logs.data(self.origin),
             texts: self.used,
         }
     }

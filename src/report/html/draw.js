@@ -102,8 +102,12 @@ function draw() {
   drawMoment();
 }
 
-/** Draws a vertical line at the hovered time. */
+/** Draws a vertical line at the chosen log line, and one at the hovered time. */
 function drawMoment() {
+  if (view.mark !== null && view.mark >= view.begin) {
+    pen.fillStyle = colour["info-edge"];
+    pen.fillRect(toX(view.mark) - 1, AXIS, 2, size.height);
+  }
   if (view.moment === null) return;
   pen.fillStyle = colour.focus;
   pen.fillRect(toX(view.moment), AXIS, 1, size.height);

@@ -188,7 +188,7 @@ const KEYS = {
   j: () => step(0, 1),
   k: () => step(0, -1),
   Escape: () => {
-    Object.assign(view, { selected: NONE, failure: null, fault: null });
+    Object.assign(view, { selected: NONE, failure: null, fault: null, mark: null });
     tellFailure();
   },
 };

@@ -48,6 +48,7 @@ function drawOverview() {
     const tall = (Math.sqrt(count) / highest) * (height - 14);
     if (count) pen.fillRect(x, height - tall, 1, tall);
   });
+  drawRareLines(pen);
   drawSight(pen);
   for (const failure of shown) {
     const row = failure.about ?? failure.ops[0];

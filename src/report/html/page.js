@@ -150,7 +150,8 @@ function isWide(failure) {
 const RELOAD_MS = 2000;
 if (data.is_live) {
   setInterval(() => {
-    // Do not reload while the user has zoomed in or opened a card.
+    // Do not reload while the user has zoomed in, opened a card or turned to the logs.
+    if (byId("logs")?.matches(":hover, :focus-within")) return;
     const isWhole = span() > (whole.end - whole.begin) * 0.999;
     if (isWhole && card.hidden) location.reload();
   }, RELOAD_MS);

@@ -3,6 +3,7 @@
 use faultbench_checkers::statistics::outages::Outages;
 
 use super::harness_events::{ClockReading, LeaderInterval};
+use super::logs::LogPane;
 use super::texts::{TextId, Texts};
 use super::tracks::Tracks;
 
@@ -33,6 +34,7 @@ pub struct Picture {
     pub linearizations: Vec<Vec<Step>>,
     /// Total calls in the history; `ops` may hold fewer.
     pub calls: u64,
+    pub logs: LogPane,
 }
 
 /// What the horizontal axis measures.

@@ -1,6 +1,7 @@
 //! The page header, which shows the run's settings and the command to repeat the run.
 
 use std::fmt::Write;
+use std::path::Path;
 
 use maud::{Markup, html};
 
@@ -9,6 +10,7 @@ use crate::report::text;
 use crate::targets::version::number;
 use crate::text::names::counted;
 use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
 
 /// The files in the run directory that the page links to.
 const FILES: [(&str, &str); 4] = [
@@ -17,6 +19,7 @@ const FILES: [(&str, &str); 4] = [
     ("plan.json", "plan"),
     ("run.log", "log"),
 ];
+const CAPTURE: (&str, &str) = ("packets.pcapng", "packets");
 
 /// Renders the settings. For a finished run, also shows details from its results.
 pub fn table(setting: &Setting, run: Option<&Results>) -> Markup {
@@ -38,11 +41,14 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> Markup {
         rows.push(("Harness", format!("faultbench {}", run.faultbench)));
     }
     let again = text::again(setting, run.map_or("DIR", |run| &run.dir));
+    let capture = run.map(|run| RunDir::open(Path::new(&run.dir)).packets());
+    let capture = capture.filter(|file| file.is_file()).map(|_| CAPTURE);
+    let files = FILES.into_iter().chain(capture);
     html! {
         dl.setup {
             @for (name, value) in rows { div { dt { (name) } dd { (value) } } }
             .wide { dt { "Run it again" } dd { code { (again) } } }
-            .wide { dt { "Files" } dd { @for (file, name) in FILES { a href=(file) { (name) } " " } } }
+            .wide { dt { "Files" } dd { @for (file, name) in files { a href=(file) { (name) } " " } } }
         }
     }
 }

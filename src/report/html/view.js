@@ -23,6 +23,8 @@ const view = {
   fault: null,
   /** The time under the pointer while it hovers over the charts. */
   moment: null,
+  /** The time of the chosen log line. */
+  mark: null,
   /** The pointer's x coordinate. */
   x: 0,
   /** Text ids of the key and function filters. */
@@ -41,6 +43,7 @@ function changed() {
   const fine = span() / 100;
   document.getElementById("range").textContent =
     `${moment(Math.max(view.begin, 0), fine)} – ${moment(Math.min(view.end, data.end), fine)}`;
+  followInLogs();
   pending ||= requestAnimationFrame(() => {
     pending = 0;
     draw();

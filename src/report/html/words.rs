@@ -71,6 +71,7 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
     html! {
         li {
             (explained(explanation))
+            (super::logs::unusual(&explanation.unusual_lines))
             details {
                 summary { (found.anomaly) ": definition and proof" }
                 @if let Some(entry) = glossary::anomaly(found.anomaly) {

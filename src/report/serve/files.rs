@@ -79,7 +79,9 @@ fn decoded(name: &str) -> Option<String> {
 
 /// Picks a media type so that browsers display text files and download other files.
 pub fn media_type(path: &Path) -> &'static str {
-    const TEXT: [&str; 8] = ["log", "json", "jsonl", "txt", "toml", "conf", "cnf", "edn"];
+    const TEXT: [&str; 9] = [
+        "log", "json", "jsonl", "tsv", "txt", "toml", "conf", "cnf", "edn",
+    ];
     let ending = path.extension().and_then(|ending| ending.to_str());
     if ending.is_some_and(|ending| TEXT.contains(&ending)) {
         "text/plain; charset=utf-8"

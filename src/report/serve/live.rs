@@ -9,6 +9,7 @@ use faultbench_checkers::formats::{Format, ReadOptions};
 use faultbench_checkers::history::Pairing;
 use parking_lot::Mutex;
 
+use crate::report::html::logs::LogPane;
 use crate::report::html::survey::Survey;
 use crate::report::html::{self, PageContent, lookup};
 use crate::text::names::counted;
@@ -46,6 +47,7 @@ impl Live {
         let title = format!("{} {}", setting.target_name(), setting.workload);
         let sentence = format!("{title}, {} so far", counted(survey.calls.len(), "call"));
         let details = lookup::details(survey, &dir.history(), None)?;
+        let details = details.with_logs(LogPane::of(&dir, None));
         Ok(html::page(
             &PageContent::going_on(&title, &sentence, &setting),
             details,

@@ -61,7 +61,7 @@ pub fn find(
 }
 
 impl Operation {
-    fn new(first: &Op, last: &Op, words: &Words) -> Operation {
+    pub(crate) fn new(first: &Op, last: &Op, words: &Words) -> Operation {
         let node = last.node.as_ref().or(first.node.as_ref());
         Operation {
             indices: [first.index, last.index],

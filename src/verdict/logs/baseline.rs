@@ -26,6 +26,7 @@ pub const SEARCHED_RUNS_MAX: usize = 64;
 pub struct Baseline {
     own: FxHashMap<String, First>,
     of_passing_runs: FxHashSet<String>,
+    faults: Vec<Span>,
     /// When the window of the run's earliest failure begins.
     failure_ns: Option<i64>,
     /// The number of passing runs that were read.
@@ -41,8 +42,8 @@ struct First {
 impl Baseline {
     /// Reads passing runs too, unless this run is one.
     pub fn of(run: &RunDir, logs: &Logs, results: &Results) -> Baseline {
-        let mut baseline = Baseline::of_quiet_periods(logs, &window::faults(results));
-        let windows = window::of_failures(results);
+        let (faults, windows) = (window::faults(results), window::of_failures(results));
+        let mut baseline = Baseline::of_quiet_periods(logs, &faults);
         baseline.failure_ns = windows.iter().map(|it| *it.span.start()).min();
         if results.verdict.exit() != Exit::Valid && logs.sources().next().is_some() {
             baseline.add(passing_runs(run, results));
@@ -52,13 +53,18 @@ impl Baseline {
 
     /// For a run without results. `faults` are [`window::disturbed`] spans.
     pub fn of_quiet_periods(logs: &Logs, faults: &[Span]) -> Baseline {
-        let (mut baseline, mut bytes) = (Baseline::default(), 0);
+        let mut baseline = Baseline {
+            faults: faults.to_vec(),
+            ..Baseline::default()
+        };
+        let mut bytes = 0;
         for Line { time_ns, text, .. } in logs.lines(WHOLE_RUN) {
+            let is_undisturbed = baseline.is_undisturbed(time_ns);
             let first = baseline.own.entry(message(&text)).or_insert(First {
                 at_all: time_ns,
                 in_quiet: None,
             });
-            if first.in_quiet.is_none() && !faults.iter().any(|it| it.contains(&time_ns)) {
+            if first.in_quiet.is_none() && is_undisturbed {
                 first.in_quiet = Some(time_ns);
             }
             bytes += text.len() + 1;
@@ -67,6 +73,10 @@ impl Baseline {
             }
         }
         baseline
+    }
+
+    fn is_undisturbed(&self, time_ns: i64) -> bool {
+        !self.faults.iter().any(|fault| fault.contains(&time_ns))
     }
 
     pub(super) fn add(&mut self, passing: impl Iterator<Item = RunDir>) {
@@ -96,10 +106,14 @@ impl Baseline {
 
     /// The line's message, if it is rare for a failure whose window begins at `begin_ns`.
     pub(super) fn rare_message(&self, line: &Line<'_>, begin_ns: i64) -> Option<String> {
+        if line.source.is_of_commands()
+            || line.time_ns < begin_ns && self.is_undisturbed(line.time_ns)
+        {
+            return None;
+        }
         let message = message(&line.text);
         let in_quiet = self.own.get(&message).and_then(|first| first.in_quiet);
         let is_usual = message.is_empty()
-            || line.source.is_of_commands()
             || in_quiet.is_some_and(|time| time < begin_ns)
             || self.of_passing_runs.contains(&message);
         (!is_usual).then_some(message)

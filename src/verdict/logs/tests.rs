@@ -105,6 +105,6 @@ fn telling_lines_outrank_the_echoes_of_a_fault() {
         let lines = unusual::within(&logs, &baseline, &window, count);
         Vec::from_iter(lines.iter().map(|line| (line.time_ns, line.count)))
     };
-    assert_eq!(top(2), [(15, 1), (16, 2)]);
-    assert_eq!(top(9), [(11, 2), (12, 1), (15, 1), (16, 2)]);
+    assert_eq!(top(2), [(15, 1), (30, 2)]);
+    assert_eq!(top(9), [(11, 2), (12, 1), (15, 1), (30, 2)]);
 }

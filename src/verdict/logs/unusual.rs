@@ -22,6 +22,8 @@ pub const FAILURES_MAX: usize = 10;
 /// Only this much at the end of a window is read.
 pub const WINDOW_BYTES_MAX: u64 = 8 << 20;
 const TEXT_CHARS_MAX: usize = 300;
+/// Messages that are this alike differ only in a name, so just one is shown.
+const SAME_LIKENESS_MIN: f64 = 0.75;
 
 /// The score of a log level. The first of these words in a line counts.
 const LEVELS: [(f64, &str); 5] = [
@@ -46,7 +48,8 @@ const ROUTINE_FIELDS: &str = "ts t time timestamp @timestamp caller logger stack
 
 /// The lines of one message.
 struct Kind<'a> {
-    /// The first line, preferably from a node that the failure names.
+    /// The last line, or the first if the window has no end. A node that the failure names is
+    /// preferred.
     line: Line<'a>,
     count: u64,
     nodes: BTreeSet<&'a str>,
@@ -91,9 +94,11 @@ pub fn within(logs: &Logs, baseline: &Baseline, window: &Window, count: usize) -
         let Some(best) = best.map(|at| left.remove(at)) else {
             break;
         };
-        for other in &mut left {
-            other.score -= 4.0 * likeness(&best.words, &other.words).powi(2);
-        }
+        left.retain_mut(|other| {
+            let likeness = likeness(&best.words, &other.words);
+            other.score -= 4.0 * likeness.powi(2);
+            likeness < SAME_LIKENESS_MIN
+        });
         chosen.push(best.kind);
     }
     chosen.sort_by_key(|kind| (kind.line.time_ns, kind.line.number));
@@ -127,7 +132,8 @@ fn rare_kinds<'a>(
         });
         kind.count += 1;
         kind.nodes.insert(&line.source.node);
-        if is_named(&line) && !is_named(&kind.line) {
+        let has_end = *window.span.end() < i64::MAX;
+        if (is_named(&line), has_end) > (is_named(&kind.line), false) {
             kind.line = line;
         }
     }

@@ -10,7 +10,7 @@ use crate::verdict::results::Results;
 
 /// A window begins at least this long before its finding, and ends this long after it.
 const BEFORE_NS: i64 = 1_000_000_000;
-const AFTER_NS: i64 = 500_000_000;
+const AFTER_NS: i64 = 100_000_000;
 /// Nodes are taken to deal with a fault for this long after its end.
 const AFTERMATH_NS: i64 = 3_000_000_000;
 

@@ -323,23 +323,40 @@ impl Ends {
 
     fn captures_what_was_sent_and_received(&self) {
         let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("packets.pcapng");
-        self.fabric.capture(&path).unwrap();
+        let path = dir.path().join("once.pcapng");
+        let mode = |from_load, arrivals| faultbench::host::fabric::CaptureMode {
+            from_load,
+            arrivals,
+        };
+        self.fabric.capture_in(&path, mode(true, false)).unwrap();
+        self.one.send(b"early").unwrap();
+        self.receive();
+        self.fabric.load_begins();
+        self.captures_a_lost_and_a_passed_packet(&path, [(0, 1), (1, 1)]);
+        let path = dir.path().join("twice.pcapng");
+        self.fabric.capture_in(&path, mode(false, true)).unwrap();
+        self.captures_a_lost_and_a_passed_packet(&path, [(0, 1), (1, 2)]);
+    }
+
+    /// `expected` has the number of records at n1 and at n2.
+    fn captures_a_lost_and_a_passed_packet(
+        &self,
+        path: &std::path::Path,
+        expected: [(u32, usize); 2],
+    ) {
+        let lost = self.fabric.counters(N2_TO_N1).cut_packets;
         let cut = self.fabric.impose(&[N2_TO_N1], &Conditions::cut()).unwrap();
         self.two
             .send_to(b"lost", (self.fabric.address(N1), PORT))
             .unwrap();
         eventually("the packet is dropped", || {
-            self.fabric.counters(N2_TO_N1).cut_packets > 0
+            self.fabric.counters(N2_TO_N1).cut_packets > lost
         });
         self.fabric.lift(cut);
         self.one.send(b"passed").unwrap();
         self.receive();
-        // Expect one record at n1 (sent) and two at n2 (one sent, one received).
-        let found = || packets_by_port(&std::fs::read(&path).unwrap());
-        eventually("the capture is written", || {
-            found() == [(0, 1), (1, 2)].into()
-        });
+        let found = || packets_by_port(&std::fs::read(path).unwrap());
+        eventually("the capture is written", || found() == expected.into());
     }
 }
 

@@ -54,6 +54,9 @@ pub fn serve(mode: String) -> ! {
     let mut gossip_at = Instant::now() + GOSSIP_EVERY;
     loop {
         if let Some(message) = node.receive(gossip_at) {
+            if node.mode == "logs" {
+                eprintln!("got {}", message["body"]["type"]);
+            }
             node.handle(&message);
         } else {
             gossip_at = Instant::now() + GOSSIP_EVERY;

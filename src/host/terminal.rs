@@ -1,0 +1,91 @@
+//! Connects the user's terminal to a pseudo-terminal, as `ssh` does. A command in another session
+//! can then have a controlling terminal, with job control and Ctrl-C.
+
+use std::fs::File;
+use std::io::{self, IsTerminal, Read, Write};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::thread;
+
+use nix::poll::{PollFd, PollFlags, poll};
+use nix::pty::{Winsize, openpty};
+use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
+
+/// How often to look whether the user has resized the terminal.
+const RESIZE_POLL_MS: u8 = 100;
+
+/// The controlling end of the pseudo-terminal.
+pub struct Relay {
+    master: File,
+    /// The settings of the user's terminal.
+    settings: Termios,
+}
+
+/// Restores the settings of the user's terminal.
+struct Restore(Termios);
+
+impl Drop for Restore {
+    fn drop(&mut self) {
+        // This fails only if the terminal is gone.
+        let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, &self.0);
+    }
+}
+
+impl Relay {
+    /// Returns the end for the command too. `None` unless both stdin and stdout are a terminal.
+    pub fn open() -> io::Result<Option<(Relay, OwnedFd)>> {
+        if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+            return Ok(None);
+        }
+        let settings = tcgetattr(io::stdin())?;
+        let pair = openpty(None, &settings)?;
+        let master = pair.master.into();
+        let relay = Relay { master, settings };
+        relay.copy_size();
+        Ok(Some((relay, pair.slave)))
+    }
+
+    /// Copies in both directions until every process has closed the other end.
+    pub fn run(mut self) -> io::Result<()> {
+        let mut raw = self.settings.clone();
+        cfmakeraw(&mut raw);
+        let _restore = Restore(self.settings.clone());
+        tcsetattr(io::stdin(), SetArg::TCSADRAIN, &raw)?;
+        let mut input = self.master.try_clone()?;
+        // The thread waits for a key until the process exits.
+        thread::Builder::new().spawn(move || copy(io::stdin(), &mut input))?;
+        let mut output = [0; 4096];
+        loop {
+            self.copy_size();
+            let mut ready = [PollFd::new(self.master.as_fd(), PollFlags::POLLIN)];
+            if !poll(&mut ready, RESIZE_POLL_MS).is_ok_and(|count| count > 0) {
+                continue;
+            }
+            // Linux reports the end as an error.
+            let Ok(bytes @ 1..) = self.master.read(&mut output) else {
+                return Ok(());
+            };
+            io::stdout().write_all(&output[..bytes])?;
+            io::stdout().flush()?;
+        }
+    }
+
+    /// The kernel signals the command only if the size has changed.
+    fn copy_size(&self) {
+        // SAFETY: a winsize holds only integers, and both requests take a pointer to one.
+        unsafe {
+            let mut size: Winsize = std::mem::zeroed();
+            if libc::ioctl(libc::STDIN_FILENO, libc::TIOCGWINSZ, &raw mut size) == 0 {
+                libc::ioctl(self.master.as_raw_fd(), libc::TIOCSWINSZ, &raw const size);
+            }
+        }
+    }
+}
+
+/// Passes on each key as soon as it is typed.
+fn copy(mut from: impl Read, to: &mut File) -> io::Result<()> {
+    let mut keys = [0; 1024];
+    while let bytes @ 1.. = from.read(&mut keys)? {
+        to.write_all(&keys[..bytes])?;
+    }
+    Ok(())
+}
