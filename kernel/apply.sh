@@ -18,8 +18,10 @@ edit() {
 prepend() { edit "$1" "/^[a-z].*[ *]$2\(.*[^;]\$/,/^\{/ s|^\{|{ $3|"; }
 
 cp "$here/faultbench.h" arch/um/include/shared/
-cp "$here/faultbench.c" arch/um/kernel/
-echo 'obj-y += faultbench.o' >>arch/um/kernel/Makefile
+cp "$here"/faultbench{,_calls,_fork,_speed,_watch}.c arch/um/kernel/
+echo obj-y += faultbench{,_calls,_fork,_speed,_watch}.o >>arch/um/kernel/Makefile
+cp "$here/faultbench_host.c" arch/um/os-Linux/
+sed -E -i 's/^(obj-y =|USER_OBJS :=) /&faultbench_host.o /' arch/um/os-Linux/Makefile
 
 # Randomness comes from the seed alone.
 prepend arch/um/os-Linux/util.c os_getrandom 'return faultbench_random(buf, len);'
@@ -32,6 +34,24 @@ edit arch/um/kernel/skas/syscall.c 's/IS_ERR_VALUE\(ret\)/false/'
 prepend arch/um/kernel/time.c timer_read 'return time_travel_time / TIMER_MULTIPLIER;'
 prepend arch/um/kernel/time.c sched_clock 'return time_travel_time;'
 prepend arch/um/kernel/time.c time_travel_sleep 'faultbench_idle();'
+
+# The guest's controller has a system call of its own, and can have file operations traced.
+edit arch/um/kernel/skas/syscall.c '/^\ssyscall = /a if (syscall == FAULTBENCH_CALL) {\
+PT_REGS_SET_SYSCALL_RETURN(regs, faultbench_call(UPT_SYSCALL_ARG1(r), UPT_SYSCALL_ARG2(r), UPT_SYSCALL_ARG3(r)));\
+goto out; }\
+faultbench_trace_call(syscall, r);'
+
+# A fork needs all address spaces. It does not copy the kernel's table of pages.
+edit arch/um/kernel/skas/mmu.c 's/^static (struct list_head mm_list;)/\1/; s/\bmm_list\b/faultbench_address_spaces/g'
+edit mm/mm_init.c '/^\spgdat->node_mem_map = map/i faultbench_make_private(map, size);'
+
+# Fewer traps: for packets on healthy links, for fresh memory, and for threads that poll.
+edit drivers/net/tun.c '/^\sif \(ptr_ring_produce\(&tfile->tx_ring, skb/i \
+if (__ptr_ring_empty(&tfile->tx_ring) && faultbench_take_shortcut(skb)) { rcu_read_unlock(); return NETDEV_TX_OK; }'
+edit arch/um/kernel/trap.c '/^\s\} while \(!pte_present/a faultbench_fault_ahead(vma, address);'
+edit arch/um/kernel/skas/stub.c 's/MAP_SHARED \| MAP_FIXED/& | MAP_POPULATE/'
+edit kernel/time/hrtimer.c '/^\sret = do_nanosleep\(&t, mode\);/a \
+if (!ret && mode == HRTIMER_MODE_REL) faultbench_after_sleep(rqtp);'
 
 # Trapped instructions and endless loops.
 loop=arch/um/os-Linux/skas/process.c

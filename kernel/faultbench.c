@@ -13,6 +13,8 @@
 #include <faultbench.h>
 #include <init.h>
 
+/* faultbench looks for this text in the kernel's file. Change it with the calls or the files. */
+#define PROTOCOL "faultbench-guest-2."
 /* A system call takes a random time between this minimum and three times as much. */
 #define SYSCALL_NS_MIN 1024
 /* After this many calls without an idle moment, calls are slower, so that retry loops end sooner. */
@@ -31,18 +33,21 @@ static struct rnd_state entropy, durations;
 static struct faultbench_clock *clock;
 static unsigned long calls_since_idle;
 
-static int __init set_seed(char *text, int *add)
+void faultbench_seed(unsigned long seed)
 {
-	u64 seed = simple_strtoull(text, NULL, 10);
-
 	prandom_seed_state(&entropy, seed * GOLDEN_RATIO_64);
 	prandom_seed_state(&durations, ~seed * GOLDEN_RATIO_64);
+}
+
+static int __init set_seed(char *text, int *add)
+{
+	faultbench_seed(simple_strtoull(text, NULL, 10));
 	*add = 0;
 	return 0;
 }
 
 __uml_setup("faultbench-seed=", set_seed,
-	    "faultbench-seed=<number>\n    The source of all randomness.\n\n");
+	    "faultbench-seed=<number>\n    The source of all randomness. " PROTOCOL "\n\n");
 
 long faultbench_random(void *buffer, unsigned long bytes)
 {
@@ -202,7 +207,11 @@ static bool emulate(struct uml_pt_regs *regs)
  */
 int faultbench_after_user(struct uml_pt_regs *regs, int signal, int *alarms)
 {
+	if (signal == SIGSEGV && SEGV_IS_FIXABLE(UPT_FAULTINFO(regs)) &&
+	    faultbench_map_again(FAULT_ADDRESS(*UPT_FAULTINFO(regs))))
+		return 0;
 	if (signal != SIGALRM) {
+		faultbench_count_trap(signal == SIGSYS);
 		*alarms = 0;
 		if (signal == SIGSEGV && !SEGV_IS_FIXABLE(UPT_FAULTINFO(regs)) && emulate(regs))
 			return SIGALRM;

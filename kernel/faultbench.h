@@ -4,7 +4,9 @@
 #define FAULTBENCH_H
 
 struct mm_struct;
+struct sk_buff;
 struct uml_pt_regs;
+struct vm_area_struct;
 
 long faultbench_random(void *buffer, unsigned long bytes);
 void faultbench_before_user(void);
@@ -12,6 +14,39 @@ int faultbench_after_user(struct uml_pt_regs *regs, int signal, int *alarms);
 void faultbench_charge_syscall(int number);
 void faultbench_idle(void);
 int faultbench_map_clock(struct mm_struct *mm, unsigned long vdso);
+void faultbench_seed(unsigned long seed);
+
+/* The number of faultbench's own system call, and the socket to faultbench on the host. */
+#define FAULTBENCH_CALL 0xfb00
+#define FAULTBENCH_CONTROL 3
+#define FAULTBENCH_MESSAGE_BYTES_MAX 16384
+long faultbench_call(unsigned long request, unsigned long argument, unsigned long second);
+
+/* Makes copies of the guest for as long as the host asks for them. Returns only in a copy. */
+void faultbench_fork(void);
+void faultbench_serve_forks(void *memory);
+/* Finds the first range of physical memory at or after `from` that is not free. */
+int faultbench_next_used(unsigned long *from, unsigned long *to);
+/* Takes memory that no guest program maps out of the memfd, so that copies share it. */
+void faultbench_make_private(void *start, unsigned long bytes);
+/* Handles a page fault that only a copy has, and returns whether this was one. */
+int faultbench_map_again(unsigned long address);
+
+/* A packet on an open shortcut goes from one TUN device to another, without passing the fabric. */
+long faultbench_add_port(unsigned int fd, unsigned int address);
+long faultbench_open_shortcut(unsigned int from, unsigned int to);
+void faultbench_close_shortcuts(void);
+int faultbench_take_shortcut(struct sk_buff *packet);
+/* Called after a page fault. */
+void faultbench_fault_ahead(struct vm_area_struct *area, unsigned long address);
+/* Lets a thread that polls sleep on while other threads are busy. */
+void faultbench_after_sleep(long long ns);
+
+void faultbench_count_trap(int is_call);
+/* Leaves the time since the last trap out of the programs' costs. */
+void faultbench_skip_wait(void);
+long faultbench_trace_files(int is_wanted);
+void faultbench_trace_call(int number, struct uml_pt_regs *regs);
 
 /* The page below the vDSO. Programs read the time from this page without a system call. */
 struct faultbench_clock {
@@ -34,6 +69,7 @@ enum {
 	FB_SYS_ARCH_PRCTL = 158,
 	FB_SYS_TIMER_CREATE = 222,
 	FB_SYS_TIMER_SETTIME = 223,
+	FB_SYS_CLOCK_GETTIME = 228,
 	FB_SYS_MEMFD_CREATE = 319,
 	FB_ARCH_SET_CPUID = 0x1012,
 	FB_CLOCK_PROCESS_CPUTIME = 2,

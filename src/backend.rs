@@ -16,6 +16,7 @@ pub mod outcome;
 pub mod simulation;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ use crate::faults::trigger::{Event, Trigger};
 use crate::host::fabric::{CaptureMode, FabricChoice};
 use crate::host::sandbox::{self, ProcessTracking, UserNamespace};
 use crate::plan::{Plan, PlanError, Setting};
+use crate::runner::stop::Stop;
 use crate::runner::{Progress, Silent};
 use crate::targets;
 use crate::text::log::RunLog;
@@ -49,6 +51,12 @@ pub trait Backend: Sync {
 
     /// Whether every run of a plan gives the same history.
     fn repeats(&self) -> bool {
+        false
+    }
+
+    /// Whether a run can start as a copy of another; see [`Options::forks`]. Such a backend needs
+    /// no sandbox, so its runs can share a process.
+    fn forks(&self) -> bool {
         false
     }
 
@@ -167,6 +175,17 @@ pub struct Options {
     #[serde(skip)]
     pub maps_id_range: bool,
     pub twice: Twice,
+    /// Lets runs in virtual time share the beginnings of their plans.
+    #[serde(skip)]
+    pub forks: Option<Arc<guest::forks::Forks>>,
+    /// Ends a run that shares its process, at once and without a result.
+    #[serde(skip)]
+    pub abandoned: Option<Stop>,
+    /// Save every file operation of a run in virtual time.
+    pub traces_files: bool,
+    /// Set in the guest of a run in virtual time.
+    #[serde(skip)]
+    pub in_guest: Option<guest::inside::InGuest>,
     /// What Maelstrom nodes print while they run.
     pub messages: maelstrom::options::Output,
     /// How much is logged to standard error.
@@ -192,6 +211,10 @@ impl Default for Options {
             fabric: None,
             maps_id_range: false,
             twice: Twice::Never,
+            forks: None,
+            abandoned: None,
+            traces_files: false,
+            in_guest: None,
             messages: maelstrom::options::Output::default(),
             verbose: 0,
             log: RunLog::default(),

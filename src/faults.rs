@@ -241,7 +241,9 @@ fn blocking<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// The virtual devices that nodes need for a plan's faults.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields)]
 pub struct Needs {
     pub clocks: bool,
     pub disks: bool,
@@ -250,6 +252,10 @@ pub struct Needs {
 }
 
 impl Needs {
+    pub fn are_none(&self) -> bool {
+        *self == Needs::default()
+    }
+
     pub fn of<'a>(faults: impl Iterator<Item = &'a Fault> + Clone) -> Needs {
         let any_of = |family: &Family| faults.clone().any(|fault| fault.family() == family.name);
         Needs {

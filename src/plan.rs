@@ -11,6 +11,7 @@ mod op;
 pub mod origin;
 pub mod schedule;
 pub mod script;
+pub mod steps;
 pub mod swarm;
 pub mod virtual_time;
 
@@ -342,10 +343,15 @@ impl Plan {
         plan.validate().map(|()| plan)
     }
 
-    /// The virtual devices that the faults and their triggers need.
+    /// The virtual devices that the faults and their triggers need, or that the plan keeps.
     pub fn needs(&self) -> Needs {
         let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
         needs.disks |= self.watches_files();
+        if let Some(kept) = self.setting.virtual_time.as_ref().map(|it| it.devices) {
+            needs.clocks |= kept.clocks;
+            needs.disks |= kept.disks;
+            needs.strict_names |= kept.strict_names;
+        }
         needs
     }
 

@@ -7,9 +7,11 @@ mod answers;
 pub mod checks;
 pub mod client;
 pub mod faults;
+pub mod feed;
 mod final_reads;
 mod final_updates;
 mod health;
+mod load;
 pub mod overload;
 mod queue;
 pub mod recorder;
@@ -28,7 +30,6 @@ use std::time::Duration;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Process, Value};
 use faultbench_workloads::Workload;
-use futures_util::FutureExt;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
@@ -45,9 +46,10 @@ use answers::Answers;
 pub use answers::{Malformed, Unsupported};
 use client::System;
 use faults::FaultRecord;
+use feed::Feed;
 pub use final_updates::RefusedUpdate;
+use load::Loaded;
 use overload::CpuMeter;
-use queue::OpQueue;
 use recorder::Recorder;
 use start::StartAllowance;
 use stop::Stop;
@@ -64,6 +66,8 @@ pub struct RunContext {
     pub system: Arc<dyn System>,
     pub testbed: Option<Arc<dyn Testbed>>,
     pub recorder: Recorder,
+    /// If set, `plan` is only the [opening](Plan::opening), and the load comes from here.
+    pub feed: Mutex<Option<Box<dyn Feed>>>,
     answers: Answers,
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
@@ -90,6 +94,7 @@ impl RunContext {
             testbed: parts.testbed,
             progress: parts.progress,
             recorder,
+            feed: Mutex::default(),
             stop,
             trouble: ClientTrouble::default(),
             ends_failed: Mutex::default(),
@@ -219,8 +224,6 @@ const MUST_SUCCEED_WITHIN: Duration = Duration::from_secs(15);
 /// any unresponsive node shows up in the results.
 const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
-const PROGRESS_EVERY: Duration = Duration::from_millis(200);
-
 /// Runs the plan until it ends or a stop is requested. Then heals the faults, waits for recovery,
 /// and makes the final reads. Aborts immediately if a client is broken.
 pub async fn run(context: &Arc<RunContext>) -> RunFacts {
@@ -261,6 +264,11 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         facts.setup_failed = Some(failure);
         return;
     }
+    let is_fed = context.feed.lock().is_some();
+    let leader = match context.testbed.as_ref().filter(|_| is_fed) {
+        Some(testbed) => testbed.leader().await,
+        None => None,
+    };
     let _watches = watch::begin(context);
     context.system.load_begins();
     enter(context, Phase::Load);
@@ -269,8 +277,8 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     if let Some(events) = events {
         events.begin_activity(&Vec::from_iter(context.topology.nodes()), LOAD);
     }
-    let calls = load(context, facts).await;
-    if let Some(events) = events.filter(|_| context.plan.watches_files()) {
+    let loaded = load::run(context, leader, facts).await;
+    if let Some(events) = events.filter(|_| loaded.watches_files) {
         facts.file_operations = events.file_counts();
     }
     while let Some(ended) = periodic.try_join_next() {
@@ -284,17 +292,15 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         facts.unsettled = membership::join(&**testbed, &spares).await.err();
     }
     recovery::wait(context, facts).await;
-    let origin = context.plan.setting.origin.as_ref();
-    finish(context, facts, origin.map_or(calls, |origin| origin.calls)).await;
+    finish(context, facts, &loaded).await;
 }
 
-/// Reads the final state, runs the checks, and then changes the state once more. `calls` is how far
-/// the load got in the workload's sequence of calls.
-async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, calls: u64) {
+/// Reads the final state, runs the checks, and then changes the state once more.
+async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded) {
     let had_recovered = facts.has_recovered();
     let meter = CpuMeter::start(&*context.system, &context.topology);
     enter(context, Phase::FinalReads);
-    facts.final_reads_missing = final_reads::make(context, calls, facts).await;
+    facts.final_reads_missing = final_reads::make(context, loaded.calls, facts).await;
     // Skip the checks if the store is down, because their errors would look like violations.
     if had_recovered {
         let broken = checks::after_load(context).await;
@@ -302,7 +308,7 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, calls: u64) {
     }
     if facts.has_recovered() && !facts.interrupted {
         enter(context, Phase::FinalUpdates);
-        let planned = calls.max(context.plan.ops.len() as u64);
+        let planned = loaded.calls.max(loaded.planned);
         facts.updates_refused = final_updates::make(context, planned).await;
     }
     if had_recovered && !facts.has_recovered() {
@@ -352,57 +358,4 @@ async fn warm_up_clients(context: &Arc<RunContext>) {
         });
     }
     clients.join_all().await;
-}
-
-/// Returns how far the load got in the plan, counting the calls that were left out.
-async fn load(context: &Arc<RunContext>, facts: &mut RunFacts) -> u64 {
-    let start = Instant::now();
-    let limit = context.plan.setting.time_limit();
-    let queue = Arc::new(OpQueue::new(&context.plan.ops, start, start + limit));
-    let mut workers = JoinSet::new();
-    let sharing = context.plan.setting.concurrency;
-    for (lane, node) in queue.workers(sharing, &context.topology) {
-        let mut worker = Worker::new(node, context);
-        let queue = Arc::clone(&queue);
-        workers.spawn(async move {
-            worker.work(&queue, lane).await;
-            worker
-        });
-    }
-    let for_faults = Arc::clone(context);
-    // A `JoinSet` aborts the task when dropped.
-    let mut faults = JoinSet::new();
-    faults.spawn(async move { faults::carry_out(&for_faults, start).await });
-    let mut ticks = tokio::time::interval(PROGRESS_EVERY);
-    let mut reported = start;
-    let mut holders = JoinSet::new();
-    loop {
-        tokio::select! {
-            biased;
-            done = workers.join_next() => match done {
-                Some(Ok(worker)) => drop(holders.spawn(worker.keep_lock().boxed())),
-                Some(Err(_)) => {}
-                None => break,
-            },
-            due = ticks.tick() => {
-                // A late tick means that the runner stalled. Exclude time spent printing progress.
-                facts.standstill = facts.standstill.max(due.max(reported).elapsed());
-                context.progress.load(LoadSoFar {
-                    elapsed: start.elapsed(),
-                    limit,
-                    issued: queue.issued(),
-                    succeeded: queue.succeeded(),
-                });
-                reported = Instant::now();
-            }
-        }
-    }
-    // Faults keep their planned duration, even if the workload finishes first.
-    facts.faults = faults.join_all().await.concat();
-    facts.ends_failed = context.ends_failed.lock().clone();
-    facts.interrupted = context.stop.is_requested();
-    facts.load = start.elapsed();
-    facts.planned = context.plan.ops.len() - queue.left_out();
-    facts.issued = queue.issued();
-    (queue.issued() + queue.left_out()) as u64
 }

@@ -20,6 +20,7 @@ use crate::faults::testbed::Testbed;
 use crate::plan::Plan;
 use crate::runner::client::System;
 use crate::runner::faults::FaultRecord;
+use crate::runner::feed::Feed;
 use crate::runner::overload::CpuMeter;
 use crate::runner::recorder::Recorder;
 use crate::runner::start_up_faults::StartUpFaults;
@@ -97,7 +98,9 @@ pub fn drive(
 ) -> Result<(FinishedRun, Vec<u8>), String> {
     let create = |path| {
         let _clock = runtime.enter();
-        Recorder::create(path).map_err(|error| cannot_write(path, &error))
+        let created = options.in_guest.map(|guest| guest.recorder(path));
+        (created.unwrap_or_else(|| Recorder::create(path)))
+            .map_err(|error| cannot_write(path, &error))
     };
     let recorder = file.map(create).transpose()?;
     let dir = file.and_then(Path::parent).map(RunDir::open);
@@ -108,6 +111,7 @@ pub fn drive(
     let watching = dir.as_ref().zip(recorder.as_ref()).map(watch).transpose();
     let _watching = watching.map_err(|error| format!("cannot watch the nodes' logs: {error}"))?;
     let progress = options.progress;
+    let plan = (plan, options.in_guest.map(|guest| guest.feed()));
     let run = supervised(Arc::clone(&nodes), plan, recorder, progress, stop.clone()).boxed();
     let (facts, reached) = match runtime.handle().runtime_flavor() {
         RuntimeFlavor::CurrentThread => runtime.block_on(run),
@@ -174,7 +178,7 @@ struct Reached {
 
 async fn supervised(
     nodes: Arc<dyn Deployment>,
-    plan: Plan,
+    (plan, feed): (Plan, Option<Box<dyn Feed>>),
     recorder: Option<Recorder>,
     progress: ProgressOf,
     stop: Stop,
@@ -196,6 +200,7 @@ async fn supervised(
         if let Some(workload) = nodes.workload() {
             context.workload = workload;
         }
+        context.feed = feed.into();
         reached.ready = Some(took);
         let context = reached.context.insert(Arc::new(context));
         let mut facts = run_and_poll(context, &nodes).await;

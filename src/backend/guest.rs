@@ -2,17 +2,20 @@
 //! result. The history is checked on the host, because the checkers' time limits are in real time.
 
 mod exchange;
+mod follow;
+pub mod forks;
 pub mod inside;
 mod search_path;
+mod start;
+mod steps;
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
+use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::Duration;
-use std::{env, mem};
 
-use faultbench_checkers::history::events::Phase;
 use sha2::{Digest, Sha256};
 
 use super::lifecycle::{Recorded, Running};
@@ -20,25 +23,22 @@ use super::local::Local;
 use super::{Backend, Options, RunError, Twice};
 use crate::backend::outcome::FinishedRun;
 use crate::host::fabric::FabricChoice;
-use crate::host::uml::{self, Guest, init::SHARED};
-use crate::plan::virtual_time::{UNSUPPORTED, VirtualTime};
+use crate::host::uml::{self, records};
+use crate::plan::virtual_time::UNSUPPORTED;
 use crate::plan::{Plan, Setting};
-use crate::runner::Progress;
-use crate::runner::stop::Stop;
+use crate::runner::stop::{Stop, stop_pair};
 use crate::verdict::results::{Results, VirtualRun};
 use crate::verdict::run_dir::RunDir;
-use exchange::{EVENTS, Event, JOB, Job, PLAN, STDERR, STOP};
+use exchange::KERNEL_LOG;
+use follow::{Followed, Follower};
+use forks::Forks;
+use start::Start;
+use steps::Script;
 
 /// A guest is killed if its clock stands still for this much real time.
 pub const STALL_MAX: Duration = Duration::from_secs(300);
-/// The same limit after an interrupt, which a stalled guest cannot notice.
-const STALL_WHEN_STOPPING_MAX: Duration = Duration::from_secs(30);
-const POLL_EVERY: Duration = Duration::from_millis(50);
-/// The guest inherits only these environment variables, so that runs do not depend on the shell.
-const INHERITED: [&str; 4] = ["HOME", "JAVA_HOME", "LD_LIBRARY_PATH", "PYTHONPATH"];
-const KERNEL_LOG: &str = "kernel.log";
-/// The number of lines of the kernel's log to quote in an error.
-const LOG_LINES_SHOWN: usize = 12;
+/// The number of programs whose costs are logged.
+const COSTS_SHOWN_MAX: usize = 8;
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
@@ -71,6 +71,10 @@ impl Backend for GuestKernel {
         true
     }
 
+    fn forks(&self) -> bool {
+        true
+    }
+
     fn has_events(&self) -> bool {
         true
     }
@@ -97,7 +101,7 @@ impl Backend for GuestKernel {
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
-        let kernel = Kernel::for_run(&mut run.plan.setting)?;
+        let kernel = Kernel::for_run(&mut run.plan)?;
         let dir = run.dir()?;
         let (ran, virtual_run) = kernel.drive(run.take_plan(), &dir, run.options, run.stop)?;
         let amend = move |results: &mut Results| {
@@ -121,11 +125,14 @@ struct Kernel {
 }
 
 impl Kernel {
-    /// Finds the kernel and records its hash in the setting.
-    fn for_run(setting: &mut Setting) -> Result<Kernel, String> {
+    /// Finds the kernel, and records its hash and the nodes' devices in the plan.
+    fn for_run(plan: &mut Plan) -> Result<Kernel, String> {
+        static HASH: OnceLock<Result<String, String>> = OnceLock::new();
+        let (devices, setting) = (plan.needs(), &mut plan.setting);
         let virtual_time = setting.virtual_time.get_or_insert_default();
+        virtual_time.devices = devices;
         let path = kernel()?;
-        let hash = sha256(&path)?;
+        let hash = HASH.get_or_init(|| sha256(&path)).clone()?;
         Ok(Kernel {
             previous: virtual_time.kernel.replace(hash.clone()),
             seed: virtual_time.kernel_seed.unwrap_or(setting.seed),
@@ -136,27 +143,25 @@ impl Kernel {
 
     fn drive(
         &self,
-        mut plan: Plan,
+        plan: Plan,
         run: &RunDir,
         options: &Options,
         stop: &Stop,
     ) -> Result<(FinishedRun, VirtualRun), String> {
-        // A run and its replay must give the guest the same input, so clear the fields that differ.
-        plan.setting.asked.clear();
-        plan.setting.virtual_time = Some(VirtualTime::default());
-        let once = |run: &RunDir| {
-            let ran = self.run_guest(&plan, run, options, stop);
+        let once = |run: &RunDir, forks| {
+            let ran = self.run_guest(&plan, run, (options, forks), stop);
             // Leftover files do no harm.
             let _ = fs::remove_dir_all(exchange::dir(run));
             let ran = ran.map_err(|error| format!("the run in virtual time failed: {error}"))?;
             sha256(&run.history()).map(|history| (ran, history))
         };
-        let (mut ran, history) = once(run)?;
+        let (mut ran, history) = once(run, options.forks.as_deref())?;
         let mut repeatable = None;
         // Do not repeat a run that made no calls: two empty histories would prove nothing.
         if options.twice == Twice::Always && ran.facts.first_op.is_some() && !ran.facts.interrupted
         {
-            let (again, second) = once(&second_run(run))?;
+            // The second run boots, so it also shows whether a fork has changed the first.
+            let (again, second) = once(&second_run(run), None)?;
             ran.facts.interrupted = again.facts.interrupted;
             repeatable = (!again.facts.interrupted).then_some(second == history);
             if repeatable != Some(false) {
@@ -178,42 +183,28 @@ impl Kernel {
         &self,
         plan: &Plan,
         run: &RunDir,
-        options: &Options,
+        (options, forks): (&Options, Option<&Forks>),
         stop: &Stop,
     ) -> Fallible<FinishedRun> {
-        let exchange = exchange::dir(run);
-        fs::create_dir_all(&exchange)?;
-        let inherited = |name: &&str| Some((name.to_string(), env::var(name).ok()?));
-        let path = search_path::normalized(&env::var_os("PATH").unwrap_or_default());
-        let has_images = !plan.setting.images.is_empty();
-        let store = has_images.then(super::images::store).transpose()?;
-        let target = crate::targets::build(&plan.setting)?;
-        // The guest reads the compose file again, and must get the same result.
-        let composed = target.description.composed.iter();
-        let env = composed.flat_map(|compose| compose.environment.clone());
-        let env = env.chain(INHERITED.iter().filter_map(inherited));
-        let job = Job {
-            program: env::current_exe()?,
-            env: env.chain([("PATH".to_owned(), path)]).collect(),
-            found: target.found_programs(),
-            images: store.map(|store| store.dir().to_owned()),
-            keep_data: options.keep_data,
-            capture: options.capture,
-            capture_mode: options.capture_mode,
+        let start = Start::of(self.path.clone(), self.seed, plan, options)?;
+        let (script, progress) = (Script::of(plan), (options.progress)());
+        let abandoned = options.abandoned.clone().unwrap_or_else(|| stop_pair().1);
+        let guest = forks.and_then(|forks| forks.fork((&start, &script), run, &abandoned));
+        let guest = guest.map_or_else(|| start.boot(run, &script.whole_text()), Ok)?;
+        let mut follower = Follower::new(guest, run, &*progress)?;
+        follower.time_limit = plan.setting.time_limit();
+        let mut ran = match follower.follow(Some(stop), &abandoned)? {
+            Followed::Finished(ran) => *ran,
+            Followed::Failed(output) => return Err(output.into()),
+            Followed::Abandoned => return Err("it was abandoned".into()),
+            Followed::Stopped | Followed::Message(_) => return Err("the guest stopped".into()),
         };
-        fs::write(exchange.join(JOB), serde_json::to_vec(&job)?)?;
-        fs::write(exchange.join(EVENTS), "")?;
-        plan.save(&exchange.join(PLAN))?;
-        let log = run.path().join(KERNEL_LOG);
-        let guest = Guest::boot(&self.path, self.seed, &exchange, File::create(&log)?)
-            .map_err(|error| format!("cannot start {}: {error}", self.path.display()))?;
-        let Some(mut ran) = follow(guest, run, &*(options.progress)(), stop)? else {
-            let output = text(&log) + &text(&exchange.join(STDERR));
-            let lines: Vec<&str> = output.lines().collect();
-            let end = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n  ");
-            let (kernel, log) = (self.path.display(), log.display());
-            return Err(format!("{kernel} ended without a result; see {log}\n  {end}").into());
-        };
+        let (exchange, log) = (exchange::dir(run), run.path().join(KERNEL_LOG));
+        log_costs(&text(&exchange.join(records::PROGRAMS)));
+        if options.traces_files {
+            let name = records::FILE_OPERATIONS;
+            fs::rename(exchange.join(name), run.path().join(name))?;
+        }
         ran.facts.first_op = ran
             .times
             .first_op
@@ -263,51 +254,20 @@ impl Kernel {
     }
 }
 
-/// Relays progress and interrupts until the guest ends. Returns `None` if the guest sent no result.
-fn follow(
-    mut guest: Guest,
-    run: &RunDir,
-    progress: &dyn Progress,
-    stop: &Stop,
-) -> Fallible<Option<FinishedRun>> {
-    let exchange = exchange::dir(run);
-    let mut events = BufReader::new(File::open(exchange.join(EVENTS))?);
-    // Events contain guest paths. Replace those with host paths, escaped for JSON.
-    let quoted = serde_json::to_string(&run.path().to_string_lossy())?;
-    let host_path = &quoted[1..quoted.len() - 1];
-    let (mut line, mut finished) = (Vec::new(), None);
-    let (mut stalled, mut is_stopping) = (Duration::ZERO, false);
-    while stalled < if is_stopping { STALL_WHEN_STOPPING_MAX } else { STALL_MAX } {
-        let has_ended = guest.exit_status()?.is_some();
-        while events.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-            let event = String::from_utf8(mem::take(&mut line))?.replace(SHARED, host_path);
-            match serde_json::from_str(&event)? {
-                Event::Heartbeat => stalled = Duration::ZERO,
-                Event::Phase(name) => progress.phase(Phase::from_name(&name).ok_or(name)?),
-                Event::Load(load) => progress.load(load),
-                Event::Fault(text) => progress.fault(&text),
-                Event::Waiting(text) => progress.waiting(&text),
-                Event::Finished(ran) => finished = Some(*ran),
-                Event::Failed(problem) => return Err(problem.into()),
-            }
-        }
-        if has_ended {
-            if let Some(ran) = &mut finished {
-                ran.facts.interrupted |= stop.is_requested();
-            }
-            return Ok(finished);
-        }
-        if stop.is_requested() && !mem::replace(&mut is_stopping, true) {
-            fs::write(exchange.join(STOP), "")?;
-        }
-        std::thread::sleep(POLL_EVERY);
-        stalled += POLL_EVERY;
+/// Says which programs made the run take as long as it did.
+fn log_costs(programs: &str) {
+    let costs = records::costs(programs);
+    let all: Duration = costs.iter().map(|cost| cost.time).sum();
+    for cost in costs.iter().take(COSTS_SHOWN_MAX) {
+        tracing::info!(
+            "{:?} used {:.2} s of real time ({:.0} %), with {} system calls and {} other traps",
+            cost.program,
+            cost.time.as_secs_f64(),
+            100.0 * cost.time.div_duration_f64(all),
+            cost.system_calls,
+            cost.other_traps
+        );
     }
-    Err(format!(
-        "the guest's clock stood still for {stalled:.0?}, probably because a node is in an endless \
-         loop; try the run without --virtual"
-    )
-    .into())
 }
 
 fn second_run(run: &RunDir) -> RunDir {

@@ -13,6 +13,7 @@ use super::options::PlanSource;
 use super::series::OutputOptions;
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
+use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Backend, Options, Parallelism};
 use crate::host::machine::Headroom;
 use crate::report::{campaign as report, progress};
@@ -33,7 +34,7 @@ const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: &str = "3s";
 const SEEDS: [u64; 3] = [1, 2, 3];
-/// Most runs wait most of the time.
+/// Most runs in real time wait most of the time.
 const RUNS_PER_CORE_MAX: usize = 10;
 /// Shrinking does not watch how busy the machine is, and so starts fewer.
 const SHRINKING_RUNS_PER_CORE: usize = 4;
@@ -96,6 +97,10 @@ pub struct CampaignArgs {
     #[arg(long, value_name = "SEEDS")]
     seeds: Option<SeedList>,
 
+    /// Run in virtual time, so that each finding repeats exactly and `why` can explain it
+    #[arg(long = "virtual")]
+    is_virtual: bool,
+
     /// End the search at the first finding
     #[arg(long)]
     until_fails: bool,
@@ -152,9 +157,8 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let backend = backend::of(&like.setting);
     let strategies = args.strategies(backend, &options, &mut space, &mut campaign)?;
     let is_paced = output.jobs.is_none() && backend.parallelism() != Parallelism::Never;
-    let jobs = output
-        .jobs
-        .or(is_paced.then_some(JOBS_MAX.min(RUNS_PER_CORE_MAX * cores())));
+    let per_core = if backend.forks() { 1 } else { RUNS_PER_CORE_MAX };
+    let jobs = (output.jobs).or(is_paced.then_some(JOBS_MAX.min(per_core * cores())));
     let mut series = output.start_with(&[like], options, jobs)?;
     let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
     let broken = |error| matrix::broken(&folder, error);
@@ -163,6 +167,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let earlier = Reader::all(&folder).map_err(broken)?;
     let drawn = if args.resume { drawn_earlier(&folder)? } else { Vec::new() };
     series.journal(folder.journal(None).map_err(broken)?, Records::default());
+    series.options.forks = Some(Forks::in_dir(folder.path()));
     let exploration = Exploration {
         campaign: &mut campaign,
         space: &space,
@@ -177,13 +182,14 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
             }
             save(campaign, &folder)
         },
-        headroom: is_paced.then(Headroom::default),
+        headroom: (is_paced && !backend.forks()).then(Headroom::default),
         started: series.options.started,
         time_limit: args.time_limit,
         shrinks: !args.no_shrink,
     };
     let ending = exploration.carry_out(&mut series, &earlier, drawn)?;
-    args.conclude(&mut campaign, ending, &series);
+    series.options.forks = None;
+    args.conclude(&mut campaign, ending, &series, backend.forks());
     save(&campaign, &folder).map_err(Failure::harness)?;
     super::print_either(&campaign, output.json, |campaign| {
         report::text(campaign, &folder.path().join(PAGE))
@@ -252,6 +258,7 @@ impl CampaignArgs {
         let mut common = vec![format!("--target={}", self.target.name())];
         common.extend(self.with.iter().map(|pair| format!("--with={pair}")));
         common.extend(self.binary.iter().map(|pair| format!("--binary={pair}")));
+        common.extend(self.is_virtual.then(|| "--virtual".to_owned()));
         common.extend(self.more.iter().cloned());
         let has_timeout = self.more.iter().any(|arg| arg.starts_with("--op-timeout"));
         if matches!(target.client, ClientKind::Command(_)) && !has_timeout {
@@ -330,13 +337,13 @@ impl CampaignArgs {
     }
 
     /// Shrinks the findings, and notes what is missing.
-    fn conclude(&self, campaign: &mut Campaign, ending: Ending, series: &Series) {
+    fn conclude(&self, campaign: &mut Campaign, ending: Ending, series: &Series, forks: bool) {
         if ending == Ending::Interrupted {
             campaign.is_interrupted = true;
             let note = "Stopped: interrupted. Continue with --resume.";
             campaign.notes.insert(note.to_owned());
         } else if !self.no_shrink {
-            self.shrink(campaign, series);
+            self.shrink(campaign, series, forks);
         }
         if let Some(untested) = names::joined(&campaign.untested()) {
             let advice = match ending {
@@ -351,7 +358,7 @@ impl CampaignArgs {
 
     /// Divides the remaining time among the findings, the smallest runs first. Shrinking mostly
     /// waits for short runs, so several findings are shrunk at once.
-    fn shrink(&self, campaign: &mut Campaign, series: &Series) {
+    fn shrink(&self, campaign: &mut Campaign, series: &Series, forks: bool) {
         let mut best = Vec::from_iter(
             campaign
                 .findings
@@ -364,7 +371,8 @@ impl CampaignArgs {
         let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
         dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
         let mut shrinking = Shrinking::after(series, &self.output.series);
-        let at_once = if shrinking.jobs.is_none() { SHRUNK_PER_CORE * cores() } else { 1 };
+        let waits = shrinking.jobs.is_none() && !forks;
+        let at_once = if waits { SHRUNK_PER_CORE * cores() } else { 1 };
         if at_once > 1 && dirs.len() > 1 {
             // Their progress would be mixed up.
             shrinking.quiet = true;

@@ -144,7 +144,7 @@ impl VirtualOptions {
     pub fn asked(self) -> Option<VirtualTime> {
         (self.is_virtual || self.kernel_seed.is_some()).then_some(VirtualTime {
             kernel_seed: self.kernel_seed,
-            kernel: None,
+            ..VirtualTime::default()
         })
     }
 }

@@ -55,11 +55,8 @@ impl Headroom {
             let idle = before.zip(self.ticks).map_or(0.0, |(before, now)| {
                 now.0.saturating_sub(before.0) as f64 / now.1.saturating_sub(before.1).max(1) as f64
             });
-            let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-            let kib = |field| memory_kib(&memory, field).unwrap_or_default() as f64;
             let cores = std::thread::available_parallelism().map_or(1, usize::from);
-            let has_memory = kib("MemAvailable:") >= MEMORY_FREE_MIN * kib("MemTotal:");
-            if has_memory && (idle >= IDLE_MIN || running < cores) {
+            if has_spare_memory() && (idle >= IDLE_MIN || running < cores) {
                 self.runs = 1 + (idle * cores as f64 / 4.0) as usize;
             }
         }
@@ -69,6 +66,13 @@ impl Headroom {
     pub fn note_start(&mut self) {
         self.runs = self.runs.saturating_sub(1);
     }
+}
+
+/// Whether enough of the memory is unused to start another cluster.
+pub fn has_spare_memory() -> bool {
+    let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let kib = |field| memory_kib(&memory, field).unwrap_or_default() as f64;
+    kib("MemAvailable:") >= MEMORY_FREE_MIN * kib("MemTotal:")
 }
 
 fn ticks() -> Option<(u64, u64)> {

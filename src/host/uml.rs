@@ -1,27 +1,25 @@
 //! User-mode Linux: a kernel that runs as an ordinary process. `kernel/README.md` describes the
 //! changes that make the kernel deterministic.
 
+pub mod calls;
+mod guest;
 pub mod init;
+pub mod records;
 
-use std::env;
-use std::fs::File;
-use std::io;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::fs::symlink;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::{env, fs};
 
-use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
-use nix::sys::prctl;
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use nix::sys::signal::Signal;
-use nix::unistd::Pid;
+pub use guest::{Guest, Heard};
 
 const KERNEL_NAME: &str = "faultbench-kernel";
 pub const HOW_TO_GET: &str =
     "install a release package, or run `kernel/build.sh --download` in faultbench's source tree";
+
+/// A kernel that has the calls and files that this program uses contains this text.
+const PROTOCOL: &str = "faultbench-guest-2.";
+/// The file in the kernel's working directory from which the guest reads its plan's steps.
+pub const STEPS: &str = "steps";
 
 /// The guest's memory, which also holds the nodes' files. The host allocates pages on demand.
 pub const MEMORY_GIB: u64 = 6;
@@ -45,7 +43,7 @@ pub fn find_kernel() -> Result<PathBuf, String> {
         }
     };
     let found = places.iter().find(|path| path.is_file());
-    found
+    let found = found
         .and_then(|path| path.canonicalize().ok())
         .ok_or_else(|| {
             let places: Vec<_> = places.iter().map(|path| path.to_string_lossy()).collect();
@@ -53,93 +51,19 @@ pub fn find_kernel() -> Result<PathBuf, String> {
                 "there is no kernel for virtual time at {}",
                 places.join(" or ")
             )
-        })
-}
-
-/// A running kernel. Dropping the guest kills the kernel and all its processes.
-pub struct Guest {
-    kernel: Child,
-    _core: Option<UnixDatagram>,
-}
-
-impl Guest {
-    /// Boots a kernel that runs `faultbench guest` as its first process. The guest can write only
-    /// to the parent of the directory `exchange`. Kernel messages go to `log`.
-    pub fn boot(kernel: &Path, seed: u64, exchange: &Path, log: File) -> io::Result<Guest> {
-        symlink(env::current_exe()?, exchange.join("init"))?;
-        let mut command = Command::new(kernel);
-        command
-            .arg(format!("faultbench-seed={seed}"))
-            .arg(format!("mem={MEMORY_GIB}G"))
-            .arg(format!("time-travel-start={BOOT_TIME_NS}"))
-            .args([
-                "time-travel=inf-cpu",
-                "seccomp=on",
-                "norandmaps",
-                "uml_dir=.",
-            ])
-            .args(["stderr=1", "console=stderr", "con=null", "quiet"])
-            // Until the guest mounts its own /proc, /proc/self/cwd resolves to `exchange`.
-            .args([
-                "root=hostfs",
-                "rootfstype=hostfs",
-                "ro",
-                "init=/proc/self/cwd/init",
-                "--",
-                "guest",
-            ])
-            .current_dir(exchange)
-            .env_clear()
-            // The kernel needs at least one environment variable to locate the top of its stack.
-            .env("HOME", "/")
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log);
-        let (core, claim) = claim_core()?;
-        let (_, files_max) = getrlimit(Resource::RLIMIT_NOFILE)?;
-        let prepare = move || {
-            prctl::set_pdeathsig(Signal::SIGKILL)?;
-            // The kernel holds a descriptor for every host file that the guest has used.
-            setrlimit(Resource::RLIMIT_NOFILE, files_max, files_max)?;
-            setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
-            Ok(sched_setaffinity(Pid::from_raw(0), &core)?)
-        };
-        // SAFETY: the closure only makes system calls.
-        let kernel = unsafe { command.pre_exec(prepare) }.spawn()?;
-        Ok(Guest {
-            kernel,
-            _core: claim,
-        })
+        })?;
+    static SUITABLE: OnceLock<PathBuf> = OnceLock::new();
+    if SUITABLE.get() != Some(&found) {
+        let shown = found.display();
+        let bytes = fs::read(&found).map_err(|error| format!("cannot read {shown}: {error}"))?;
+        if memchr::memmem::find(&bytes, PROTOCOL.as_bytes()).is_none() {
+            return Err(format!(
+                "{shown} is not a kernel for this version of faultbench"
+            ));
+        }
+        let _ = SUITABLE.set(found.clone());
     }
-
-    /// `None` while the kernel is running.
-    pub fn exit_status(&mut self) -> io::Result<Option<ExitStatus>> {
-        self.kernel.try_wait()
-    }
-}
-
-impl Drop for Guest {
-    fn drop(&mut self) {
-        // These calls fail only if the kernel is already gone.
-        let _ = self.kernel.kill();
-        let _ = self.kernel.wait();
-    }
-}
-
-/// Picks a core to pin the guest to, preferably one that no other guest uses. The returned socket
-/// reserves the core. Pinning is faster, because each guest system call switches between two host
-/// processes.
-fn claim_core() -> io::Result<(CpuSet, Option<UnixDatagram>)> {
-    let (current, allowed) = (sched_getcpu()?, sched_getaffinity(Pid::from_raw(0))?);
-    let others = (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true));
-    let free = [current].into_iter().chain(others).find_map(|core| {
-        let name = SocketAddr::from_abstract_name(format!("faultbench-core-{core}")).ok()?;
-        Some((core, UnixDatagram::bind_addr(&name).ok()?))
-    });
-    let (core, claim) = free.unzip();
-    let mut set = CpuSet::new();
-    set.set(core.unwrap_or(current))?;
-    Ok((set, claim))
+    Ok(found)
 }
 
 /// The programs that the kernel had to preempt, according to its log.

@@ -30,6 +30,15 @@ pub struct AssignedClient {
     pub node: NodeId,
 }
 
+/// The other node of the pair, or else the node itself.
+pub fn swapped((one, other): (NodeId, NodeId), node: NodeId) -> NodeId {
+    match node {
+        node if node == one => other,
+        node if node == other => one,
+        node => node,
+    }
+}
+
 impl Plan {
     /// Makes `leader` and the original leader trade places in all operations and faults.
     #[must_use]
@@ -39,11 +48,7 @@ impl Plan {
             return self;
         };
         let before = std::mem::replace(led, leader);
-        let swapped = |node| match node {
-            node if node == before => leader,
-            node if node == leader => before,
-            other => other,
-        };
+        let swapped = |node| swapped((before, leader), node);
         for by in self.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
             by.node = swapped(by.node);
         }

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::faults::Needs;
+
 /// Fault families that have no effect in virtual time, where computation takes no time.
 pub const UNSUPPORTED: &[&str] = &["cpu"];
 /// Caps the default rate, because a virtual run's wall-clock time grows with its operation count.
@@ -17,4 +19,19 @@ pub struct VirtualTime {
     /// The SHA-256 of the kernel that ran this plan. The history may differ on other kernels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,
+    /// The devices that the nodes had when the plan last ran. The nodes keep them even if no fault
+    /// needs them any more, because the history would otherwise differ from its beginning.
+    #[serde(default, skip_serializing_if = "Needs::are_none")]
+    pub devices: Needs,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reseeds: Vec<Reseed>,
+}
+
+/// A new kernel seed, from some time after the start of the load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Reseed {
+    pub at_ms: u64,
+    pub seed: u64,
 }

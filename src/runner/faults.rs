@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_checkers::{Process, Value};
-use futures_util::FutureExt;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
+use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::past::Past;
 use crate::faults::selector::{SelectedNodes, minority_side};
@@ -112,6 +112,35 @@ impl FaultRecord {
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CLASSES_SHOWN_MAX: usize = 8;
 
+/// The planned end of a fault.
+pub(super) enum Until {
+    Time(Instant),
+    /// The time is not known in advance.
+    Told(Stop),
+}
+
+impl Until {
+    /// Resolves at the end, or when the run is stopped.
+    async fn reached(&self, stop: &Stop) {
+        match self {
+            Until::Time(end) => drop(stop.sleep_until(*end).await),
+            Until::Told(end) => tokio::select! {
+                biased;
+                () = stop.requested() => {}
+                () = end.requested() => {}
+            },
+        }
+    }
+
+    /// Sleeps until `time`. Returns false if the fault ends or the run is stopped by then.
+    async fn sleep_within(&self, time: Instant, stop: &Stop) -> bool {
+        match self {
+            Until::Time(end) => time < *end && stop.sleep_until(time).await,
+            Until::Told(end) => end.sleep_until(time).await && !stop.is_requested(),
+        }
+    }
+}
+
 /// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
 /// result omits the faults that were scheduled for later.
 pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
@@ -120,7 +149,12 @@ pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<Fa
     for n in 0..context.plan.faults.len() {
         let (context, past) = (Arc::clone(context), Arc::clone(&past));
         running.spawn(async move {
-            run_fault(&context, &context.plan.faults[n], load_start, &past).await
+            let planned = &context.plan.faults[n];
+            let at = |ms| load_start + Duration::from_millis(ms);
+            if planned.is_at_start_up() || !context.stop.sleep_until(at(planned.start_ms)).await {
+                return None;
+            }
+            run_fault(&context, planned, Until::Time(at(planned.end_ms)), &past).await
         });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
@@ -128,25 +162,21 @@ pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<Fa
     records
 }
 
-async fn run_fault(
+/// Runs a fault that is due.
+pub(super) async fn run_fault(
     context: &RunContext,
     planned: &PlannedFault,
-    load_start: Instant,
+    end: Until,
     past: &Mutex<Past>,
 ) -> Option<FaultRecord> {
     let testbed = context.testbed.as_ref()?;
-    let start = load_start + Duration::from_millis(planned.start_ms);
-    let end = load_start + Duration::from_millis(planned.end_ms);
-    if planned.is_at_start_up() || !context.stop.sleep_until(start).await {
-        return None;
-    }
     let mut record = FaultRecord::skipped(planned, &context.topology, String::new());
     let own = testbed.custom_faults();
     record.maintenance = own.is_ok_and(|own| own.is_maintenance(record.family));
     let injection = match &planned.when {
-        None => inject_by(context, testbed, planned, end, past).await,
+        None => inject_by(context, testbed, planned, &end, past).await,
         Some(trigger) => {
-            let over = context.stop.sleep_until(end).map(drop);
+            let over = end.reached(&context.stop);
             match trigger.arm(&**testbed, &planned.fault.nodes()) {
                 Ok(armed) => inject_at_event(testbed, planned, trigger, armed, over, past).await,
                 Err(reason) => Err(reason),
@@ -156,7 +186,7 @@ async fn run_fault(
     match injection {
         Ok(active) => {
             let lasts = |trigger: &Trigger| Instant::now() + Duration::from_millis(trigger.for_ms);
-            let end = planned.when.as_ref().map_or(end, lasts);
+            let end = planned.when.as_ref().map(lasts).map_or(end, Until::Time);
             keep_until(context, testbed, (planned, &mut record), active, end, past).await;
         }
         Err(reason) => {
@@ -173,7 +203,7 @@ async fn keep_until(
     testbed: &Arc<dyn Testbed>,
     (planned, record): (&PlannedFault, &mut FaultRecord),
     active: Active,
-    end: Instant,
+    end: Until,
     past: &Mutex<Past>,
 ) {
     let Active {
@@ -199,7 +229,7 @@ async fn keep_until(
     record.begin_ns = Some(begin);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
-    context.stop.sleep_until(end).await;
+    end.reached(&context.stop).await;
     let mut silenced = if testbed.clients_keep_to_their_node() {
         record.stopped.clone()
     } else {
@@ -266,7 +296,7 @@ async fn inject_by(
     context: &RunContext,
     testbed: &Arc<dyn Testbed>,
     planned: &PlannedFault,
-    end: Instant,
+    end: &Until,
     past: &Mutex<Past>,
 ) -> Result<Active, String> {
     context.answers.note_fault();
@@ -275,7 +305,7 @@ async fn inject_by(
             Ok(active) => return Ok(active),
             Err(reason) => {
                 let next = Instant::now() + RETRY_PAUSE;
-                if next >= end || !context.stop.sleep_until(next).await {
+                if !end.sleep_within(next, &context.stop).await {
                     return Err(reason);
                 }
             }

@@ -17,6 +17,11 @@ pub struct OpQueue {
     /// The end of the load phase. Any remaining calls are dropped at this time.
     end: Instant,
     lanes: Vec<Lane>,
+}
+
+/// Counts the calls of the load.
+#[derive(Default)]
+pub struct Tally {
     left_out: AtomicUsize,
     issued: AtomicUsize,
     succeeded: AtomicUsize,
@@ -44,9 +49,6 @@ impl OpQueue {
             start,
             end,
             lanes: lanes.into_iter().map(lane).collect(),
-            left_out: AtomicUsize::new(0),
-            issued: AtomicUsize::new(0),
-            succeeded: AtomicUsize::new(0),
         }
     }
 
@@ -76,7 +78,9 @@ impl OpQueue {
     pub fn end(&self) -> Instant {
         self.end
     }
+}
 
+impl Tally {
     /// Counts a skipped call, such as an acquire by a client that already holds a lock.
     pub fn note_left_out(&self) {
         self.left_out.fetch_add(1, Ordering::Relaxed);

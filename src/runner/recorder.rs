@@ -56,6 +56,11 @@ pub struct Caller {
 impl Recorder {
     /// Creates the history file. Event times are measured from this moment.
     pub fn create(path: &Path) -> io::Result<Recorder> {
+        Recorder::flushing_every(FLUSH_EVERY, path)
+    }
+
+    /// Like [`Recorder::create`], with another limit on how long a line may wait in memory.
+    pub fn flushing_every(interval: Duration, path: &Path) -> io::Result<Recorder> {
         let file = File::create_new(path)?;
         let shared = Arc::new(Shared {
             pending: Mutex::default(),
@@ -64,7 +69,7 @@ impl Recorder {
         let for_writer = Arc::clone(&shared);
         let writer = std::thread::Builder::new()
             .name("recorder".into())
-            .spawn(move || for_writer.write_until_closed(file))?;
+            .spawn(move || for_writer.write_until_closed(file, interval))?;
         Ok(Recorder {
             shared,
             start: Instant::now(),
@@ -223,12 +228,12 @@ impl Shared {
         self.pending.lock()
     }
 
-    fn write_until_closed(&self, mut file: File) {
+    fn write_until_closed(&self, mut file: File, interval: Duration) {
         let mut batch = Vec::new();
         loop {
             let mut lines = self.lock();
             if !lines.closing {
-                self.closed.wait_for(&mut lines, FLUSH_EVERY);
+                self.closed.wait_for(&mut lines, interval);
             }
             let closing = lines.closing;
             std::mem::swap(&mut lines.bytes, &mut batch);

@@ -15,7 +15,8 @@ use tokio::time::Instant;
 
 use super::RunContext;
 use super::client::{Client, Silence, numbered};
-use super::queue::OpQueue;
+use super::feed::Lane;
+use super::queue::{OpQueue, Tally};
 use super::recorder::Caller;
 use crate::topology::node::NodeId;
 use stuck_client::Failing;
@@ -209,17 +210,20 @@ impl Worker {
         Err(within)
     }
 
-    fn is_over(&self, queue: &OpQueue) -> bool {
-        let context = &self.context;
-        Instant::now() >= queue.end()
-            || context.stop.is_requested()
-            || context.recorder.has_failed()
+    fn must_stop(&self) -> bool {
+        self.context.stop.is_requested() || self.context.recorder.has_failed()
     }
 
-    /// Waits until `due`. Returns false if the run is stopped first. If the client loses its lock
-    /// during the wait, records a release, because the client stops relying on the lock.
+    /// Waits until `due`. Returns false if the run is stopped first.
     async fn until(&mut self, due: Instant) -> bool {
         let stop = self.context.stop.clone();
+        self.wait_for(stop.sleep_until(due)).await
+    }
+
+    /// If the client loses its lock during the wait, records a release, because the client stops
+    /// relying on the lock.
+    async fn wait_for<T>(&mut self, event: impl Future<Output = T>) -> T {
+        let mut event = std::pin::pin!(event);
         while let Some(lock) = self.holds {
             tokio::select! {
                 biased;
@@ -230,10 +234,10 @@ impl Worker {
                     self.context.recorder.complete(self.caller, &release, given_up);
                     self.holds = None;
                 }
-                go_on = stop.sleep_until(due) => return go_on,
+                result = &mut event => return result,
             }
         }
-        stop.sleep_until(due).await
+        event.await
     }
 
     /// Classifies an outcome and records any client failure.
@@ -329,27 +333,40 @@ impl Worker {
     }
 
     /// Makes the calls in one lane of the queue, each at its planned time, until the load ends.
-    pub async fn work(&mut self, queue: &OpQueue, lane: usize) {
+    pub async fn work(&mut self, queue: &OpQueue, lane: usize, tally: &Tally) {
         while let Some(n) = queue.take(lane) {
             let context = Arc::clone(&self.context);
             let planned = &context.plan.ops[n];
             let due = queue.due(planned);
             let is_late = Instant::now() >= due;
             let waits = !is_late || self.holds.is_some();
-            if (waits && !self.until(due).await) || (is_late && self.is_over(queue)) {
+            let is_over = |worker: &Worker| Instant::now() >= queue.end() || worker.must_stop();
+            if (waits && !self.until(due).await) || (is_late && is_over(self)) {
                 return;
             }
-            let holds_one = self.holds.is_some() && matches!(planned.call, Call::Acquire { .. });
-            if holds_one || self.lacks(&planned.call) {
-                queue.note_left_out();
-                continue;
-            }
-            queue.note_issued();
-            if self.call(&planned.call).await.is_ok() {
-                queue.note_succeeded();
-            }
-            self.replace_if_stuck().await;
+            self.call_as_planned(&planned.call, tally).await;
         }
+    }
+
+    /// Makes the calls of a lane as they arrive, until the load ends.
+    pub(super) async fn work_as_fed(&mut self, lane: &Lane, tally: &Tally) {
+        while let Some(call) = self.wait_for(lane.next()).await
+            && !self.must_stop()
+        {
+            self.call_as_planned(&call, tally).await;
+        }
+    }
+
+    async fn call_as_planned(&mut self, call: &Call, tally: &Tally) {
+        let holds_one = self.holds.is_some() && matches!(call, Call::Acquire { .. });
+        if holds_one || self.lacks(call) {
+            return tally.note_left_out();
+        }
+        tally.note_issued();
+        if self.call(call).await.is_ok() {
+            tally.note_succeeded();
+        }
+        self.replace_if_stuck().await;
     }
 }
 

@@ -23,7 +23,7 @@ use crate::series::record::Record;
 use crate::verdict::Exit;
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use exercised::Exercised;
-pub use findings::{Finding, Findings};
+pub use findings::{Finding, Findings, symptoms};
 pub use matrix::Matrix;
 pub use search::Exploration;
 pub use space::Space;

@@ -8,6 +8,8 @@
 //!
 //! A [`Trial`] runs each candidate and decides whether it fails.
 
+#[cfg(can_run)]
+mod ahead;
 pub mod example;
 pub mod odds;
 #[cfg(can_run)]

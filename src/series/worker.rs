@@ -30,18 +30,25 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 const REMOVALS_MAX: usize = 200;
 
 /// Starts a worker and waits for it. If the run is `abandoned`, kills it and removes its files.
+/// A run that can be forked needs no worker, and could not reach the other runs' guests from one.
 pub(super) fn execute(
     mut plan: Plan,
     options: &Options,
     stop: &Stop,
     abandoned: &Stop,
 ) -> Result<Judged, RunError> {
-    backend::check(&plan)?;
+    let is_forked = backend::check(&plan)?.forks() && options.forks.is_some();
     backend::images::pin(&mut plan.setting)?;
     let dir = outcome::begin(&options.store, &plan, SystemTime::now())?;
-    plan.ops = Vec::new();
-    let said = supervise(&dir, options, stop, abandoned);
-    let said = said.map_err(|error| format!("the worker for {}: {error}", dir.path().display()));
+    let judged = if is_forked {
+        let options = Options {
+            abandoned: Some(abandoned.clone()),
+            ..options.clone()
+        };
+        Running::new(plan, Some(dir.clone()), &options, stop).execute()
+    } else {
+        in_process_of_its_own(plan, &dir, options, (stop, abandoned))
+    };
     if abandoned.is_requested() {
         for _ in (0..REMOVALS_MAX).take_while(|_| dir.path().exists()) {
             let _ = dir.remove(&options.store);
@@ -49,7 +56,18 @@ pub(super) fn execute(
         }
         return Err(RunError::Harness("the run was abandoned".to_owned()));
     }
-    said??;
+    judged
+}
+
+fn in_process_of_its_own(
+    mut plan: Plan,
+    dir: &RunDir,
+    options: &Options,
+    (stop, abandoned): (&Stop, &Stop),
+) -> Result<Judged, RunError> {
+    plan.ops = Vec::new();
+    let said = supervise(dir, options, stop, abandoned);
+    said.map_err(|error| format!("the worker for {}: {error}", dir.path().display()))??;
     Ok(Judged {
         plan,
         results: Results::read(&dir.results()).map_err(|error| error.to_string())?,

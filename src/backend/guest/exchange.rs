@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use faultbench_checkers::history::events::Phase;
 use serde::{Deserialize, Serialize};
@@ -14,6 +15,7 @@ use crate::runner::{LoadSoFar, Progress};
 use crate::verdict::run_dir::RunDir;
 
 pub const JOB: &str = "job.json";
+/// The plan's [opening](crate::plan::Plan::opening).
 pub const PLAN: &str = "plan.json";
 /// The guest appends one [`Event`] per line.
 pub const EVENTS: &str = "events.jsonl";
@@ -22,12 +24,15 @@ pub const STDERR: &str = "stderr";
 /// The host creates this file to end the load early.
 pub const STOP: &str = "stop";
 
+/// The kernel's messages. This file is in the run's directory, and stays.
+pub const KERNEL_LOG: &str = "kernel.log";
+
 /// The directory of these files. The host removes it after the run.
 pub fn dir(run: &RunDir) -> PathBuf {
     run.path().join("guest")
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
     pub program: PathBuf,
     pub env: BTreeMap<String, String>,
@@ -38,6 +43,32 @@ pub struct Job {
     pub keep_data: bool,
     pub capture: bool,
     pub capture_mode: crate::host::fabric::CaptureMode,
+}
+
+/// How a run is observed. The guest gets this as a message of a fixed size, because even the size of
+/// a file can change its history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Watch {
+    /// When to stop the plan and [look](super::look) at the nodes, on the history's clock.
+    pub look_at: Option<Duration>,
+    pub traces_files: bool,
+}
+
+impl Watch {
+    pub fn to_bytes(self) -> [u8; 9] {
+        let us = self.look_at.map_or(u64::MAX, |at| at.as_micros() as u64);
+        let mut bytes = [self.traces_files.into(); 9];
+        bytes[..8].copy_from_slice(&us.to_le_bytes());
+        bytes
+    }
+
+    pub fn from_bytes([us @ .., traces_files]: [u8; 9]) -> Watch {
+        let us = Some(u64::from_le_bytes(us)).filter(|us| *us < u64::MAX);
+        Watch {
+            look_at: us.map(Duration::from_micros),
+            traces_files: traces_files != 0,
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]

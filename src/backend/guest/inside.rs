@@ -11,18 +11,39 @@ use std::{io, thread};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost};
+use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost, Watch};
+use super::steps::Following;
 use crate::backend::{Options, local};
 use crate::host::image::Store;
 use crate::host::sandbox;
-use crate::host::uml::init;
+use crate::host::uml::{calls, init};
 use crate::plan::Plan;
+use crate::runner::feed::Feed;
+use crate::runner::recorder::Recorder;
 use crate::runner::stop::Stop;
 use crate::text::log;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
 const HEARTBEAT_EVERY: Duration = Duration::from_millis(100);
+
+/// What a run does differently in the guest.
+#[derive(Clone, Copy)]
+pub struct InGuest {
+    look_at: Option<Duration>,
+}
+
+impl InGuest {
+    /// Each flush costs the host traps, and virtual time passes faster than a reader could tell.
+    pub fn recorder(self, path: &Path) -> io::Result<Recorder> {
+        Recorder::flushing_every(HEARTBEAT_EVERY, path)
+    }
+
+    /// The load of the plan.
+    pub fn feed(self) -> Box<dyn Feed> {
+        Box::new(Following::default())
+    }
+}
 
 /// The hidden command `faultbench guest`. `interrupts` starts listening for signals.
 pub fn main(interrupts: fn() -> io::Result<Stop>) -> Result<Exit, String> {
@@ -83,7 +104,10 @@ fn export_nodes(run: &RunDir, keep_data: bool) -> io::Result<()> {
 }
 
 fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box<dyn Error>> {
-    let job = job(run)?;
+    let (job, mut watch) = (job(run)?, [0; 9]);
+    calls::receive(&mut watch)?;
+    let watch = Watch::from_bytes(watch);
+    calls::trace_files(watch.traces_files)?;
     let plan = Plan::read(&*fs::read(exchange::dir(run).join(PLAN))?)?;
     crate::targets::assume_found(job.found);
     sandbox::enter(sandbox::Options::default())?;
@@ -93,6 +117,9 @@ fn execute(run: &RunDir, interrupts: fn() -> io::Result<Stop>) -> Result<(), Box
         capture_mode: job.capture_mode,
         log: log::init(0),
         progress: || Box::new(ToHost),
+        in_guest: Some(InGuest {
+            look_at: watch.look_at,
+        }),
         ..Options::default()
     };
     // Do not append to the host's log: its size varies, which would break determinism.

@@ -8,6 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::capture::Capture;
 use crate::faults::link::impositions::ActiveConditions;
 use crate::host::refused::Refused;
+use crate::host::uml::calls::Shortcuts;
 
 /// State shared with the forwarding thread. The thread checks `version` before each packet and
 /// takes the locks only if the version has changed.
@@ -20,6 +21,8 @@ pub(super) struct Control {
     stopped: AtomicBool,
     /// Wakes the thread when it is idle.
     pub wake: EventFd,
+    /// A change closes all of these at once. The thread then opens those of the healthy links.
+    pub shortcuts: Option<Shortcuts>,
 }
 
 impl Control {
@@ -34,6 +37,7 @@ impl Control {
             has_load_begun: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake,
+            shortcuts: Shortcuts::of_guest(),
         })
     }
 
@@ -47,14 +51,16 @@ impl Control {
 
     /// Changes all links atomically. Once this call returns, the change applies to all new packets.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut ActiveConditions) -> T) -> T {
-        let changed = change(&mut self.impositions());
+        let mut impositions = self.impositions();
+        self.shortcuts.inspect(|it| it.close_all());
+        let changed = change(&mut impositions);
         self.notify();
         changed
     }
 
     pub(super) fn start_capture(&self, capture: Capture) {
         *self.capture.lock() = Some(capture);
-        self.notify();
+        self.change(|_| ());
     }
 
     pub(super) fn take_capture(&self) -> Option<Capture> {

@@ -77,6 +77,12 @@ impl Switch {
         watch(&timer, TIMER)?;
         for (port, wire) in wires.iter().enumerate() {
             watch(&wire.fd, port as u64)?;
+            if let Some(shortcuts) = control.shortcuts {
+                let added = shortcuts.add_port(wire.fd.as_fd(), links.addresses()[port]);
+                added.map_err(|error| {
+                    Refused::io("shortcut", &error, "the port is no TUN device")
+                })?;
+            }
         }
         Ok(Switch {
             lanes: wires.iter().flat_map(|_| &wires).map(|_| None).collect(),
@@ -103,6 +109,7 @@ impl Switch {
     fn run(&mut self) {
         let mut events = vec![EpollEvent::empty(); self.wires.len() + 2];
         let mut frame = [0; FRAME_BYTES_MAX];
+        self.open_shortcuts();
         while !self.control.is_stopped() {
             self.set_timer();
             self.write_capture(Capture::flush);
@@ -277,6 +284,22 @@ impl Switch {
             lane.change(conditions, now, self.links.counters(at));
             self.forward_lane(at, now);
             self.lanes[at].take_if(|lane| lane.is_idle());
+        }
+        self.open_shortcuts();
+    }
+
+    /// In virtual time, each packet that this thread forwards costs the host three traps.
+    fn open_shortcuts(&self) {
+        let Some(shortcuts) = self.control.shortcuts.filter(|_| self.capture.is_none()) else {
+            return;
+        };
+        // The lock keeps out changes, and the version tells whether the lanes have all earlier ones.
+        let _impositions = self.control.impositions();
+        if self.control.version() == self.version {
+            let healthy = (0..self.lanes.len()).filter(|link| self.lanes[*link].is_none());
+            let ends = healthy.map(|link| self.links.ends(link));
+            ends.filter(|(from, to)| from != to)
+                .for_each(|(from, to)| shortcuts.open(from, to));
         }
     }
 

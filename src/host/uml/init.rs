@@ -23,7 +23,6 @@ pub fn is_first_process() -> bool {
 
 /// Builds the guest's file system: a writable in-memory overlay on top of the host's files.
 pub fn set_up() -> io::Result<()> {
-    let shared = fs::canonicalize("/proc/self/cwd/..")?;
     // The overlay needs a scratch mount point. Use /proc, because it exists on every host.
     mount_memory(Path::new("/proc"))?;
     fs::create_dir("/proc/upper")?;
@@ -47,7 +46,9 @@ pub fn set_up() -> io::Result<()> {
     for (fd, name) in ["stdin", "stdout", "stderr"].iter().enumerate() {
         symlink(format!("fd/{fd}"), format!("/dev/{name}"))?;
     }
-    mount_new("hostfs", Path::new(SHARED), Some(&shared))?;
+    // The host resolves this path anew for each file, so a fork gets a directory of its own.
+    let shared = Path::new("/proc/self/cwd/..");
+    mount_new("hostfs", Path::new(SHARED), Some(shared))?;
     setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES_MAX, OPEN_FILES_MAX)?;
     Ok(sethostname("localhost")?)
 }

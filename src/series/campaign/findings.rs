@@ -95,7 +95,7 @@ impl Findings {
 }
 
 /// The signature and the description of each thing that went wrong, the main one first.
-fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
+pub fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
     let mut all: Vec<(String, String)> = Vec::new();
     for anomaly in run.anomalies.iter().filter(|_| run.exit() == Exit::Safety) {
         let mut explanations = results.iter().flat_map(|it| &it.explanations);

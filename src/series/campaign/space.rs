@@ -11,6 +11,7 @@ use super::{Combination, Matrix, Strategy, case};
 use crate::faults::FAMILIES;
 use crate::faults::choice::choice_named;
 use crate::faults::request::Request;
+use crate::faults::trigger::START_UP;
 use crate::series::spec::RunSpec;
 use crate::targets::description::{Choices, ClientKind, Description};
 use crate::text::names::same;
@@ -18,6 +19,9 @@ use crate::topology::node::NodeId;
 
 /// The cluster sizes to try besides the target's default.
 const SIZES: [usize; 3] = [1, 3, 5];
+
+/// In virtual time, runs with the same kernel seed can be forked from one start of the cluster.
+const RUNS_PER_KERNEL_SEED: usize = 50;
 
 const USUAL_RATE_PER_S: u32 = 60;
 
@@ -181,7 +185,11 @@ impl Space {
     pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
         let (_, clients) = self.pace(draft.load, draft.nodes);
         let has_faults = !draft.schedule.is_empty();
+        // Each start that a fault hits should be another one.
+        let can_share = !draft.schedule.iter().any(|it| it.ends_with(START_UP));
+        let is_shared = self.given.virtual_time.is_some() && can_share;
         let chosen = [
+            is_shared.then(|| format!("--kernel-seed={}", number / RUNS_PER_KERNEL_SEED)),
             Some(format!("--workload={}", draft.workload)),
             Some(format!("--nodes={}", draft.nodes)),
             Some(format!("--rate={}", self.rate(draft.load))),

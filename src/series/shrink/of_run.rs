@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use faultbench_checkers::check::report::Report;
 use serde::Serialize;
 
+use super::ahead::Ahead;
 use super::recorded::Recorded;
 use super::reruns::{Reproduction, Reruns, StopReason, Watch};
 use super::violation::Violation;
 use super::{Smallest, smallest};
+use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
@@ -160,11 +162,14 @@ fn series(
             .clone()
             .filter(|fabric| backend.check_fabric(fabric).is_ok()),
         twice: Twice::Never,
+        forks: Some(Forks::in_dir(&run.scratch())),
         ..Options::default()
     };
     // A search that was killed may have left runs in the scratch directory.
     let _ = fs::remove_dir_all(&options.store);
-    let jobs = jobs.unwrap_or(RUNS_PER_CORE * available_parallelism().map_or(1, usize::from));
+    // A run that repeats never waits.
+    let per_core = if backend.repeats() { 1 } else { RUNS_PER_CORE };
+    let jobs = jobs.unwrap_or(per_core * available_parallelism().map_or(1, usize::from));
     Series::of_workers(plan, options, jobs).map_err(|error| match error {
         RunError::Refused(problem) => ShrinkError::Unfit(problem),
         RunError::Harness(problem) => ShrinkError::Broken(problem),
@@ -210,7 +215,14 @@ fn search(
         failed: Vec::new(),
         ended: None,
     };
-    let Some(Smallest { is_least, .. }) = smallest(starts, &mut reruns) else {
+    let searched = if backend::of(&starts[0].setting).forks() {
+        smallest(starts, &mut Ahead::of(starts, &mut reruns))
+    } else {
+        smallest(starts, &mut reruns)
+    };
+    // The result must fail without a fork.
+    reruns.series.options.forks = None;
+    let Some(Smallest { is_least, .. }) = searched else {
         let (violation, runs) = (violation.clone(), reruns.runs);
         return Err(match reruns.ended.take() {
             Some(StopReason::Broken(problem)) => ShrinkError::Broken(problem),

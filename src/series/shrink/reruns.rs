@@ -43,6 +43,18 @@ pub enum StopReason {
     Broken(String),
 }
 
+impl StopReason {
+    /// `None` if the series has finished.
+    pub(super) fn of(ending: Result<Ending, RunError>) -> Option<StopReason> {
+        match ending {
+            Ok(Ending::Finished) => None,
+            Ok(Ending::TimeIsUp) => Some(StopReason::TimeIsUp),
+            Ok(Ending::Interrupted) => Some(StopReason::Interrupted),
+            Err(error) => Some(StopReason::Broken(format!("a run failed: {error}"))),
+        }
+    }
+}
+
 /// How many runs of a plan showed the violation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Reproduction {
@@ -106,13 +118,18 @@ impl Reruns<'_> {
             until: self.until,
             note,
         };
-        self.ended = match self.series.run(&mut repeats) {
-            Ok(Ending::Finished) => return Some(()),
-            Ok(Ending::TimeIsUp) => Some(StopReason::TimeIsUp),
-            Ok(Ending::Interrupted) => Some(StopReason::Interrupted),
-            Err(error) => Some(StopReason::Broken(format!("a run failed: {error}"))),
+        self.ended = StopReason::of(self.series.run(&mut repeats));
+        self.ended.is_none().then_some(())
+    }
+
+    /// Remembers a plan that fails, with its example. Returns whether this is one.
+    pub(super) fn note(&mut self, plan: &Plan, failure: Option<Explanation>) -> bool {
+        let Some(example) = failure else {
+            return false;
         };
-        None
+        self.watch.smaller(plan, self.runs);
+        self.failed.push((plan.clone(), example));
+        true
     }
 }
 
@@ -129,12 +146,7 @@ impl Trial for Reruns<'_> {
             first = first.take().or(shown);
             if answer.is_some() { 0 } else { odds.runs_left() }
         })?;
-        let fails = answer?;
-        if fails {
-            self.watch.smaller(plan, self.runs);
-            self.failed.push((plan.clone(), first.unwrap_or_default()));
-        }
-        Some(fails)
+        Some(self.note(plan, answer?.then(|| first.unwrap_or_default())))
     }
 }
 
@@ -198,7 +210,7 @@ fn violated(run: &Judged) -> Option<&Report> {
 }
 
 /// The run's finding of the violation, with the answer to each call; `None` if it has none.
-fn example(run: &Judged, violation: &Violation) -> Option<Explanation> {
+pub(super) fn example(run: &Judged, violation: &Violation) -> Option<Explanation> {
     let results = &run.results;
     let history = || {
         Some(Vec::from_iter(

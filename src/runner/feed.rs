@@ -1,0 +1,168 @@
+//! Carries out a plan that arrives [step by step](crate::plan::steps).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use faultbench_workloads::Call;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::{Mutex as Turns, mpsc, oneshot};
+use tokio::task::JoinSet;
+
+use super::RunContext;
+use super::faults::{self, Until};
+use super::load::Begun;
+use super::queue::Tally;
+use super::stop::{Stopper, stop_pair};
+use super::worker::Worker;
+use crate::faults::membership;
+use crate::faults::past::Past;
+use crate::plan::PlannedOp;
+use crate::plan::origin::{AssignedClient, swapped};
+use crate::plan::schedule::PlannedFault;
+use crate::plan::steps::{End, Step};
+use crate::topology::node::NodeId;
+
+/// The source of a plan's steps.
+pub trait Feed: Send {
+    /// Resolves when the next step is due, and never after the last. The load begins with the
+    /// first call of this method.
+    fn next(&mut self) -> BoxFuture<'_, Step>;
+}
+
+/// The calls that are due, which the workers of a lane take in turn.
+pub(super) struct Lane {
+    calls: Turns<mpsc::UnboundedReceiver<Call>>,
+    is_too_late: Arc<AtomicBool>,
+}
+
+impl Lane {
+    /// `None` once the load has ended.
+    pub async fn next(&self) -> Option<Call> {
+        let call = self.calls.lock().await.recv().await;
+        call.filter(|_| !self.is_too_late.load(Ordering::Relaxed))
+    }
+}
+
+struct Load {
+    context: Arc<RunContext>,
+    tally: Arc<Tally>,
+    /// The leader when the load began, and the node that the plan takes for it.
+    leader: Option<NodeId>,
+    planned_leader: Option<NodeId>,
+    clients: usize,
+    lanes: BTreeMap<Option<AssignedClient>, mpsc::UnboundedSender<Call>>,
+    is_too_late: Arc<AtomicBool>,
+    past: Arc<Mutex<Past>>,
+    /// The end of each fault that has begun.
+    ends: Vec<Stopper>,
+    begun: Begun,
+}
+
+/// Follows the feed for as long as the task lives. Sends what has begun once the load ends.
+pub(super) async fn follow(
+    mut feed: Box<dyn Feed>,
+    (context, tally): (Arc<RunContext>, Arc<Tally>),
+    leader: Option<NodeId>,
+    ended: oneshot::Sender<Begun>,
+) {
+    let stop = context.stop.clone();
+    let mut load = Load {
+        context,
+        tally,
+        leader,
+        planned_leader: None,
+        clients: 0,
+        lanes: BTreeMap::new(),
+        is_too_late: Arc::default(),
+        past: Arc::default(),
+        ends: Vec::new(),
+        begun: Begun {
+            workers: JoinSet::new(),
+            faults: JoinSet::new(),
+            planned: 0,
+            end: End::default(),
+        },
+    };
+    loop {
+        let step = tokio::select! {
+            biased;
+            () = stop.requested() => Step::End(End::default()),
+            step = feed.next() => step,
+        };
+        match step {
+            Step::Begin { clients, leader } => load.begin(clients, leader),
+            Step::Call(op) => load.call(op),
+            Step::Inject(planned) => load.inject(&planned),
+            Step::Heal(n) => load.ends.get(n).iter().for_each(|end| end.request()),
+            Step::Reseed(_) => {}
+            Step::End(end) => break load.begun.end = end,
+        }
+    }
+    (load.is_too_late).store(!load.begun.end.makes_late_calls, Ordering::Relaxed);
+    drop(load.lanes);
+    let _ = ended.send(load.begun);
+    while !stop.is_requested() {
+        if let Step::Heal(n) = feed.next().await {
+            load.ends.get(n).iter().for_each(|end| end.request());
+        }
+    }
+}
+
+impl Load {
+    fn begin(&mut self, clients: usize, planned_leader: Option<NodeId>) {
+        // A spare node has already left the cluster, so it cannot trade places.
+        let spares = membership::spares(self.context.plan.faults.iter().map(|it| &it.fault));
+        self.planned_leader = planned_leader.filter(|leader| !spares.contains(leader));
+        self.clients = clients;
+    }
+
+    fn actual(&self, node: NodeId) -> NodeId {
+        let leaders = self.leader.zip(self.planned_leader);
+        leaders.map_or(node, |leaders| swapped(leaders, node))
+    }
+
+    fn call(&mut self, op: PlannedOp) {
+        if !self.lanes.contains_key(&op.by) {
+            self.open_lane(op.by);
+        }
+        self.begun.planned += 1;
+        // The lane's workers have gone if the history cannot be written.
+        let _ = self.lanes[&op.by].send(op.call);
+    }
+
+    fn open_lane(&mut self, by: Option<AssignedClient>) {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let lane = Arc::new(Lane {
+            calls: Turns::new(receiver),
+            is_too_late: Arc::clone(&self.is_too_late),
+        });
+        let servers = self.context.topology.servers();
+        let nodes = match by {
+            Some(by) => vec![self.actual(by.node)],
+            None => servers.cycle().take(self.clients).collect(),
+        };
+        for node in nodes {
+            let mut worker = Worker::new(node, &self.context);
+            let (lane, tally) = (Arc::clone(&lane), Arc::clone(&self.tally));
+            self.begun.workers.spawn(async move {
+                worker.work_as_fed(&lane, &tally).await;
+                worker
+            });
+        }
+        self.lanes.insert(by, sender);
+    }
+
+    fn inject(&mut self, planned: &PlannedFault) {
+        let planned = planned.renamed(&|node| Some(self.actual(node)));
+        let planned = planned.expect("every node has a name");
+        let (end, has_ended) = stop_pair();
+        self.ends.push(end);
+        let (context, past) = (Arc::clone(&self.context), Arc::clone(&self.past));
+        self.begun.faults.spawn(async move {
+            let until = Until::Told(has_ended);
+            Vec::from_iter(faults::run_fault(&context, &planned, until, &past).await)
+        });
+    }
+}

@@ -1,0 +1,131 @@
+//! The load phase: the planned calls and faults, side by side.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::faults::{self, FaultRecord};
+use super::queue::{OpQueue, Tally};
+use super::worker::Worker;
+use super::{LoadSoFar, RunContext, RunFacts, feed};
+use crate::plan::steps::End;
+use crate::topology::node::NodeId;
+
+const PROGRESS_EVERY: Duration = Duration::from_millis(200);
+
+/// The tasks of a load in which nothing more begins.
+pub(super) struct Begun {
+    pub workers: JoinSet<Worker>,
+    pub faults: JoinSet<Vec<FaultRecord>>,
+    /// The number of calls in the plan.
+    pub planned: usize,
+    pub end: End,
+}
+
+/// What the later phases need to know about the load.
+pub(super) struct Loaded {
+    /// How far the load got in the workload's sequence of calls, counting those that were left out.
+    pub calls: u64,
+    pub planned: u64,
+    pub watches_files: bool,
+    /// Follows the steps that come after the load, until it is dropped.
+    _feeding: JoinSet<()>,
+}
+
+/// `leader` is known only if the plan comes from a feed.
+pub(super) async fn run(
+    context: &Arc<RunContext>,
+    leader: Option<NodeId>,
+    facts: &mut RunFacts,
+) -> Loaded {
+    let (start, tally, mut feeding) = (Instant::now(), Arc::<Tally>::default(), JoinSet::new());
+    let (ended, has_ended) = oneshot::channel();
+    match context.feed.lock().take() {
+        Some(feed) => {
+            let shared = (Arc::clone(context), Arc::clone(&tally));
+            feeding.spawn(feed::follow(feed, shared, leader, ended));
+        }
+        None => drop(ended.send(begin_all(context, &tally, start))),
+    }
+    let mut holders = JoinSet::new();
+    let calls = async {
+        let mut begun = has_ended.await.expect("following a feed does not panic");
+        while let Some(done) = begun.workers.join_next().await {
+            if let Ok(worker) = done {
+                holders.spawn(worker.keep_lock().boxed());
+            }
+        }
+        begun
+    };
+    let begun = tokio::select! {
+        biased;
+        begun = calls => begun,
+        never = report(context, &tally, start, &mut facts.standstill) => match never {},
+    };
+    // Faults keep their planned duration, even if the workload finishes first.
+    facts.faults = begun.faults.join_all().await.concat();
+    facts.faults.sort_by_key(|record| record.id);
+    facts.ends_failed = context.ends_failed.lock().clone();
+    facts.interrupted = context.stop.is_requested();
+    facts.load = start.elapsed();
+    facts.planned = begun.planned - tally.left_out();
+    facts.issued = tally.issued();
+    let calls = (tally.issued() + tally.left_out()) as u64;
+    Loaded {
+        calls: begun.end.calls.unwrap_or(calls),
+        planned: begun.planned as u64,
+        watches_files: begun.end.watches_files,
+        _feeding: feeding,
+    }
+}
+
+/// Starts a task for each worker and each fault of a plan that is known as a whole.
+fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, start: Instant) -> Begun {
+    let (plan, setting) = (&context.plan, &context.plan.setting);
+    let queue = Arc::new(OpQueue::new(&plan.ops, start, start + setting.time_limit()));
+    // A `JoinSet` aborts its tasks when dropped.
+    let (mut workers, mut faults) = (JoinSet::new(), JoinSet::new());
+    for (lane, node) in queue.workers(setting.concurrency, &context.topology) {
+        let mut worker = Worker::new(node, context);
+        let (queue, tally) = (Arc::clone(&queue), Arc::clone(tally));
+        workers.spawn(async move {
+            worker.work(&queue, lane, &tally).await;
+            worker
+        });
+    }
+    let for_faults = Arc::clone(context);
+    faults.spawn(async move { faults::carry_out(&for_faults, start).await });
+    Begun {
+        workers,
+        faults,
+        planned: plan.ops.len(),
+        end: plan.end(),
+    }
+}
+
+/// Shows the progress, and notes the longest time for which the runner got no CPU.
+async fn report(
+    context: &RunContext,
+    tally: &Tally,
+    start: Instant,
+    standstill: &mut Duration,
+) -> Infallible {
+    let (mut ticks, mut reported) = (tokio::time::interval(PROGRESS_EVERY), start);
+    loop {
+        let due = ticks.tick().await;
+        // A late tick means that the runner stalled. Exclude time spent printing progress.
+        *standstill = due.max(reported).elapsed().max(*standstill);
+        context.progress.load(LoadSoFar {
+            elapsed: start.elapsed(),
+            limit: context.plan.setting.time_limit(),
+            issued: tally.issued(),
+            succeeded: tally.succeeded(),
+        });
+        reported = Instant::now();
+    }
+}
