@@ -78,6 +78,9 @@ edit kernel/seccomp.c 's/syscall_rollback\(.*/PT_REGS_AX(current_pt_regs()) = th
 prepend arch/um/os-Linux/mem.c make_tempfile \
     'return faultbench_syscall(FB_SYS_MEMFD_CREATE, (long)"guest", FB_MFD_CLOEXEC, 0);'
 
+# Debuggers cannot parse this register set as user-mode Linux lays it out, and then refuse the core.
+edit arch/x86/um/ptrace.c '/X86_XSTATE\)?,$/d'
+
 # Host files belong to root in the guest, whoever started it. The host still checks each access.
 edit fs/hostfs/hostfs_kern.c '/i_[ug]id_write/ s/st->[ug]id/0/'
 

@@ -28,6 +28,8 @@ mod keep;
 mod list;
 mod logs;
 #[cfg(can_run)]
+mod look;
+#[cfg(can_run)]
 mod maelstrom;
 mod man;
 mod map_args;
@@ -63,6 +65,8 @@ mod store_dir;
 #[cfg(can_run)]
 mod time;
 mod typed;
+#[cfg(can_run)]
+mod why;
 
 use std::ffi::OsString;
 
@@ -147,6 +151,8 @@ enum Command {
     Logs(logs::LogsArgs),
     #[cfg(can_run)]
     Exec(exec::ExecArgs),
+    #[cfg(can_run)]
+    Why(why::WhyArgs),
     New(new::NewArgs),
     Serve(serve::ServeArgs),
     Index(index::IndexArgs),
@@ -238,6 +244,8 @@ fn dispatch(command: Command) -> CommandResult {
         Command::Logs(args) => logs::main(&args),
         #[cfg(can_run)]
         Command::Exec(args) => exec::main(&args),
+        #[cfg(can_run)]
+        Command::Why(args) => why::main(&args),
         Command::New(args) => new::main(&args),
         Command::Serve(args) => serve::main(&args),
         Command::Index(args) => index::main(&args),

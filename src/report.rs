@@ -31,5 +31,7 @@ pub mod shrinking;
 pub mod shrunk;
 mod style;
 pub mod text;
+#[cfg(can_run)]
+pub mod why;
 
 pub use crate::compat::report::*;

@@ -20,6 +20,8 @@ mod source;
 #[cfg(feature = "run")]
 pub mod spec;
 #[cfg(can_run)]
+pub mod why;
+#[cfg(can_run)]
 pub mod worker;
 
 #[cfg(can_run)]

@@ -5,6 +5,7 @@ mod exchange;
 mod follow;
 pub mod forks;
 pub mod inside;
+pub mod look;
 mod search_path;
 mod start;
 mod steps;
@@ -148,22 +149,30 @@ impl Kernel {
         options: &Options,
         stop: &Stop,
     ) -> Result<(FinishedRun, VirtualRun), String> {
-        let once = |run: &RunDir, forks| {
+        let once = |run: &RunDir, forks: Option<&Forks>| {
             let ran = self.run_guest(&plan, run, (options, forks), stop);
             // Leftover files do no harm.
             let _ = fs::remove_dir_all(exchange::dir(run));
             let ran = ran.map_err(|error| format!("the run in virtual time failed: {error}"))?;
             sha256(&run.history()).map(|history| (ran, history))
         };
-        let (mut ran, history) = once(run, options.forks.as_deref())?;
-        let mut repeatable = None;
+        let ((mut ran, forked), history) = once(run, options.forks.as_deref())?;
+        let (mut repeatable, mut fork_repeats) = (None, None);
         // Do not repeat a run that made no calls: two empty histories would prove nothing.
         if options.twice == Twice::Always && ran.facts.first_op.is_some() && !ran.facts.interrupted
         {
-            // The second run boots, so it also shows whether a fork has changed the first.
-            let (again, second) = once(&second_run(run), None)?;
-            ran.facts.interrupted = again.facts.interrupted;
-            repeatable = (!again.facts.interrupted).then_some(second == history);
+            // One of the two runs is forked. If they differ, one more tells whether that is why.
+            let halfway = (!forked).then(|| Forks::halfway(run.path()));
+            for forks in [halfway.as_deref(), None] {
+                let _ = fs::remove_dir_all(second_run(run).path());
+                let ((again, is_forked), second) = once(&second_run(run), forks)?;
+                ran.facts.interrupted = again.facts.interrupted;
+                repeatable = (!again.facts.interrupted).then_some(second == history);
+                fork_repeats = repeatable.filter(|_| forked || is_forked).or(fork_repeats);
+                if repeatable != Some(false) || !is_forked {
+                    break;
+                }
+            }
             if repeatable != Some(false) {
                 let _ = fs::remove_dir_all(second_run(run).path());
             }
@@ -175,25 +184,29 @@ impl Kernel {
             history,
             preempted: uml::preempted(&log).map(str::to_owned).collect(),
             repeatable,
+            forked,
+            fork_repeats,
         };
         Ok((ran, virtual_run))
     }
 
+    /// Also returns whether the run was forked.
     fn run_guest(
         &self,
         plan: &Plan,
         run: &RunDir,
         (options, forks): (&Options, Option<&Forks>),
         stop: &Stop,
-    ) -> Fallible<FinishedRun> {
+    ) -> Fallible<(FinishedRun, bool)> {
         let start = Start::of(self.path.clone(), self.seed, plan, options)?;
         let (script, progress) = (Script::of(plan), (options.progress)());
         let abandoned = options.abandoned.clone().unwrap_or_else(|| stop_pair().1);
         let guest = forks.and_then(|forks| forks.fork((&start, &script), run, &abandoned));
+        let is_forked = guest.is_some();
         let guest = guest.map_or_else(|| start.boot(run, &script.whole_text()), Ok)?;
-        let mut follower = Follower::new(guest, run, &*progress)?;
+        let mut follower = Follower::new(guest, run)?;
         follower.time_limit = plan.setting.time_limit();
-        let mut ran = match follower.follow(Some(stop), &abandoned)? {
+        let mut ran = match follower.follow(Some(&*progress), Some(stop), &abandoned)? {
             Followed::Finished(ran) => *ran,
             Followed::Failed(output) => return Err(output.into()),
             Followed::Abandoned => return Err("it was abandoned".into()),
@@ -215,7 +228,7 @@ impl Kernel {
                 log.display()
             ));
         }
-        Ok(ran)
+        Ok((ran, is_forked))
     }
 
     /// Warnings that the run may not be repeatable.
@@ -250,7 +263,13 @@ impl Kernel {
                 second.display()
             )
         });
-        other.chain(preempted).chain(differs).collect()
+        let is_forks_fault = (virtual_run.repeatable, virtual_run.fork_repeats);
+        let fork = (is_forks_fault == (Some(true), Some(false))).then(|| {
+            "this run repeats from a boot, but not from a fork, so `why` and `shrink` may be \
+             misled; please report this as a bug of faultbench"
+                .to_owned()
+        });
+        other.chain(preempted).chain(differs).chain(fork).collect()
     }
 }
 

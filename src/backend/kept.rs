@@ -8,7 +8,6 @@ use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
@@ -23,6 +22,7 @@ use super::cluster::Cluster;
 use super::cluster::exec::Exec;
 use crate::faults::testbed::Testbed;
 use crate::host::handover;
+use crate::host::process::exit_code;
 use crate::runner::stop::Stop;
 use crate::text::names;
 use crate::verdict::run_dir::{RunDir, cannot_write};
@@ -155,8 +155,7 @@ impl Kept {
         // The client sends nothing more, so the connection becomes readable only by its end.
         while !stop.is_requested() && !is_readable(stream.as_fd()) {
             if let Some(status) = process.try_exit_status().map_err(io::Error::other)? {
-                let of_signal = 128 + status.signal().unwrap_or(0);
-                return Ok(Reply::Exited(status.code().unwrap_or(of_signal)));
+                return Ok(Reply::Exited(exit_code(status)));
             }
         }
         Ok(Reply::Stopped)

@@ -141,6 +141,9 @@ pub(super) fn record(
     if let Some(keeper) = &options.keeper {
         keeper.keep(&cluster, dir);
     }
+    if let Some(guest) = options.in_guest {
+        guest.expose(&cluster, &runtime)?;
+    }
     let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);
     runtime.shutdown_background();
     Ok(FinishedRun {

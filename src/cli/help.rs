@@ -8,7 +8,7 @@ const COMMANDS: [(&str, &str); 6] = [
     ("Test a system", "run probe campaign compare sim maelstrom"),
     (
         "Follow up on a run",
-        "logs exec replay shrink fixture serve index explain",
+        "logs exec replay shrink why fixture serve index explain",
     ),
     ("Gate a change in CI", "gate"),
     ("Check recorded histories", "check convert"),
@@ -17,7 +17,7 @@ const COMMANDS: [(&str, &str); 6] = [
 ];
 
 /// The headings for the options of the commands that run plans.
-const OPTIONS: [(&str, &str); 7] = [
+const OPTIONS: [(&str, &str); 8] = [
     (
         "Workload",
         "workload concurrency rate op-timeout plan key-count max-txn-length max-writes-per-key",
@@ -41,6 +41,10 @@ const OPTIONS: [(&str, &str); 7] = [
     (
         "Where to run",
         "virtual kernel-seed real-time fabric on print workers cpus memory image ids",
+    ),
+    (
+        "Look inside a virtual run",
+        "at exec shell signal core outside",
     ),
     (
         "Output",

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, value_parser};
 
 use super::keep::KeepOption;
+use super::look::LookOptions;
 use super::options::VirtualOptions;
 use super::runs::{Runs, Shown, Until};
 use super::series::OutputOptions;
@@ -26,9 +27,10 @@ Examples:
   faultbench replay store/latest
   faultbench replay store/raft-bank/20260101T120000Z-7 --runs 10
   faultbench replay store/latest --virtual --kernel-seed 3
-  faultbench replay plan.json")]
+  faultbench replay plan.json
+  faultbench replay latest --at 12.3s --exec 'n2: ls -l' --signal n2:QUIT")]
 pub struct ReplayArgs {
-    /// A run directory, or a plan file
+    /// A run's directory, `latest`, or a plan file
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
@@ -45,17 +47,26 @@ pub struct ReplayArgs {
 
     #[command(flatten)]
     keep: KeepOption,
+
+    #[command(flatten)]
+    look: LookOptions,
 }
 
 pub fn main(args: ReplayArgs) -> CommandResult {
     let mut options = args.output.options(progress::for_stderr);
     options.keeper = args.keep.keeper();
-    let path = if args.run.is_dir() { RunDir::open(&args.run).plan() } else { args.run };
+    let named = RunDir::named(&args.run, &args.output.series.store);
+    let run = Some(named).filter(|run| !args.run.is_file() && run.path().is_dir());
+    let path = run.as_ref().map_or(args.run, RunDir::plan);
     let backend = RunSpec {
         virtual_time: args.virtual_time.asked(),
         ..RunSpec::default()
     };
     let plan = backend.moved(Plan::load(&path).map_err(Failure::usage)?);
+    let original = run.filter(|_| backend.virtual_time.is_none());
+    if let Some(looked) = args.look.carry_out(&plan, original.as_ref(), &options) {
+        return looked;
+    }
     let job = |plan: Plan| Job::drawn(RunId::of_seed(plan.setting.seed), |_| Ok(plan));
     let runs = Runs {
         like: plan.clone(),

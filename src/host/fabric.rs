@@ -281,8 +281,8 @@ impl Fabric {
     }
 
     /// The link's packet totals since the fabric was built. The difference between two readings
-    /// shows whether a fault had an effect. The kernel fabric, and any fabric in virtual time, updates
-    /// the totals only while the link has conditions.
+    /// shows whether a fault had an effect. The kernel fabric, and any fabric in virtual time,
+    /// updates the totals only while the link has conditions.
     pub fn counters(&self, link: Link) -> LinkCounters {
         self.counters_between(Port::Node(link.from), Port::Node(link.to))
     }

@@ -94,6 +94,12 @@ pub struct Clocked {
     pub processes: usize,
 }
 
+/// The code with which a shell would report this end: a signal is 128 plus its number.
+pub fn exit_code(status: ExitStatus) -> i32 {
+    let of_signal = || 128 + std::os::unix::process::ExitStatusExt::signal(&status).unwrap_or(0);
+    status.code().unwrap_or_else(of_signal)
+}
+
 impl Process {
     /// The process id, which is also the process group id and the session id.
     pub fn pid(&self) -> i32 {

@@ -9,6 +9,7 @@ use std::thread;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::pty::{Winsize, openpty};
 use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
+use terminal_size::{Height, Width, terminal_size};
 
 /// How often to look whether the user has resized the terminal.
 const RESIZE_POLL_MS: u8 = 100;
@@ -16,40 +17,59 @@ const RESIZE_POLL_MS: u8 = 100;
 /// The controlling end of the pseudo-terminal.
 pub struct Relay {
     master: File,
-    /// The settings of the user's terminal.
-    settings: Termios,
 }
 
-/// Restores the settings of the user's terminal.
-struct Restore(Termios);
+/// Makes the user's terminal pass on each key as it is, until this is dropped.
+pub struct RawMode(Termios);
 
-impl Drop for Restore {
+impl RawMode {
+    /// `None` unless both stdin and stdout are a terminal.
+    pub fn begin() -> io::Result<Option<RawMode>> {
+        if !is_interactive() {
+            return Ok(None);
+        }
+        let settings = tcgetattr(io::stdin())?;
+        let mut raw = settings.clone();
+        cfmakeraw(&mut raw);
+        tcsetattr(io::stdin(), SetArg::TCSADRAIN, &raw)?;
+        Ok(Some(RawMode(settings)))
+    }
+}
+
+impl Drop for RawMode {
     fn drop(&mut self) {
         // This fails only if the terminal is gone.
         let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, &self.0);
     }
 }
 
+fn is_interactive() -> bool {
+    io::stdin().is_terminal() && io::stdout().is_terminal()
+}
+
+/// The rows and columns of the user's terminal; `None` unless both stdin and stdout are one.
+pub fn size() -> Option<(u16, u16)> {
+    let (Width(columns), Height(rows)) = terminal_size().unwrap_or((Width(80), Height(24)));
+    is_interactive().then_some((rows, columns))
+}
+
 impl Relay {
     /// Returns the end for the command too. `None` unless both stdin and stdout are a terminal.
     pub fn open() -> io::Result<Option<(Relay, OwnedFd)>> {
-        if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+        if !is_interactive() {
             return Ok(None);
         }
         let settings = tcgetattr(io::stdin())?;
         let pair = openpty(None, &settings)?;
         let master = pair.master.into();
-        let relay = Relay { master, settings };
+        let relay = Relay { master };
         relay.copy_size();
         Ok(Some((relay, pair.slave)))
     }
 
     /// Copies in both directions until every process has closed the other end.
     pub fn run(mut self) -> io::Result<()> {
-        let mut raw = self.settings.clone();
-        cfmakeraw(&mut raw);
-        let _restore = Restore(self.settings.clone());
-        tcsetattr(io::stdin(), SetArg::TCSADRAIN, &raw)?;
+        let _raw = RawMode::begin()?;
         let mut input = self.master.try_clone()?;
         // The thread waits for a key until the process exits.
         thread::Builder::new().spawn(move || copy(io::stdin(), &mut input))?;

@@ -94,7 +94,8 @@ impl Plan {
             clients: setting.concurrency,
             leader: setting.origin.as_ref().and_then(|origin| origin.leader),
         };
-        // The sort is stable, so steps with the same time stay in the order in which they are added.
+        // The sort is stable, so steps with the same time stay in the order in which they are
+        // added.
         let mut steps = vec![(0, begin)];
         let reseeds = setting.virtual_time.iter().flat_map(|it| &it.reseeds);
         steps.extend(reseeds.map(|it| (us(it.at_ms), Step::Reseed(it.seed))));

@@ -225,7 +225,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
                 (words::findings(picture, report, story.explanations))
             }
             // `fill_section` fills these later.
-            @for id in ["smallest", "smallest-messages", "messages"] { section id=(id) {} }
+            @for id in ["why", "smallest", "smallest-messages", "messages"] { section id=(id) {} }
             section id="picture" aria-label="Timeline of the history" {
                 (PreEscaped(include_str!("html/tools.html")))
                 (words::notes("window", &left_out(picture, window)))

@@ -7,13 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use faultbench_workloads::Call;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{Mutex as Turns, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::RunContext;
-use super::faults::{self, Until};
-use super::load::Begun;
-use super::queue::Tally;
+use super::faults::{self, FaultRecord, Until};
+use super::queue::{DueCalls, Tally};
 use super::stop::{Stopper, stop_pair};
 use super::worker::Worker;
 use crate::faults::membership;
@@ -31,18 +30,13 @@ pub trait Feed: Send {
     fn next(&mut self) -> BoxFuture<'_, Step>;
 }
 
-/// The calls that are due, which the workers of a lane take in turn.
-pub(super) struct Lane {
-    calls: Turns<mpsc::UnboundedReceiver<Call>>,
-    is_too_late: Arc<AtomicBool>,
-}
-
-impl Lane {
-    /// `None` once the load has ended.
-    pub async fn next(&self) -> Option<Call> {
-        let call = self.calls.lock().await.recv().await;
-        call.filter(|_| !self.is_too_late.load(Ordering::Relaxed))
-    }
+/// The tasks of a load in which nothing more begins.
+pub(super) struct Begun {
+    pub workers: JoinSet<Worker>,
+    pub faults: JoinSet<Vec<FaultRecord>>,
+    /// The number of calls in the plan.
+    pub planned: usize,
+    pub end: End,
 }
 
 struct Load {
@@ -134,8 +128,8 @@ impl Load {
 
     fn open_lane(&mut self, by: Option<AssignedClient>) {
         let (sender, receiver) = mpsc::unbounded_channel();
-        let lane = Arc::new(Lane {
-            calls: Turns::new(receiver),
+        let lane = Arc::new(DueCalls {
+            calls: receiver.into(),
             is_too_late: Arc::clone(&self.is_too_late),
         });
         let servers = self.context.topology.servers();

@@ -9,23 +9,13 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::faults::{self, FaultRecord};
+use super::feed::{self, Begun};
 use super::queue::{OpQueue, Tally};
 use super::worker::Worker;
-use super::{LoadSoFar, RunContext, RunFacts, feed};
-use crate::plan::steps::End;
+use super::{LoadSoFar, RunContext, RunFacts, faults};
 use crate::topology::node::NodeId;
 
 const PROGRESS_EVERY: Duration = Duration::from_millis(200);
-
-/// The tasks of a load in which nothing more begins.
-pub(super) struct Begun {
-    pub workers: JoinSet<Worker>,
-    pub faults: JoinSet<Vec<FaultRecord>>,
-    /// The number of calls in the plan.
-    pub planned: usize,
-    pub end: End,
-}
 
 /// What the later phases need to know about the load.
 pub(super) struct Loaded {

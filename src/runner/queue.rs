@@ -1,8 +1,12 @@
 //! Distributes the planned calls to workers.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use faultbench_workloads::Call;
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::Instant;
 
 use crate::plan::PlannedOp;
@@ -107,10 +111,22 @@ impl Tally {
     }
 }
 
+/// A lane of a plan that arrives [step by step](super::feed). Its workers take the calls in turn.
+pub struct DueCalls {
+    pub calls: Mutex<UnboundedReceiver<Call>>,
+    pub is_too_late: Arc<AtomicBool>,
+}
+
+impl DueCalls {
+    /// `None` once the load has ended.
+    pub async fn next(&self) -> Option<Call> {
+        let call = self.calls.lock().await.recv().await;
+        call.filter(|_| !self.is_too_late.load(Ordering::Relaxed))
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use faultbench_workloads::Call;
-
     use super::*;
 
     #[test]

@@ -15,8 +15,7 @@ use tokio::time::Instant;
 
 use super::RunContext;
 use super::client::{Client, Silence, numbered};
-use super::feed::Lane;
-use super::queue::{OpQueue, Tally};
+use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
 use crate::topology::node::NodeId;
 use stuck_client::Failing;
@@ -349,7 +348,7 @@ impl Worker {
     }
 
     /// Makes the calls of a lane as they arrive, until the load ends.
-    pub(super) async fn work_as_fed(&mut self, lane: &Lane, tally: &Tally) {
+    pub(super) async fn work_as_fed(&mut self, lane: &DueCalls, tally: &Tally) {
         while let Some(call) = self.wait_for(lane.next()).await
             && !self.must_stop()
         {

@@ -94,6 +94,12 @@ pub struct VirtualRun {
     pub preempted: BTreeSet<String>,
     /// Whether a second run gave the same history; `None` without `--twice`.
     pub repeatable: Option<bool>,
+    /// Whether the run began as a copy of another guest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forked: bool,
+    /// With `--twice`, whether a forked run gave the history of one that booted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork_repeats: Option<bool>,
 }
 
 impl fmt::Display for VirtualRun {

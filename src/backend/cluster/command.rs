@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::slice;
@@ -17,7 +16,7 @@ use super::clocks::Clocks;
 use super::{Cluster, log};
 use crate::host::container::Inside;
 use crate::host::fabric::Fabric;
-use crate::host::process::{Process, Spawn, User};
+use crate::host::process::{Process, Spawn, User, exit_code};
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
@@ -134,11 +133,8 @@ impl NodeTask {
             text.map_err(|error| format!("left unusable output in {}: {error}", file.display()))
         });
         let status = status.map_err(|failed| format!("could not run: {}", failed.why))?;
-        // Shells report a signal as 128 plus its number.
-        let code =
-            status.and_then(|status| status.code().or(status.signal().map(|signal| 128 + signal)));
         Ok(Output {
-            status: code.unwrap_or(Output::KILLED),
+            status: status.map_or(Output::KILLED, exit_code),
             stdout: stdout?,
             stderr: stderr?,
         })

@@ -45,8 +45,8 @@ pub struct Job {
     pub capture_mode: crate::host::fabric::CaptureMode,
 }
 
-/// How a run is observed. The guest gets this as a message of a fixed size, because even the size of
-/// a file can change its history.
+/// How a run is observed. The guest gets this as a message of a fixed size, because even the size
+/// of a file can change its history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Watch {
     /// When to stop the plan and [look](super::look) at the nodes, on the history's clock.

@@ -13,7 +13,7 @@ use crate::backend::outcome::FinishedRun;
 use crate::host::uml::init::SHARED;
 use crate::host::uml::{Guest, Heard};
 use crate::runner::stop::Stop;
-use crate::runner::{LoadSoFar, Progress};
+use crate::runner::{LoadSoFar, Progress, Silent};
 use crate::verdict::run_dir::RunDir;
 
 /// The limit in place of [`STALL_MAX`] after an interrupt, which a stalled guest cannot notice.
@@ -27,7 +27,6 @@ pub struct Follower<'a> {
     /// The plan's time limit, which the guest does not know.
     pub time_limit: Duration,
     run: &'a RunDir,
-    progress: &'a dyn Progress,
     events: BufReader<File>,
     line: Vec<u8>,
     finished: Option<Box<FinishedRun>>,
@@ -44,20 +43,24 @@ pub enum Followed {
 }
 
 impl<'a> Follower<'a> {
-    pub fn new(guest: Guest, run: &'a RunDir, progress: &'a dyn Progress) -> Fallible<Self> {
+    pub fn new(guest: Guest, run: &'a RunDir) -> Fallible<Self> {
         Ok(Follower {
             events: BufReader::new(File::open(exchange::dir(run).join(EVENTS))?),
             guest,
             time_limit: Duration::ZERO,
             run,
-            progress,
             line: Vec::new(),
             finished: None,
         })
     }
 
     /// Follows until there is something to return. `stop` ends the load early.
-    pub fn follow(&mut self, stop: Option<&Stop>, abandoned: &Stop) -> Fallible<Followed> {
+    pub fn follow(
+        &mut self,
+        progress: Option<&dyn Progress>,
+        stop: Option<&Stop>,
+        abandoned: &Stop,
+    ) -> Fallible<Followed> {
         let (mut stalled, mut is_stopping) = (Duration::ZERO, false);
         let must_stop = || stop.is_some_and(Stop::is_requested);
         while stalled < if is_stopping { STALL_WHEN_STOPPING_MAX } else { STALL_MAX } {
@@ -65,7 +68,7 @@ impl<'a> Follower<'a> {
             let heard = self.guest.listen(POLL_EVERY)?;
             // This process may have been suspended, and the guest with it.
             stalled += since.elapsed().min(POLL_EVERY);
-            if self.relay()? {
+            if self.relay(progress.unwrap_or(&Silent))? {
                 stalled = Duration::ZERO;
             }
             match (heard, self.finished.as_mut()) {
@@ -93,10 +96,10 @@ impl<'a> Follower<'a> {
     }
 
     /// Passes on the new events. Returns whether the guest's clock has advanced.
-    fn relay(&mut self) -> Fallible<bool> {
+    fn relay(&mut self, progress: &dyn Progress) -> Fallible<bool> {
         // Events contain guest paths. Replace those with host paths, escaped for JSON.
         let quoted = serde_json::to_string(&self.run.path().to_string_lossy())?;
-        let (host_path, progress) = (&quoted[1..quoted.len() - 1], self.progress);
+        let host_path = &quoted[1..quoted.len() - 1];
         let (limit, mut has_advanced) = (self.time_limit, false);
         while self.events.read_until(b'\n', &mut self.line)? > 0 && self.line.ends_with(b"\n") {
             let event = String::from_utf8(mem::take(&mut self.line))?.replace(SHARED, host_path);

@@ -5,20 +5,19 @@
 use std::collections::VecDeque;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use super::Fallible;
-use super::exchange;
+use super::exchange::{self, KERNEL_LOG};
 use super::follow::{Followed, Follower};
 use super::start::Start;
 use super::steps::Script;
+use super::{Fallible, text};
 use crate::host::machine;
 use crate::host::uml::{Guest, STEPS};
-use crate::runner::Silent;
 use crate::runner::stop::Stop;
 use crate::verdict::run_dir::RunDir;
 
@@ -41,6 +40,7 @@ struct Known {
     /// The last one was used last.
     checkpoints: Vec<Arc<Checkpoint>>,
     recent: VecDeque<(Start, Script)>,
+    is_halving: bool,
 }
 
 struct Checkpoint {
@@ -61,6 +61,13 @@ impl Forks {
     pub fn in_dir(dir: &Path) -> Arc<Forks> {
         let (dir, known) = (dir.to_owned(), Mutex::default());
         Arc::new(Forks { dir, known })
+    }
+
+    /// Forks each run halfway through its steps, which tests the fork and saves nothing.
+    pub(super) fn halfway(dir: &Path) -> Arc<Forks> {
+        let forks = Forks::in_dir(dir);
+        forks.known.lock().is_halving = true;
+        forks
     }
 
     /// Starts a run as a copy. Returns `None`, and leaves `run` as it was, if it has to boot.
@@ -87,7 +94,7 @@ impl Known {
     fn best(&mut self, start: &Start, script: &Script) -> Option<Arc<Checkpoint>> {
         let alike = self.recent.iter().filter(|(other, _)| other == start);
         let shared = alike.map(|(_, other)| script.shared_with(other)).max();
-        let shared = shared.unwrap_or(0);
+        let shared = shared.unwrap_or(if self.is_halving { script.steps() / 2 } else { 0 });
         self.recent.truncate(RECENT_MAX - 1);
         self.recent.push_front((start.clone(), script.clone()));
         let fits = |it: &Checkpoint| {
@@ -98,7 +105,7 @@ impl Known {
         fitting.sort_by_key(|it| std::cmp::Reverse(it.script.steps()));
         let best = fitting.first().cloned();
         let steps = match best.as_ref().map(|it| it.script.steps()) {
-            None => Some(0),
+            None => Some(if self.is_halving { shared } else { 0 }),
             Some(has) => {
                 let time = script
                     .time_after(shared)
@@ -135,7 +142,14 @@ impl Checkpoint {
         let fork = || -> Fallible<Guest> {
             from.copy(to.path())?;
             fs::write(exchange.join(STEPS), steps)?;
-            Ok(Guest::fork(&stopped.guest, &exchange)?)
+            let log = || {
+                text(&to.path().join(KERNEL_LOG))
+                    .lines()
+                    .last()
+                    .map(str::to_owned)
+            };
+            let failed = |error| format!("{error} ({})", log().unwrap_or_default());
+            Ok(Guest::fork(&stopped.guest, &exchange).map_err(failed)?)
         };
         let guest = warned(fork());
         if guest.is_none() {
@@ -157,8 +171,8 @@ impl Checkpoint {
         let from = self.from.lock().take();
         let guest = from.and_then(|from| from.copy(parent, &run, &steps, abandoned));
         let guest = guest.map_or_else(|| self.start.boot(&run, &steps), Ok)?;
-        let mut follower = Follower::new(guest, &run, &Silent)?;
-        Ok(match follower.follow(None, abandoned)? {
+        let mut follower = Follower::new(guest, &run)?;
+        Ok(match follower.follow(None, None, abandoned)? {
             Followed::Stopped => Some(Stopped {
                 guest: Mutex::new(follower.guest),
                 dir,
@@ -168,7 +182,11 @@ impl Checkpoint {
     }
 }
 
+/// Only the first failure is reported, because the others probably have the same cause.
 fn warned<T>(result: Fallible<T>) -> Option<T> {
-    let warn = |error: &_| errln!("faultbench: cannot fork a guest, so this run boots: {error}");
+    static WARNED: Once = Once::new();
+    let warn = |error: &_| {
+        WARNED.call_once(|| errln!("faultbench: cannot fork a guest, so runs are slower: {error}"));
+    };
     result.inspect_err(warn).ok()
 }

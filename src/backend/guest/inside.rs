@@ -5,14 +5,18 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use tokio::runtime::Runtime;
 
 use super::exchange::{self, EVENTS, Event, JOB, Job, PLAN, STDERR, STOP, ToHost, Watch};
+use super::look::agent;
 use super::steps::Following;
+use crate::backend::cluster::Cluster;
 use crate::backend::{Options, local};
 use crate::host::image::Store;
 use crate::host::sandbox;
@@ -27,6 +31,9 @@ use crate::verdict::run_dir::RunDir;
 
 const HEARTBEAT_EVERY: Duration = Duration::from_millis(100);
 
+/// The zero of the history's clock.
+static ZERO: OnceLock<Instant> = OnceLock::new();
+
 /// What a run does differently in the guest.
 #[derive(Clone, Copy)]
 pub struct InGuest {
@@ -36,7 +43,16 @@ pub struct InGuest {
 impl InGuest {
     /// Each flush costs the host traps, and virtual time passes faster than a reader could tell.
     pub fn recorder(self, path: &Path) -> io::Result<Recorder> {
-        Recorder::flushing_every(HEARTBEAT_EVERY, path)
+        let recorder = Recorder::flushing_every(HEARTBEAT_EVERY, path)?;
+        ZERO.get_or_init(|| recorder.zero().into_std());
+        Ok(recorder)
+    }
+
+    /// Lets the host [look](super::look) at the cluster.
+    pub fn expose(self, cluster: &Arc<Cluster>, runtime: &Runtime) -> Result<(), String> {
+        let (cluster, runtime) = (Arc::downgrade(cluster), runtime.handle().clone());
+        let started = agent::start(self.look_at, || *ZERO.wait(), cluster, runtime);
+        started.map_err(|error| format!("cannot start a thread: {error}"))
     }
 
     /// The load of the plan.

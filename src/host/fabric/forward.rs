@@ -293,7 +293,8 @@ impl Switch {
         let Some(shortcuts) = self.control.shortcuts.filter(|_| self.capture.is_none()) else {
             return;
         };
-        // The lock keeps out changes, and the version tells whether the lanes have all earlier ones.
+        // The lock keeps out changes, and the version tells whether the lanes have all earlier
+        // ones.
         let _impositions = self.control.impositions();
         if self.control.version() == self.version {
             let healthy = (0..self.lanes.len()).filter(|link| self.lanes[*link].is_none());

@@ -101,7 +101,8 @@ impl Guest {
     }
 
     /// Copies a guest that has [stopped](Heard::Stopped). The parent of `exchange` must be a copy
-    /// of the guest's directory, with more steps. The copy needs nothing of the original afterwards.
+    /// of the guest's directory, with more steps. The copy needs nothing of the original
+    /// afterwards.
     pub fn fork(original: &Mutex<Guest>, exchange: &Path) -> io::Result<Guest> {
         let ((core, claim), (control, theirs)) = (claim_core()?, socket_pair()?);
         let directory = std::path::absolute(exchange)?;
@@ -214,7 +215,7 @@ fn spawn_from_lasting_thread(command: Command) -> io::Result<Pid> {
         *orders = Some(sender);
     }
     let (answer, answered) = mpsc::channel();
-    let _ = orders.as_ref().map(|it| it.send((command, answer)));
+    let _ = orders.as_ref().map(|it| it.send((command, answer)).is_ok());
     let pid = answered.recv().map_err(io::Error::other)??;
     Ok(Pid::from_raw(pid as i32))
 }

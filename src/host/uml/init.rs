@@ -11,6 +11,8 @@ use nix::unistd::{chroot, sethostname};
 
 /// The guest's mount point for the only writable host directory.
 pub const SHARED: &str = "/run/faultbench";
+/// Where core dumps go. Their names end in `.core`.
+pub const CORE_DUMPS: &str = "/dev/shm";
 
 const HOSTFS_MAGIC: u64 = 0x00c0_ffee;
 const OPEN_FILES_MAX: u64 = 16_384;
@@ -49,6 +51,10 @@ pub fn set_up() -> io::Result<()> {
     // The host resolves this path anew for each file, so a fork gets a directory of its own.
     let shared = Path::new("/proc/self/cwd/..");
     mount_new("hostfs", Path::new(SHARED), Some(shared))?;
+    let pattern = format!("{CORE_DUMPS}/%e-%P.core");
+    fs::write("/proc/sys/kernel/core_pattern", pattern)?;
+    // Nodes that have changed their user can be dumped too.
+    fs::write("/proc/sys/fs/suid_dumpable", "2")?;
     setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES_MAX, OPEN_FILES_MAX)?;
     Ok(sethostname("localhost")?)
 }

@@ -23,6 +23,9 @@ const SIZES: [usize; 3] = [1, 3, 5];
 /// In virtual time, runs with the same kernel seed can be forked from one start of the cluster.
 const RUNS_PER_KERNEL_SEED: usize = 50;
 
+/// Computing takes no virtual time, so no load saturates a store there. More calls only cost more.
+const VIRTUAL_RATE_PER_S_MAX: u32 = 200;
+
 const USUAL_RATE_PER_S: u32 = 60;
 
 pub struct Space {
@@ -161,7 +164,12 @@ impl Space {
 
     pub fn rate(&self, load: Load) -> u32 {
         let given = self.matrix.rate_per_s.or(self.given.rate);
-        given.unwrap_or(self.pace(load, 1).0)
+        let most = if self.given.virtual_time.is_some() {
+            VIRTUAL_RATE_PER_S_MAX
+        } else {
+            u32::MAX
+        };
+        given.unwrap_or(self.pace(load, 1).0.min(most))
     }
 
     /// The calls per second and the number of clients.

@@ -1,7 +1,7 @@
 //! Uses all cores for a search in which each candidate needs only one run.
 //!
-//! Most candidates pass. The search is therefore asked what it would try next if they did, and those
-//! plans run side by side until one fails. The result is that of trying them one by one.
+//! Most candidates pass. The search is therefore asked what it would try next if they did, and
+//! those plans run side by side until one fails. The result is that of trying them one by one.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;

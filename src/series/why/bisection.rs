@@ -95,14 +95,18 @@ impl Bisection {
             let parts = [2, 1, 3].map(|quarters| from + (to - from) * quarters / 4);
             load_end.into_iter().chain(parts).collect()
         };
-        let halving = halving.into_iter().find_map(|at| until_failed(at, SUGGESTING));
+        let halving = halving
+            .into_iter()
+            .find_map(|at| until_failed(at, SUGGESTING));
         let thin = self.outcomes.iter().rfind(|it| it.1.runs() < PLOTTED);
         let plotting = thin.map(|(at_ms, seen)| Probe {
             at_ms: *at_ms,
             runs: PLOTTED - seen.runs(),
             ends_at_a_pass: false,
         });
-        halving.or_else(|| until_failed(to, CONFIRMING)).or(plotting)
+        halving
+            .or_else(|| until_failed(to, CONFIRMING))
+            .or(plotting)
     }
 }
 
@@ -155,6 +159,9 @@ mod tests {
     #[test]
     fn branches_without_a_verdict_narrow_nothing() {
         let (found, _) = search(|_, _| None);
-        assert_eq!((found.interval(), found.is_precise()), ((None, 70_000), false));
+        assert_eq!(
+            (found.interval(), found.is_precise()),
+            ((None, 70_000), false)
+        );
     }
 }

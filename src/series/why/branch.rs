@@ -13,12 +13,31 @@ const CALM_EVERY: u64 = 3;
 /// The longest time by which a later fault is put off.
 const DELAY_MS_MAX: u64 = 500;
 
+/// Ends the load at `end_ms`, if it lasts longer. The steps before that time stay as they are.
+pub fn until(plan: &Plan, end_ms: u64) -> Plan {
+    let mut plan = plan.clone();
+    let is_growing = plan.faults.iter().any(|it| it.fault.family() == GROW.name);
+    if end_ms < plan.setting.time_limit_ms && !is_growing {
+        plan.setting.time_limit_ms = end_ms;
+        plan.ops.retain(|op| op.at_us < end_ms * 1000);
+        plan.faults
+            .retain(|it| it.start_ms < end_ms || it.is_at_start_up());
+        plan.faults
+            .iter_mut()
+            .for_each(|it| it.end_ms = it.end_ms.min(end_ms));
+    }
+    plan
+}
+
 /// Branch `number` at `at_ms` of the load. It has a new kernel seed from then on. The faults in
 /// place end sooner, and each later one is left out or put off. The calls stay, because they are
 /// what shows a failure.
 pub fn branch(plan: &Plan, at_ms: u64, number: u64) -> Plan {
     let rng = &mut Seed(at_ms).stream("branch", number);
-    let (is_calm, limit_ms) = (number.is_multiple_of(CALM_EVERY), plan.setting.time_limit_ms);
+    let (is_calm, limit_ms) = (
+        number.is_multiple_of(CALM_EVERY),
+        plan.setting.time_limit_ms,
+    );
     let mut plan = plan.clone();
     plan.faults.retain_mut(|planned: &mut PlannedFault| {
         // Without a `grow` fault, its node would be a member from the start.
@@ -56,9 +75,13 @@ mod tests {
             let past = |plan: &Plan| {
                 Vec::from_iter(plan.steps().into_iter().filter(|it| it.0 < at_ms * 1000))
             };
-            let branches = [0, 1, 2, 3].map(|number| branch(&plan, at_ms, number));
+            let branches =
+                [0, 1, 2, 3].map(|number| branch(&until(&plan, at_ms + 1), at_ms, number));
             for (number, branch) in branches.iter().enumerate() {
-                assert_eq!((branch.opening(), past(branch)), (plan.opening(), past(&plan)));
+                assert_eq!(
+                    (branch.opening(), past(branch)),
+                    (plan.opening(), past(&plan))
+                );
                 assert!(!branches[..number].contains(branch));
             }
             assert!(branches[0].faults.iter().all(|it| it.end_ms <= at_ms));

@@ -188,7 +188,7 @@ fn is_stack_frame(text: &str) -> bool {
 }
 
 /// Leaves out a line's own timestamp. A JSON line becomes its level, its message and its fields.
-fn in_short(text: &str) -> String {
+pub fn in_short(text: &str) -> String {
     let Ok(Json::Object(mut fields)) = serde_json::from_str(text) else {
         let is_time = |word: &&str| {
             word.contains(|c: char| c.is_ascii_digit())
