@@ -38,7 +38,7 @@ check_tests() {
     install_test_tools haproxy mariadb-server nats-server openssl postgresql python3-psycopg2 \
         python3-redis zookeeper
     kernel/build.sh --download
-    export FAULTBENCH_FULL_MATRIX=1
+    export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run
 }
 

@@ -40,6 +40,8 @@ def problem(target, faults, seed):
     for fault in results["faults"]:
         if fault["evidence"]["state"] == "skipped":
             return f"{fault['family']} was skipped: {fault['evidence']['reason']}"
+    if results["virtual_time"]["repeatable"] and not results["virtual_time"].get("fork_repeats"):
+        return "the fork differs or failed"
     reasons = {True: None, False: "the histories differ", None: results["sentence"]}
     return reasons[results["virtual_time"]["repeatable"]]
 

@@ -1,4 +1,4 @@
-//! Runs the commands in the README, the tutorial, `textbook-claims.md` and `web-stack.md`.
+//! Runs the commands in the README and in the guide's walk-throughs.
 //!
 //! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
 //! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
@@ -19,10 +19,12 @@ const README: &str = include_str!("../../README.md");
 const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
 const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
 const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
+const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
 
 pub const TESTS: &[Test] = tests![
     tutorial,
     web_stack,
+    debugging,
     readme => run(&Lab::new()?, steps(README)),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
@@ -88,6 +90,19 @@ fn web_stack() -> Outcome {
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
     run(&lab, steps(WEB_STACK))
+}
+
+/// Takes a minute, so only the nightly checks run it.
+fn debugging() -> Outcome {
+    if std::env::var_os("FAULTBENCH_FULL_MATRIX").is_none() {
+        return skip("it takes a minute; set FAULTBENCH_FULL_MATRIX=1");
+    }
+    let lab = crate::virtual_time::with_kernel(&["etcd", "etcdctl"])?;
+    let version = Command::new("etcd").arg("--version").output().unwrap();
+    if !String::from_utf8_lossy(&version.stdout).contains("Version: 3.4.23") {
+        return skip("the page is about a bug of etcd 3.4.23");
+    }
+    run(&lab, steps(DEBUGGING))
 }
 
 /// Gives every run a seed, and ends a search early if it already has a result.

@@ -1,5 +1,8 @@
 //! Runs in virtual time. These tests are ignored if there is no kernel; see `kernel/build.sh`.
 
+mod causes;
+mod edits;
+
 use std::fs;
 
 use crate::lab::{Ended, Lab};
@@ -12,9 +15,13 @@ pub const TESTS: &[Test] = tests![
     an_endless_loop_is_interrupted_and_reported,
     redis_runs_with_a_fake_clock_and_any_path,
     impossible_requests_are_refused,
+    a_campaign_forks_runs_that_repeat_from_a_boot,
+    edits_keep_the_history_before_them => edits::edits_keep_the_history_before_them(),
+    why_finds_the_moment_of_a_planted_bug => causes::why_finds_the_moment_of_a_planted_bug(),
+    a_replay_stops_at_any_moment_for_a_look => causes::a_replay_stops_at_any_moment_for_a_look(),
 ];
 
-fn with_kernel(programs: &[&str]) -> Result<Lab, Skipped> {
+pub fn with_kernel(programs: &[&str]) -> Result<Lab, Skipped> {
     faultbench::execute::virtual_time::kernel().or_else(skip)?;
     lab(programs)
 }
@@ -47,10 +54,11 @@ command = ['sh', '-c', 'exec redis-server --protected-mode no']\nready.tcp = '{i
 fn a_violation_of_etcd_repeats_exactly() -> Outcome {
     let lab = with_kernel(&["etcd"])?;
     let history = |store: &str| fs::read(lab.path(store).join("latest/history.jsonl")).unwrap();
-    let options = "--virtual -t etcd -w register --reads serializable --rate 30 -c 12 --time-limit 6s --seed 1";
+    let options = "--virtual -t etcd -w register --reads serializable --rate 30 -c 12 --time-limit 6s --seed 1 --twice";
     let schedule = "--schedule=partition:n1 at 1s for 5s; clock:jump=5s:n2 at 2s for 1s";
     let run = lab.run(&Vec::from_iter(options.split(' ').chain([schedule])));
     expect(&run, 1, "in a run with 2 faults");
+    assert_eq!(run.results()["virtual_time"]["fork_repeats"], true);
     let schema =
         serde_json::from_str(include_str!("../../docs/reference/results.schema.json")).unwrap();
     crate::schema::compare("results", &run.results(), &schema, &schema).unwrap();
@@ -63,12 +71,6 @@ fn a_violation_of_etcd_repeats_exactly() -> Outcome {
             > 0
     );
 
-    expect(
-        &lab.faultbench(&["replay", "store/latest", "--store=another store"]),
-        1,
-        "kernel seed 1",
-    );
-    assert!(history("another store") == history("store"));
     lab.faultbench(&[
         "replay",
         "store/latest",
@@ -116,6 +118,33 @@ fn an_endless_loop_is_interrupted_and_reported() -> Outcome {
     Ok(())
 }
 
+fn a_campaign_forks_runs_that_repeat_from_a_boot() -> Outcome {
+    let lab = with_kernel(&["redis-server"])?;
+    expect(
+        &run_redis(&lab, "", "--verbose"),
+        0,
+        "\"redis-server\" used",
+    );
+    let campaign = "campaign one.toml --virtual --twice --nemesis pause --seeds 1 --rate 20 \
+                    --store=with,comma";
+    expect(
+        &lab.faultbench(&Vec::from_iter(campaign.split_whitespace())),
+        0,
+        "1 run",
+    );
+    let runs = fs::read_dir(lab.path("with,comma/one-register")).unwrap();
+    for run in runs.map(|run| run.unwrap().path().join("results.json")) {
+        let results: serde_json::Value = serde_json::from_slice(&fs::read(run).unwrap()).unwrap();
+        let ran = &results["virtual_time"];
+        assert!(
+            ran["forked"] == true && ran["fork_repeats"] == true,
+            "{ran}"
+        );
+    }
+    lab.wait_until_no_process_is_left();
+    Ok(())
+}
+
 fn run_redis(lab: &Lab, more: &str, option: &str) -> Ended {
     let file = "nodes = 1\nport = 6379\nworkloads = ['register']\nclient = 'resp'
         process = [{ command = ['redis-server', '--protected-mode', 'no'], ready.tcp = '{ip}:{port}' }]";
@@ -137,6 +166,9 @@ fn impossible_requests_are_refused() -> Outcome {
         254,
         "computing takes no virtual time",
     );
+    fs::write(lab.path("old-kernel"), "").unwrap();
+    let old = lab.wrapped("env FAULTBENCH_KERNEL=old-kernel", &["run", "--virtual"]);
+    expect(&old, 254, "is not a kernel for this version");
     expect(&lab.run(&["--twice"]), 254, "--twice needs --virtual");
     expect(
         &lab.faultbench(&["sim", "--virtual"]),
