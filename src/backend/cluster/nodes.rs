@@ -151,6 +151,10 @@ pub(super) trait Nodes: Testbed {
     }
 
     async fn status(&self, node: NodeId) -> Option<NodeStatus> {
+        // A removed node is not asked, because the question itself can crash it.
+        if !self.is_member(node) {
+            return None;
+        }
         let location = self.monitor(node);
         let status = self.target().status(&location);
         let answer = timeout(Self::STATUS_WITHIN, status).await;
