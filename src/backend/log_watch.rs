@@ -272,7 +272,7 @@ mod tests {
             stamped.stamp(&log, zero, 192).unwrap();
         }
         let mut lines = timed(&run);
-        assert_eq!(lines.drain(4..6).last().unwrap(), "14 [faultbench");
+        assert_eq!(lines.drain(4..6).next_back().unwrap(), "14 [faultbench");
         let kept = [10, 11, 12, 13, 39, 40, 41, 42, 43];
         assert_eq!(lines, kept.map(|second| format!("{second} at {second}")));
     }

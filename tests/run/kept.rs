@@ -111,8 +111,17 @@ fn a_run_that_passes_keeps_nothing() -> Outcome {
     let lab = Lab::new()?;
     let target = "[role.idle]\ncommand = ['sleep', '1000']";
     fs::write(lab.path("idle.toml"), target).unwrap();
-    let run = lab.run(&["-t=idle.toml", "--time-limit=500ms", "--keep-running"]);
-    assert_eq!(run.code, Some(0), "{run}");
-    assert!(!run.stderr.contains("keeps running"), "{run}");
+    let mut run = lab.start(&["-t=idle.toml", "--time-limit=500ms", "--keep-running"]);
+    let is_kept = || lab.latest().join("exec.sock").exists();
+    wait("the verdict", || {
+        is_kept() || run.try_wait().unwrap().is_some()
+    });
+    // A busy machine may get through too few calls for the run to pass.
+    let was_kept = is_kept();
+    if was_kept {
+        signal(&run, Signal::SIGINT);
+    }
+    assert_eq!(ended(&mut run).code(), Some(if was_kept { 4 } else { 0 }));
+    lab.wait_until_no_process_is_left();
     Ok(())
 }

@@ -15,7 +15,7 @@ pub const TESTS: &[Test] = tests![
 
 /// Logs each request with its operation number. After a restart, it complains and answers nonsense.
 const SERVER: &str = r#"
-import http.server, os, sys
+import http.server, os, socketserver, sys
 ip, is_restart, values = sys.argv[1], os.path.exists("started"), {}
 open("started", "w").close()
 def log(text): os.write(2, text.encode() + b"\n")
@@ -37,8 +37,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):
         values[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
         self.answer(200)
-import socketserver
 socketserver.TCPServer.allow_reuse_address = True
+socketserver.TCPServer.handle_error = lambda *_: None
 socketserver.TCPServer((ip, 80), Handler).serve_forever()
 "#;
 
@@ -133,12 +133,12 @@ fn the_pane_follows_the_timeline(lab: &Lab) -> Outcome {
         [...document.querySelectorAll(".unusual tr")]
             .find((row) => row.textContent.includes("WARN")).querySelector("button").click();
         steps.push(`chosen: ${texts(".chosen")}.`, `moved: ${before !== byId("range").textContent}`);
-        const first = () => document.querySelector("#log-rows div:not(.outside) samp")?.textContent;
+        const first = () => document.querySelector("#log-rows div:not(.outside) button");
         press("+");
         for (let n = 0; n < 2000; n++) press("ArrowLeft");
-        steps.push(`left: ${first()}`);
+        steps.push(`left: ${first().title}.`);
         for (let n = 0; n < 2000; n++) press("ArrowRight");
-        steps.push(`right: ${first()?.startsWith("listening")}`);
+        steps.push(`right: ${first().dataset.line > 0}`);
         document.body.dataset.steps = steps.join("; ");
     "##;
     let dom = drawn(&lab.latest().join("report.html"), acts)?;
@@ -148,8 +148,8 @@ fn the_pane_follows_the_timeline(lab: &Lab) -> Outcome {
         "WARN journal of n1|INFO cache is cold",
         "chosen: WARN journal of n1.",
         "moved: true",
-        "left: listening on n1:80",
-        "right: false",
+        "left: n1/stderr.log, line 1.",
+        "right: true",
     ] {
         assert!(steps.contains(told), "no {told:?} in {steps:.600}");
     }
