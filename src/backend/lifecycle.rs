@@ -132,7 +132,7 @@ impl<'a> Running<'a> {
                 let removed = dir.remove_data();
                 removed.map_err(|error| format!("cannot remove the nodes' data: {error}"))?;
             }
-            outcome::save(dir, &mut results)?;
+            outcome::save_for(limits.examples, dir, &mut results)?;
         }
         Ok(Judged {
             plan: self.plan,

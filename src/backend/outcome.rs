@@ -176,12 +176,19 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
 
 /// Explains the findings, and writes the results to the run directory.
 pub fn save(dir: &RunDir, results: &mut Results) -> Result<(), String> {
+    save_for(Examples::Kept, dir, results)
+}
+
+/// Like [`save`]. Does not read the logs of a run that nobody will see.
+pub(super) fn save_for(shown: Examples, dir: &RunDir, results: &mut Results) -> Result<(), String> {
     results.dir = dir.path().display().to_string();
     explain(dir, results);
     if let Ok(Some(cluster)) = ClusterFile::read(dir) {
         (results.time_zero, results.addresses) = (Some(cluster.time_zero), cluster.addresses);
     }
-    unusual::add(dir, results);
+    if shown != Examples::Unseen {
+        unusual::add(dir, results);
+    }
     let written = results.write(&dir.results());
     written.map_err(|error| format!("cannot write {}: {error}", dir.results().display()))?;
     tracing::info!(exit = results.verdict.exit_code, "{}", results.sentence);

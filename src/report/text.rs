@@ -107,7 +107,10 @@ fn next_steps(out: &mut Text, results: &Results) {
     let has_failed = matches!(results.verdict.exit(), Exit::Safety | Exit::Liveness);
     if has_failed && results.virtual_time.is_some() && results.times_ms.load > 0 {
         let (run, note) = (quote(&results.dir), "finds the moment of the failure");
-        out.copyable("why", [format!("faultbench why {run}  {DIM}# {note}{DIM:#}")]);
+        out.copyable(
+            "why",
+            [format!("faultbench why {run}  {DIM}# {note}{DIM:#}")],
+        );
     }
     let first = results.explanations.first();
     if !first

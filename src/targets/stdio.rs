@@ -17,7 +17,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use super::location::{ClientLocation, Pipes};
 use super::outcomes::{declined, unavailable};
 use super::{ANSWER_BYTES_MAX, NodeCommand, json};
-use crate::runner::client::{Client, Silence, operation};
+use crate::runner::client::{Client, Silence};
 use crate::topology::node::NodeId;
 
 pub struct Program {
@@ -197,9 +197,6 @@ impl Running {
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
         if let Some(key) = call.key() {
             request["key"] = json::of(&key);
-        }
-        if let Some(number) = operation() {
-            request["op"] = number.into();
         }
         if let Err(error) = self.send(&request).await {
             let how = format!("cannot write to the client's stdin: {error}");

@@ -28,7 +28,6 @@ type Client interface {
 // A Request is one operation of the workload.
 type Request struct {
 	ID    uint64
-	Op    uint64 // The operation's number in the history, for the store's logs.
 	F     string
 	Key   int64
 	Value json.RawMessage
