@@ -14,12 +14,12 @@ import time
 from dataclasses import dataclass
 
 ETCD = "-t etcd -w register --nemesis partition --rate 100 --time-limit 10s"
-STALE = "-w register --rate 30 -c 12 --time-limit 8s --nemesis partition:leader --fault-duration 5s"
+STALE = "-w register --rate 30 -c 12 --time-limit 8s --fault-duration 5s"
 # The options of the run, and whether the shrinking of its failure is measured instead of the run.
 CASES = {
     "etcd-run": (ETCD, False),
-    "etcd-shrink": (f"-t etcd --with reads=serializable {STALE}", True),
-    "zookeeper-shrink": (f"-t zookeeper --with sync=off {STALE}", True),
+    "etcd-shrink": (f"-t etcd --with reads=serializable --nemesis partition:leader {STALE}", True),
+    "zookeeper-shrink": (f"-t zookeeper --with sync=off --nemesis delay=300ms:n1 {STALE}", True),
 }
 
 
