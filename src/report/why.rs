@@ -74,15 +74,13 @@ fn write_events(out: &mut String, heading: &str, events: &[&Event], note: Option
 
 fn table(events: &[&Event]) -> Markup {
     html! {
-        .table tabindex="0" {
-            table {
-                @for event in events {
-                    tr {
-                        td { (precise(event.time_ns)) }
-                        td { (event.node) }
-                        td { (label(event.kind)) }
-                        td { bdi { (described(event)) } }
-                    }
+        table.unusual {
+            @for event in events {
+                tr {
+                    td { (precise(event.time_ns)) }
+                    td { (event.node) }
+                    td { (label(event.kind)) }
+                    td { samp { (described(event)) } }
                 }
             }
         }

@@ -11,6 +11,7 @@ use crate::runner::faults::FaultRecord;
 use crate::text::clip::{clipped, escaped};
 use crate::text::pattern;
 use crate::verdict::logs::baseline::Baseline;
+use crate::verdict::logs::line::Line;
 use crate::verdict::logs::{Logs, Span, unusual};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -107,7 +108,8 @@ impl Evidence {
         }
         let logs = Logs::open(run);
         let baseline = Baseline::of(run, &logs, results);
-        for line in logs.lines(span.clone()) {
+        let is_message = |line: &Line| !unusual::is_stack_frame(&line.text);
+        for line in logs.lines(span.clone()).filter(is_message) {
             let kind = if baseline.is_rare(&line) { Kind::RareLog } else { Kind::Log };
             let text = unusual::in_short(&line.text);
             last.add(line.time_ns, kind, &line.source.label(), &text);
@@ -115,7 +117,7 @@ impl Evidence {
         let (mut next, mut messages) = (Last::default(), BTreeSet::new());
         let later = logs
             .lines(to + 1..=to + NEXT_NS_MAX)
-            .filter(|it| baseline.is_rare(it));
+            .filter(|it| is_message(it) && baseline.is_rare(it));
         let new = later.filter(|line| messages.insert(pattern::message(&line.text)));
         for line in new.take(NEXT_LINES_MAX) {
             let text = unusual::in_short(&line.text);

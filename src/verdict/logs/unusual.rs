@@ -179,7 +179,7 @@ fn likeness(one: &BTreeSet<String>, other: &BTreeSet<String>) -> f64 {
 }
 
 /// Most runtimes indent the frames of a backtrace. Go also prints bare calls, and their goroutine.
-fn is_stack_frame(text: &str) -> bool {
+pub fn is_stack_frame(text: &str) -> bool {
     let call = text.split_once('(').filter(|_| text.ends_with(')'));
     text.starts_with("  ")
         || text.starts_with("goroutine ")
