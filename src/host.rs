@@ -5,6 +5,7 @@
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
 //! - `image` unpacks container images, `container` runs them, and `dns` resolves their names.
 //! - `handover` and `terminal` connect a user's command to a running cluster.
+//! - `sdk` has the library and the output files for assertions in a node's own code.
 //! - `uml` boots the kernel for runs in virtual time.
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
@@ -27,5 +28,6 @@ pub mod nss;
 pub mod process;
 pub mod refused;
 pub mod sandbox;
+pub mod sdk;
 pub mod terminal;
 pub mod uml;

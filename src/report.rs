@@ -1,5 +1,6 @@
 //! Human-readable output: terminal summaries, report pages and progress.
 
+mod assertions;
 #[cfg(can_run)]
 pub mod campaign;
 #[cfg(can_run)]

@@ -16,6 +16,7 @@ pub mod overload;
 mod queue;
 pub mod recorder;
 mod recovery;
+pub mod sdk;
 mod start;
 pub mod start_up_faults;
 pub mod stop;

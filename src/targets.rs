@@ -89,6 +89,10 @@ pub struct Target {
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
     pub workload: String,
+    #[cfg(can_run)]
+    pub(crate) seed: u64,
+    #[cfg(can_run)]
+    pub(crate) is_built_in: bool,
     options: Options,
     binaries: BTreeMap<String, PathBuf>,
     /// Programs to upgrade to, keyed by the name of the program they replace.
@@ -232,6 +236,10 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         driver,
         recovery_deadline: setting.recovery_deadline(),
         workload: setting.workload.clone(),
+        #[cfg(can_run)]
+        seed: setting.seed,
+        #[cfg(can_run)]
+        is_built_in: is_built_in(&setting.target),
         options,
         binaries: setting.binaries.clone(),
         upgrades: setting.upgrades.clone(),

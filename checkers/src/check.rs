@@ -1,6 +1,7 @@
 //! Types shared by all checkers, and the pipeline that feeds a history to a checker. The pipeline
 //! splits keys from values, pairs invocations with completions, and collects warnings.
 
+pub mod assertions;
 mod assume;
 pub(crate) mod attempts;
 pub mod budget;
@@ -28,6 +29,7 @@ use crate::formats::MISSING_PROCESS;
 use crate::history::{Paired, Pairing};
 use crate::statistics::observations::Observer;
 use crate::{Op, OpType, Value};
+use assertions::Assertions;
 use budget::Budget;
 use commands::CommandChecks;
 use foresight::Foresight;
@@ -52,6 +54,7 @@ pub struct Check {
     /// The number of rejected events and unreadable lines.
     left_out: u64,
     commands: CommandChecks,
+    assertions: Assertions,
     /// Present if the operations are transactions.
     requests: Option<Requests>,
     foresight: Option<Foresight>,
@@ -75,6 +78,7 @@ impl Check {
             has_observation: false,
             left_out: 0,
             commands: CommandChecks::default(),
+            assertions: Assertions::default(),
             requests: (functions == ["txn"]).then(Requests::default),
             foresight: None,
             checker,
@@ -132,6 +136,7 @@ impl Check {
         let op = declined.as_ref().unwrap_or(op);
         let paired = self.pairing.place(op)?;
         let Some(call) = paired.call() else {
+            self.assertions.event(op)?;
             self.checker.event(op);
             self.commands.event(op);
             self.pairing.take(op, paired);
@@ -204,7 +209,9 @@ impl Check {
                 _ => NO_SUCCESSFUL_READS,
             });
         }
-        self.commands.conclude(&mut report);
+        let has_assertions = self.assertions.were_evaluated();
+        self.commands.conclude(&mut report, has_assertions);
+        self.assertions.conclude(&mut report);
         if self.left_out > 0 {
             let skipped = match self.left_out {
                 1 => "1 unusable line or operation was left out, and it".to_owned(),

@@ -19,6 +19,7 @@ mod network;
 mod nodes;
 mod probe;
 mod replace;
+mod sdk;
 mod start_order;
 mod testbed;
 
@@ -43,6 +44,7 @@ use crate::host::process::{Spawn, User};
 use crate::host::sandbox::shared_memory;
 use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, CpuUse, System};
+use crate::runner::sdk::Inbox;
 use crate::targets::Target;
 use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement, Probe};
@@ -59,6 +61,7 @@ use disks::Disks;
 use member::Member;
 use network::Clients;
 use nodes::Nodes;
+use sdk::Sdk;
 
 /// The real processes of one target. Each node has its own network namespace.
 pub struct Cluster {
@@ -66,6 +69,7 @@ pub struct Cluster {
     clocks: Arc<Clocks>,
     containers: Containers,
     disks: Disks,
+    sdk: Sdk,
     target: Target,
     members: Vec<Member>,
     topology: Topology,
@@ -119,11 +123,13 @@ impl Cluster {
         };
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
         let topology = description.topology(members.len());
+        let sdk = Sdk::new(&target, &members)?;
         let network = |placement| -> Arc<dyn Network> {
             Arc::new(Clients {
                 fabric: Arc::clone(&fabric),
                 placement,
                 logs: members.iter().map(|it| it.dir().to_owned()).collect(),
+                env: sdk.env(NodeId::CLIENTS, false),
             })
         };
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
@@ -133,8 +139,9 @@ impl Cluster {
             watch: network(ClientPlacement::Outside),
             access: target.access(&addresses)?,
             addresses,
-            containers: Containers::new(&target, images, &fabric, (&members, &disks))?,
+            containers: Containers::new(&target, images, &fabric, (&members, &disks), &sdk)?,
             disks,
+            sdk,
             clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
             fabric,
             target,
@@ -196,7 +203,7 @@ impl Cluster {
         let started = Spawn {
             program: command.program,
             args: command.args,
-            env: command.env,
+            env: [command.env, self.sdk.env(node, inside.is_some())].concat(),
             cwd: Some(data),
             namespace: self.fabric.namespace(node),
             diversion: self.fabric.diversion(node),
@@ -266,6 +273,7 @@ impl Cluster {
             self.end_commands();
             self.containers.finish();
         }
+        self.sdk.finish();
         shared_memory::clear();
         drop(self.log_watch.lock().take());
     }
@@ -292,6 +300,10 @@ impl System for Cluster {
 
     fn supports(&self, call: &Call) -> bool {
         self.target.description.supports(call)
+    }
+
+    fn inbox(&self) -> Option<&Inbox> {
+        Some(&self.sdk.inbox)
     }
 
     fn checks(&self) -> Vec<CheckRules> {
@@ -363,6 +375,9 @@ impl Deployment for Cluster {
     }
 
     fn finish(&self) -> Ending {
+        // The nodes are stopped one by one, which their assertions need not expect.
+        self.sdk.catch_up();
+        self.sdk.inbox.close();
         let mut crashes = self.crashes();
         crashes.extend(self.logged_failures(&crashes));
         if !self.is_kept.load(Ordering::Relaxed) {

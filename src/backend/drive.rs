@@ -103,6 +103,9 @@ pub fn drive(
             .map_err(|error| cannot_write(path, &error))
     };
     let recorder = file.map(create).transpose()?;
+    if let Some((inbox, recorder)) = nodes.inbox().zip(recorder.as_ref()) {
+        inbox.open(recorder.events());
+    }
     let dir = file.and_then(Path::parent).map(RunDir::open);
     let watch = |(dir, recorder)| {
         let _clock = runtime.enter();

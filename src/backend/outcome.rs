@@ -238,6 +238,10 @@ fn explain(dir: &RunDir, results: &mut Results) {
     if report.validity == Validity::Invalid
         && report.claims.len() <= 1
         && !report.failed_a_command()
+        && report
+            .findings
+            .first()
+            .is_none_or(|it| it.subject().is_none())
         && let Some(models) = models_that_hold(dir, &results.setting)
     {
         let names: Vec<&str> = models.strongest().into_iter().map(Model::name).collect();

@@ -7,6 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
+use faultbench_checkers::check::assertions::Listed;
+
+use super::assertions;
 use super::layout::{Text, counted, field, fields, fitted};
 use super::text::word;
 use crate::series::campaign::{Campaign, Combination, Finding, Strategy, is_decided};
@@ -66,6 +69,11 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
     for (name, text) in exercised(campaign) {
         field(&mut out, name, &text);
     }
+    fields(
+        &mut out,
+        "assertions",
+        assertions::lines(&asserted(campaign), None),
+    );
     let mut undecided = Vec::from_iter(campaign.runs().filter(|run| !is_decided(run)));
     undecided.sort_by_key(|run| run.exit().rank());
     if !undecided.is_empty() {
@@ -85,9 +93,14 @@ pub fn page(campaign: &Campaign) -> String {
         title: headline(campaign),
         seen: campaign.findings.distinct().into_iter().map(seen).collect(),
         exercised: exercised(campaign),
+        assertions: assertions::section(&asserted(campaign)),
         notes: notes(campaign),
     };
     page::render(campaign, &texts)
+}
+
+fn asserted(campaign: &Campaign) -> Vec<Listed> {
+    Vec::from_iter(campaign.assertions.iter().map(|it| it.assertion.clone()))
 }
 
 fn headline(campaign: &Campaign) -> String {

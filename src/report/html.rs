@@ -35,6 +35,7 @@ use self::picture::Picture;
 use self::window::Window;
 pub use crate::compat::html::*;
 use crate::plan::Setting;
+use crate::report::assertions;
 use crate::report::markup::{document, scripts};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
@@ -233,6 +234,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
             }
             (picture.logs.section())
             (words::faults(picture, story.statistics))
+            @if let Some(report) = story.report { (assertions::section(&report.assertions())) }
             @if let Some(report) = story.report { (words::lattice(report)) }
             section id="statistics" {
                 h2 { "Statistics" }

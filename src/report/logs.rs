@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use faultbench_checkers::check::assertions;
 use faultbench_checkers::history::events::{HARNESS, LEADER};
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
@@ -212,10 +213,37 @@ impl Events {
                 _ => self.leaders.remove(node).then_some("no longer leads"),
             };
             (Kind::Event, "run", format!("{node} {}", text?))
+        } else if let Some(text) = from_sdk(op) {
+            (Kind::Event, "sdk", text)
         } else {
             (Kind::Event, "run", format!("phase {}", field("phase")?))
         };
         let text = clipped(&text, EVENT_CHARS_MAX);
         Some(Entry::new(op.time, kind, label.to_owned(), text))
     }
+}
+
+/// What a program has sent through an Antithesis SDK, unless it is an entry of its catalog.
+fn from_sdk(op: &Op) -> Option<String> {
+    let field = |name| op.value.get(name).and_then(Value::as_name);
+    let what = match &*op.f {
+        assertions::EVENT => {
+            let condition = op.value.get("condition").filter(|it| !it.is_nil())?;
+            format!(
+                "{} \"{}\" is {condition}",
+                field("kind")?,
+                field("message")?
+            )
+        }
+        "event" => field("name")?.to_owned(),
+        "quiet" => format!("asks for {} s without faults", op.value.get("seconds")?),
+        "setup-complete" => "setup is complete".to_owned(),
+        _ => return None,
+    };
+    let text = format!(
+        "{}: {what} {}",
+        field("node")?,
+        field("details").unwrap_or_default()
+    );
+    Some(text.trim_end().to_owned())
 }

@@ -201,6 +201,7 @@ mod tests {
             violation: Violation {
                 checker: "set".into(),
                 anomaly: "lost".into(),
+                subject: None,
             },
             example: Default::default(),
             calls_before: 1998,

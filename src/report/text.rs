@@ -9,7 +9,7 @@ use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{Text, counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{explanation, logs, service};
+use super::{assertions, explanation, logs, service};
 pub use crate::compat::text::*;
 use crate::plan::Setting;
 use crate::text::shell::{command, quote};
@@ -62,6 +62,7 @@ fn summarize(results: &Results, in_full: bool) -> Text {
                 .flatten()
                 .map(|name| format!("{name} passed")),
         );
+        asserted(&mut out, report, in_full);
         figures(&mut out, report, in_full);
     }
     if !results.explanations.is_empty() && !out.ends_with("\n\n") {
@@ -179,6 +180,7 @@ pub fn checked(
     let layout = analysis.reading.layout.iter();
     out.copyable("layout", layout.map(|map| map.option()));
     claims(&mut out, report, true);
+    asserted(&mut out, report, in_full);
     figures(&mut out, report, in_full);
     witness(&mut out, report);
     measures(&mut out, &analysis.statistics, in_full);
@@ -288,6 +290,15 @@ fn witness(out: &mut String, report: &Report) {
             &format!("… and {hidden} more keys in the JSON output"),
         );
     }
+}
+
+fn asserted(out: &mut String, report: &Report, in_full: bool) {
+    let most = (!in_full).then_some(assertions::NAMED_MAX);
+    fields(
+        out,
+        "assertions",
+        assertions::lines(&report.assertions(), most),
+    );
 }
 
 /// Prints the checker's counters in verbose mode.

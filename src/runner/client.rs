@@ -6,6 +6,7 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 
 use super::checks::CheckRules;
+use super::sdk::Inbox;
 use crate::text::shell::Output;
 use crate::topology::node::NodeId;
 
@@ -117,6 +118,11 @@ pub trait System: Send + Sync {
 
     /// `None` unless the node runs in real time on this machine.
     fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
+        None
+    }
+
+    /// Where the programs' assertions and requests arrive; `None` if they cannot send any.
+    fn inbox(&self) -> Option<&Inbox> {
         None
     }
 

@@ -4,6 +4,8 @@
 //! nodes. The runner then retries until the fault's planned end time.
 //!
 //! A fault with a trigger waits for its event until that time, and is skipped if none comes.
+//!
+//! A quiet period ends the active faults, and holds back those that are due.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
+use super::sdk::Inbox;
 use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::past::Past;
@@ -111,6 +114,7 @@ impl FaultRecord {
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CLASSES_SHOWN_MAX: usize = 8;
+const QUIET: &str = "a program asked for a quiet period";
 
 /// The planned end of a fault.
 pub(super) enum Until {
@@ -178,7 +182,10 @@ pub(super) async fn run_fault(
         Some(trigger) => {
             let over = end.reached(&context.stop);
             match trigger.arm(&**testbed, &planned.fault.nodes()) {
-                Ok(armed) => inject_at_event(testbed, planned, trigger, armed, over, past).await,
+                Ok(armed) => {
+                    let armed = unless_quiet(context, testbed, planned, trigger, armed);
+                    inject_at_event(testbed, planned, trigger, armed, over, past).await
+                }
                 Err(reason) => Err(reason),
             }
         }
@@ -195,6 +202,35 @@ pub(super) async fn run_fault(
         }
     }
     Some(record)
+}
+
+/// Lets the events of a quiet period pass.
+fn unless_quiet<'a>(
+    context: &'a RunContext,
+    testbed: &'a Arc<dyn Testbed>,
+    planned: &'a PlannedFault,
+    trigger: &'a Trigger,
+    armed: Armed<'a>,
+) -> Armed<'a> {
+    Box::pin(async move {
+        let mut fired = armed.await;
+        while let Some(end) = context.system.inbox().and_then(Inbox::quiet_until) {
+            drop(fired);
+            tokio::time::sleep_until(end).await;
+            fired = match trigger.arm(&**testbed, &planned.fault.nodes()) {
+                Ok(armed) => armed.await,
+                Err(_) => std::future::pending().await,
+            };
+        }
+        fired
+    })
+}
+
+async fn until_quiet(context: &RunContext) {
+    match context.system.inbox() {
+        Some(inbox) => inbox.until_quiet().await,
+        None => std::future::pending().await,
+    }
 }
 
 /// Records the start of a fault, waits until its end, heals it, and records the evidence.
@@ -229,7 +265,11 @@ async fn keep_until(
     record.begin_ns = Some(begin);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
-    end.reached(&context.stop).await;
+    tokio::select! {
+        biased;
+        () = end.reached(&context.stop) => {}
+        () = until_quiet(context) => {}
+    }
     let mut silenced = if testbed.clients_keep_to_their_node() {
         record.stopped.clone()
     } else {
@@ -301,7 +341,11 @@ async fn inject_by(
 ) -> Result<Active, String> {
     context.answers.note_fault();
     loop {
-        match inject(testbed, planned, None, past).await {
+        let injected = match context.system.inbox().and_then(Inbox::quiet_until) {
+            Some(_) => Err(QUIET.to_owned()),
+            None => inject(testbed, planned, None, past).await,
+        };
+        match injected {
             Ok(active) => return Ok(active),
             Err(reason) => {
                 let next = Instant::now() + RETRY_PAUSE;

@@ -13,6 +13,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use faultbench_checkers::formats::json_lines;
+use faultbench_checkers::history::events::HARNESS;
+use faultbench_checkers::history::json;
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::{Call, Failure, Outcome};
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -44,6 +46,30 @@ struct PendingLines {
     are_calls_final: bool,
     closing: bool,
     failure: Option<io::Error>,
+}
+
+/// Records events of the harness from any thread, also while the cluster starts.
+pub struct EventWriter {
+    shared: Arc<Shared>,
+    start: Instant,
+}
+
+impl EventWriter {
+    pub fn write(&self, f: &str, value: &serde_json::Value) {
+        let value = json::value(value).unwrap_or_default();
+        let op = event(Process::Named(HARNESS.into()), f, value);
+        self.shared.append(op, self.start);
+    }
+}
+
+fn event(process: Process, f: &str, value: Value) -> Op {
+    Op {
+        kind: OpType::Info,
+        process,
+        f: f.to_owned().into(),
+        value,
+        ..Op::default()
+    }
 }
 
 /// The process that makes a call, and the node it calls.
@@ -137,19 +163,14 @@ impl Recorder {
     /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
     /// its time, in nanoseconds since the start.
     pub fn event(&self, process: Process, f: &str, value: Value) -> i64 {
-        let (_, time) = self.append(Op {
-            index: 0,
-            time: None,
-            kind: OpType::Info,
-            process,
-            f: f.to_owned().into(),
-            value,
-            key: None,
-            node: None,
-            error: None,
-            is_final: false,
-        });
-        time
+        self.append(event(process, f, value)).1
+    }
+
+    pub fn events(&self) -> EventWriter {
+        EventWriter {
+            shared: Arc::clone(&self.shared),
+            start: self.start,
+        }
     }
 
     /// Sets whether the following calls are marked as final reads.
@@ -180,15 +201,8 @@ impl Recorder {
         }
     }
 
-    fn append(&self, mut op: Op) -> (u64, i64) {
-        let mut lines = self.shared.lock();
-        let time = self.start.elapsed().as_nanos() as i64;
-        op.index = lines.next_index;
-        op.time = Some(time);
-        op.is_final = lines.are_calls_final && op.process.client().is_some();
-        lines.next_index += 1;
-        json_lines::write(&op, &mut lines.bytes);
-        (op.index, time)
+    fn append(&self, op: Op) -> (u64, i64) {
+        self.shared.append(op, self.start)
     }
 
     /// Flushes and closes the history, and returns the number of events. Fails if any write failed,
@@ -226,6 +240,17 @@ impl Drop for Recorder {
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, PendingLines> {
         self.pending.lock()
+    }
+
+    fn append(&self, mut op: Op, start: Instant) -> (u64, i64) {
+        let mut lines = self.lock();
+        let time = start.elapsed().as_nanos() as i64;
+        op.index = lines.next_index;
+        op.time = Some(time);
+        op.is_final = lines.are_calls_final && op.process.client().is_some();
+        lines.next_index += 1;
+        json_lines::write(&op, &mut lines.bytes);
+        (op.index, time)
     }
 
     fn write_until_closed(&self, mut file: File, interval: Duration) {

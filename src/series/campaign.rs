@@ -4,6 +4,7 @@
 //! [crash points](CrashPoints). `space` holds what they can choose from, and `search` divides the
 //! time among them. Every run is an ordinary `faultbench run` with a schedule.
 
+mod assertions;
 mod crash_points;
 mod exercised;
 mod findings;
@@ -21,6 +22,7 @@ use crate::series::gate::file::Case;
 use crate::series::gate::seeds::Seeds;
 use crate::series::record::Record;
 use crate::verdict::Exit;
+pub use assertions::{Assertions, Reached};
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use exercised::Exercised;
 pub use findings::{Finding, Findings, symptoms};
@@ -60,6 +62,8 @@ pub struct Campaign {
     pub target: String,
     pub findings: Findings,
     pub exercised: Exercised,
+    #[serde(skip_serializing_if = "Assertions::is_empty")]
+    pub assertions: Assertions,
     pub crash_points: CrashPoints,
     pub combinations: Vec<Combination>,
     /// Why combinations were left out, and why plans could not be shrunk.
@@ -119,6 +123,11 @@ impl Campaign {
         all.filter(|it| it.strategy != Strategy::Control)
     }
 
+    /// How much more a kind of run deserves for the rare assertions that it has reached.
+    fn preference(&self, is_of_kind: impl Fn(&Combination) -> bool) -> f64 {
+        (self.assertions).preference(|at| is_of_kind(&self.combinations[at]))
+    }
+
     /// The safe settings that have caused a violation under a single fault, and are dropped.
     pub fn broken_settings(&self) -> BTreeSet<&str> {
         let single = self.counted().filter(|it| !it.is_drawn());
@@ -132,7 +141,7 @@ impl Campaign {
         next.runs.iter().any(Record::is_finding) || next.setting.as_deref().is_some_and(is_broken)
     }
 
-    /// What no run has tested, of what the user named and of faults as such.
+    /// What no run has tested, of what the user named, of faults as such, and of assertions.
     pub fn untested(&self) -> Vec<&str> {
         let tested = self.counted().filter(|it| it.runs.iter().any(is_decided));
         let is_tested = |name| {
@@ -155,7 +164,8 @@ impl Campaign {
         let has_met_a_fault = |run: &Record| is_decided(run) && run.faults_observed > 0;
         let faults = (!self.runs().any(has_met_a_fault)).then_some("faults");
         let named = asked.filter(|name| !is_tested(*name));
-        Vec::from_iter(named.chain(strategies).chain(faults))
+        let assertions = self.assertions.are_missed().then_some("some assertions");
+        Vec::from_iter(named.chain(strategies).chain(faults).chain(assertions))
     }
 
     /// The runs that served no call even in a second try, although others of their size did.
@@ -220,6 +230,16 @@ mod tests {
         assert_eq!(campaign.exit(), Exit::Valid);
         campaign.asked.push("kill:all".to_owned());
         assert_eq!(campaign.exit(), Exit::Coverage);
+    }
+
+    #[test]
+    fn an_assertion_must_hold_in_some_run() {
+        let mut campaign = campaign(&[&[Exit::Valid]]);
+        for (has_held, expected) in [(false, Exit::Coverage), (true, Exit::Valid)] {
+            let listed = vec![assertions::tests::sometimes("m", has_held)];
+            campaign.assertions.add(0, listed);
+            assert_eq!(campaign.exit(), expected);
+        }
     }
 
     #[test]

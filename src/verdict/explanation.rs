@@ -6,6 +6,7 @@ mod fault;
 pub mod operations;
 
 use faultbench_checkers::Op;
+use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::statistics::Statistics;
@@ -140,8 +141,8 @@ impl Explanation {
 /// Copies the operations. If an operation's answer is about a node, such as the leader it names,
 /// the copy is attributed to that node.
 fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
-    // A finding from a failed check command has a time but no operations.
-    if finding.details["check"].is_string() {
+    // A finding from a failed check command or assertion has a time but no operations.
+    if finding.details["check"].is_string() || finding.anomaly == assertions::FAILED {
         return vec![Operation {
             begin_ns: finding.time,
             ..Operation::default()

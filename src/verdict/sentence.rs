@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
@@ -25,6 +26,7 @@ pub fn of_run(
     let faults = faults_phrase(setting, facts, verdict.exit());
     let nodes = counted(setting.nodes, "node");
     let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
+    let first = report.and_then(|report| Some(report.findings.first()?.anomaly));
     match verdict.exit() {
         Exit::Valid if setting.checks_only_health() => format!(
             "{target} did not crash and became healthy again on {nodes} {faults}. That is all that \
@@ -47,6 +49,9 @@ pub fn of_run(
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
         Exit::Safety if report.is_some_and(Report::failed_a_command) => {
             format!("{target} failed a check {faults}")
+        }
+        Exit::Safety if first == Some(assertions::FAILED) => {
+            format!("{target} failed an assertion {faults}")
         }
         Exit::Safety => format!(
             "{target}{} {} {faults}",

@@ -1,7 +1,7 @@
 //! Roles that run as containers. The images are made from BusyBox, and each test has its own cache.
 
 pub mod compose;
-mod image;
+pub mod image;
 pub mod sources;
 
 use std::collections::BTreeMap;

@@ -3,6 +3,8 @@
 //! Tests that need namespaces are ignored if the host forbids them.
 
 #[cfg(target_os = "linux")]
+mod assertions;
+#[cfg(target_os = "linux")]
 mod backends;
 #[cfg(target_os = "linux")]
 mod blame;
@@ -72,6 +74,9 @@ fn main() -> std::process::ExitCode {
     if std::env::args().any(|arg| arg == starts::SERVE_IN_SILENCE) {
         starts::serve_in_silence();
     }
+    if std::env::args().any(|arg| arg == assertions::RUST_SDK) {
+        assertions::use_the_rust_sdk();
+    }
     if let Some(mode) = std::env::args()
         .skip_while(|arg| arg != maelstrom::node::FLAG)
         .nth(1)
@@ -104,6 +109,7 @@ fn main() -> std::process::ExitCode {
         campaign::TESTS,
         maintenance::TESTS,
         roles::TESTS,
+        assertions::TESTS,
         extending::TESTS,
         faults::TESTS,
         maelstrom::TESTS,

@@ -195,6 +195,27 @@ fn bugs() -> String {
     table(header, cases.iter().map(row))
 }
 
+fn assertion_limits() -> String {
+    use faultbench::runner::sdk;
+    let file = faultbench::host::sdk::FILE_BYTES_MAX as usize;
+    let limits = [
+        ("length of a line", sdk::LINE_BYTES_MAX >> 20, "MiB"),
+        ("different assertions", sdk::ASSERTIONS_MAX, "in a run"),
+        ("other events that are kept", sdk::EVENTS_MAX, "in a run"),
+        (
+            "details that are kept",
+            sdk::DETAILS_CHARS_MAX,
+            "characters",
+        ),
+        ("size of an output, without FUSE", file >> 20, "MiB"),
+    ];
+    let row = |(name, most, unit)| format!("| {name} | {most} {unit} |\n");
+    format!(
+        "| limit | maximum |\n|---|---|\n{}",
+        limits.map(row).concat()
+    )
+}
+
 fn run_limits() -> String {
     let frame = protocol::frame::FRAME_BYTES_MAX as u64;
     let operation = protocol::OP_BYTES_MAX as u64;
@@ -308,6 +329,11 @@ fn generated_tables_are_up_to_date() {
         ("reference/fabrics.md", "fabrics", fabrics()),
         ("reference/size-limits.md", "run-limits", run_limits()),
         ("reference/size-limits.md", "log-limits", log_limits()),
+        (
+            "reference/size-limits.md",
+            "assertion-limits",
+            assertion_limits(),
+        ),
         ("reference/target-files.md", "placeholders", placeholders()),
         ("guide/verdicts.md", "exit-codes", exit_codes()),
     ] {

@@ -51,8 +51,8 @@ impl CommandChecks {
         }
     }
 
-    pub fn conclude(self, report: &mut Report) {
-        if report.checker == NO_MODEL && self.0.is_empty() {
+    pub fn conclude(self, report: &mut Report, has_assertions: bool) {
+        if report.checker == NO_MODEL && self.0.is_empty() && !has_assertions {
             report.doubt("the workload has no model, and no `[[check]]` command ran");
         }
         let mut passed = Vec::new();
@@ -60,21 +60,14 @@ impl CommandChecks {
             let summary = format!("the check {name:?} {}", check.text);
             match check.anomaly() {
                 Some((anomaly, title)) => {
-                    // The report must not list any model as satisfied once a check has failed.
-                    if report.findings.is_empty() {
-                        report.promise = format!("passing the check {name:?}");
-                        report.claims.clear();
-                        report.figures.remove("strongest_standing");
-                    }
-                    let details = serde_json::json!({ "check": name, "title": title });
-                    report.add_violations([Finding {
+                    let finding = Finding {
                         anomaly,
                         summary,
                         ops: Vec::new(),
                         time,
-                        details,
-                    }]);
-                    (report.unknown, report.shows_nothing) = (None, false);
+                        details: serde_json::json!({ "check": name, "title": title }),
+                    };
+                    report.add_failures(&format!("passing the check {name:?}"), vec![finding]);
                 }
                 None if check.result == CommandResult::Unknown => report.doubt(summary),
                 None => passed.push(name),
@@ -100,6 +93,18 @@ impl CommandCheck {
 }
 
 impl Report {
+    /// Adds findings that do not come from the model. `promise` is what they break.
+    pub(super) fn add_failures(&mut self, promise: &str, findings: Vec<Finding>) {
+        // The report must not list any model as satisfied once something else has failed.
+        if self.findings.is_empty() {
+            promise.clone_into(&mut self.promise);
+            self.claims.clear();
+            self.figures.remove("strongest_standing");
+        }
+        self.add_violations(findings);
+        (self.unknown, self.shows_nothing) = (None, false);
+    }
+
     /// Whether the first finding comes from a `[[check]]` command instead of the model.
     pub fn failed_a_command(&self) -> bool {
         self.findings

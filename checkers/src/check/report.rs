@@ -132,6 +132,13 @@ impl Finding {
         self.details["title"].as_str()
     }
 
+    /// The message of the assertion, or the name of the test command, that failed. Findings of one
+    /// anomaly with different subjects have nothing to do with each other.
+    pub fn subject(&self) -> Option<&str> {
+        let mut fields = ["assertion", "command"].iter();
+        fields.find_map(|field| self.details[field].as_str())
+    }
+
     /// The full proof, if the summary leaves out some of the reasoning.
     pub fn proof(&self) -> Option<&str> {
         self.details["proof"].as_str()

@@ -7,6 +7,10 @@
 //! | `harness` | `phase` | `{:phase NAME}`: the phase that starts now, a [`Phase`] |
 //! | `harness` | `leader` | `{:node NODE, :leads BOOL}`: whether a node claims to be leader |
 //! | `harness` | `clock` | `{NODE NS, …}`: how far the nodes' wall clocks are ahead |
+//! | `harness` | `assertion`, `notice` | what `check::assertions` reads |
+//! | `harness` | `event` | `{:node NODE, :name NAME, :details JSON}`: an event from an SDK |
+//! | `harness` | `setup-complete` | `{:node NODE}`: a program says that the system is ready |
+//! | `harness` | `quiet` | `{:node NODE, :seconds N}`: a program asks for time without faults |
 //! | `nemesis` | the family: `kill`, `pause`, … | `{:fault ID, :event EVENT, :what TEXT}` |
 //!
 //! `ID` is the fault's position in the plan, starting at 1. `EVENT` is `begin` when the fault is

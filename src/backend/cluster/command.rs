@@ -250,7 +250,8 @@ impl Cluster {
         Ok(self.task_of(node, self.target.command_on_node(argv, &place)?, None))
     }
 
-    fn task_of(&self, node: NodeId, command: NodeCommand, inside: Option<Inside>) -> NodeTask {
+    fn task_of(&self, node: NodeId, mut command: NodeCommand, inside: Option<Inside>) -> NodeTask {
+        command.env.extend(self.sdk.env(node, inside.is_some()));
         let member = &self.members[node.0];
         NodeTask {
             fabric: Arc::clone(&self.fabric),

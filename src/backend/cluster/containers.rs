@@ -15,6 +15,7 @@ use std::path::Path;
 use super::Cluster;
 use super::disks::Disks;
 use super::member::Member;
+use super::sdk::Sdk;
 use crate::backend::images::Images;
 use crate::faults::testbed::{Contents, StartMode};
 use crate::host::container::{Inside, WayIn};
@@ -77,8 +78,15 @@ impl Containers {
         images: &Images,
         fabric: &Fabric,
         (members, disks): (&[Member], &Disks),
+        sdk: &Sdk,
     ) -> Result<Containers, String> {
-        let recipes = recipes(target, images, members.len())?;
+        let mut recipes = recipes(target, images, members.len())?;
+        for (node, recipe) in NodeId::all(members.len()).zip(&mut recipes) {
+            if let Some(recipe) = recipe {
+                let taken = recipe.volumes.iter().map(|it| it.target.clone());
+                recipe.mounts.extend(sdk.mounts(node, taken));
+            }
+        }
         let has_owners = images.ids != Ids::Single;
         let storage = Storage::new(target, &recipes, (members, disks), has_owners)?;
         let addresses: Vec<Ipv4Addr> = NodeId::all(members.len())

@@ -1,6 +1,7 @@
 //! Opens client connections, either from the client network or from inside a node's namespace.
 
 use futures_util::future::BoxFuture;
+use std::ffi::OsString;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -25,6 +26,8 @@ pub struct Clients {
     pub placement: ClientPlacement,
     /// The directory of each node.
     pub logs: Vec<PathBuf>,
+    /// More variables for client programs.
+    pub env: Vec<(OsString, OsString)>,
 }
 
 impl Network for Clients {
@@ -51,7 +54,7 @@ impl Network for Clients {
         };
         let spawn = Spawn {
             args: command.args,
-            env: command.env,
+            env: [command.env, self.env.clone()].concat(),
             namespace,
             diversion,
             stderr: Some(self.logs[node.0].join(CLIENT_LOG)),

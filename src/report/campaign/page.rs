@@ -23,6 +23,7 @@ pub struct Texts {
     /// For each distinct finding, the runs in which it was seen.
     pub seen: Vec<String>,
     pub exercised: Vec<(&'static str, String)>,
+    pub assertions: Markup,
     pub notes: Vec<String>,
 }
 
@@ -68,6 +69,7 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
                     (table(Some("crash-points"), &points_head, points.iter().map(point)))
                 }
             }
+            (texts.assertions)
             h2 { "Runs" }
             (table(Some("campaign"), &head, rows(campaign).into_iter().map(combination)))
         }

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::Combination;
 use crate::backend::cluster::log;
 use crate::series::record::Record;
+use crate::text::clip::escaped;
 use crate::text::pattern;
 use crate::verdict::results::Results;
 use crate::verdict::{Cause, Exit};
@@ -97,7 +98,21 @@ impl Findings {
 /// The signature and the description of each thing that went wrong, the main one first.
 pub fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
     let mut all: Vec<(String, String)> = Vec::new();
+    let findings = results.iter().flat_map(|it| &it.report);
+    let findings = Vec::from_iter(findings.flat_map(|report| &report.findings));
     for anomaly in run.anomalies.iter().filter(|_| run.exit() == Exit::Safety) {
+        // Each assertion and each test command is a symptom of its own.
+        let known = results.map_or(&[][..], |it| &it.explanations);
+        let named = findings.iter().zip(known).filter_map(|(finding, it)| {
+            let subject = finding.subject().filter(|_| finding.anomaly == anomaly)?;
+            let signature = format!("{anomaly}: {}", escaped(subject));
+            Some((signature, format!("{}: {}", it.title, it.text)))
+        });
+        let before = all.len();
+        all.extend(named);
+        if all.len() > before {
+            continue;
+        }
         let mut explanations = results.iter().flat_map(|it| &it.explanations);
         let explanation = explanations.find(|it| it.anomaly == *anomaly);
         let text = explanation.map_or(run.sentence.clone(), |it| {

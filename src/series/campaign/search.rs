@@ -199,8 +199,10 @@ impl Search<'_> {
                 .iter()
                 .filter(|it| self.of.strategies.contains(&it.0)),
         );
-        let used =
-            |(strategy, share): &(Strategy, f64)| self.spent.get(strategy).unwrap_or(&0.0) / share;
+        let used = |(strategy, share): &(Strategy, f64)| {
+            let preference = self.of.campaign.preference(|it| it.strategy == *strategy);
+            self.spent.get(strategy).unwrap_or(&0.0) / (share * preference)
+        };
         order.sort_by(|a, b| used(a).total_cmp(&used(b)));
         order.into_iter().find_map(|(strategy, _)| match strategy {
             Strategy::Single | Strategy::Control => self.single(),
@@ -231,6 +233,7 @@ impl Search<'_> {
             sizes: BTreeSet::from_iter(failing.map(|(size, _)| *size)),
         };
         let seed = self.next_seed();
+        self.swarm.prefer(self.of.campaign);
         let draft = self.swarm.draw(self.of.space, &avoided, seed)?;
         Some(self.add(&draft, None))
     }
@@ -345,6 +348,9 @@ impl Search<'_> {
             *failed = failed.filter(|_| run.ok_ops == 0).map(|failed| failed + 1);
             if is_decided(&run) {
                 campaign.exercised.add(&run, results, &space.target.log);
+            }
+            if let Some(report) = &results.report {
+                campaign.assertions.add(at, report.assertions());
             }
             if combination.strategy == Strategy::CrashPoints {
                 campaign

@@ -9,9 +9,10 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::Strategy;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
+use super::{Campaign, Strategy};
+use crate::faults::FAMILIES;
 use crate::seed::Seed;
 use schedule::Schedule;
 
@@ -46,6 +47,13 @@ const UPKEEP_MS: u64 = 8_000;
 #[derive(Default)]
 pub struct Swarm {
     drawn: BTreeMap<(Shape, String), u32>,
+    /// The position that the next run will have among the campaign's combinations.
+    next: usize,
+    /// The kind of each run so far, by its position.
+    kinds: BTreeMap<usize, (Shape, String)>,
+    /// See [`Swarm::prefer`].
+    preferred: BTreeMap<(Shape, String), f64>,
+    preferred_families: BTreeMap<&'static str, f64>,
 }
 
 /// What earlier runs have ruled out.
@@ -56,12 +64,28 @@ pub struct Avoided<'a> {
 }
 
 impl Swarm {
+    /// Makes the next draw favor the kinds of run, and of fault, that reached rare assertions.
+    pub fn prefer(&mut self, campaign: &Campaign) {
+        self.next = campaign.combinations.len();
+        for kind in self.drawn.keys() {
+            let is_of_kind = |at| self.kinds.get(&at) == Some(kind);
+            let preference = campaign.assertions.preference(is_of_kind);
+            self.preferred.insert(kind.clone(), preference);
+        }
+        for family in FAMILIES.iter().map(|family| family.name) {
+            let has_it = |fault: &str| fault.split(['+', ':', '=']).any(|word| word == family);
+            let preference = campaign.preference(|it| has_it(&it.fault));
+            self.preferred_families.insert(family, preference);
+        }
+    }
+
     /// `seed` is that of the run.
     pub fn draw(&mut self, space: &Space, avoided: &Avoided<'_>, seed: u64) -> Option<Draft> {
         let rng = &mut Seed(seed).stream("campaign", 0);
         let mut sizes = space.sizes();
         sizes.retain(|size| !avoided.sizes.contains(size));
         let (shape, workload) = self.least_tried(space, &sizes)?;
+        self.kinds.insert(self.next, (shape, workload.clone()));
         let is_first = self.drawn[&(shape, workload.clone())] == 1;
         sizes.retain(|size| !matches!(shape, Shape::Lag | Shape::Failover) || *size >= 3);
         let is_usual = shape != Shape::Mix || rng.random_bool(0.4);
@@ -89,6 +113,7 @@ impl Swarm {
             draft: &mut draft,
             seed,
             families: BTreeSet::new(),
+            preferred: &self.preferred_families,
         };
         match shape {
             Shape::Mix => schedule.mix(rng),
@@ -125,9 +150,8 @@ impl Swarm {
                 let weight = weight * if suited.contains(&&**workload) { SUITED_WEIGHT } else { 1 };
                 let key = (shape, workload.clone());
                 let tries = self.drawn.get(&key).copied().unwrap_or_default();
-                all.extend(
-                    is_possible.then_some(((0.5 + f64::from(tries)) / f64::from(weight), key)),
-                );
+                let weight = f64::from(weight) * self.preferred.get(&key).unwrap_or(&1.0);
+                all.extend(is_possible.then_some(((0.5 + f64::from(tries)) / weight, key)));
             }
         }
         let (_, key) = all.into_iter().min_by(|a, b| a.0.total_cmp(&b.0))?;
@@ -207,6 +231,25 @@ mod tests {
             assert!(!seen.contains("lose-disk") && !seen.contains("reads=serializable"));
             assert!(overlapping > 20, "{target}: {overlapping}");
         }
+    }
+
+    #[test]
+    fn the_kind_of_run_that_reached_a_rare_assertion_is_preferred() {
+        let rushes = |is_rewarded: bool| {
+            let (mut space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
+            space.matrix.workloads = vec!["bank".to_owned()];
+            let mut campaign = Campaign::default();
+            for at in 0..30 {
+                swarm.prefer(&campaign);
+                let draft = swarm.draw(&space, &Avoided::default(), at as u64).unwrap();
+                campaign.combinations.push(space.combination(&draft, at, 1));
+                // The first run is a rush.
+                let rare = super::super::assertions::tests::sometimes("m", is_rewarded && at == 0);
+                campaign.assertions.add(at, vec![rare]);
+            }
+            swarm.drawn[&(Shape::Rush, "bank".to_owned())]
+        };
+        assert!(rushes(true) > rushes(false));
     }
 
     #[test]

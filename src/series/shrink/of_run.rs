@@ -100,9 +100,7 @@ pub fn shrink(
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
     let violation = violation(run, &report)?;
     let same = report.findings.iter();
-    let same: Vec<_> = same
-        .filter(|found| found.anomaly == violation.anomaly)
-        .collect();
+    let same: Vec<_> = same.filter(|found| violation.is(found)).collect();
     let history = run.read_history().map_err(ShrinkError::Unfit)?;
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);

@@ -238,8 +238,7 @@ pub(super) fn example(run: &Judged, violation: &Violation) -> Option<Explanation
         }
         .explain(&report.findings, history.iter().cloned()),
     };
-    let finding = findings
-        .into_iter()
-        .find(|found| found.anomaly == violation.anomaly);
+    let at = report.findings.iter().position(|it| violation.is(it));
+    let finding = findings.into_iter().nth(at?);
     Some(example::of(finding.unwrap_or_default(), history))
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use faultbench_checkers::Op;
-use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::check::report::{Finding, Report, Validity};
 use faultbench_checkers::history::events::{Phase, Timeline};
 use serde::Serialize;
 
@@ -36,6 +36,9 @@ pub struct Violation {
     pub checker: String,
     /// For example, `lost`.
     pub anomaly: String,
+    /// The assertion or test command that failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
 }
 
 impl Violation {
@@ -44,6 +47,7 @@ impl Violation {
         Violation {
             checker: "liveness".to_owned(),
             anomaly: "not-live".to_owned(),
+            subject: None,
         }
     }
 
@@ -54,15 +58,19 @@ impl Violation {
         Some(Violation {
             checker: report.checker.to_owned(),
             anomaly: finding.anomaly.to_owned(),
+            subject: finding.subject().map(str::to_owned),
         })
     }
 
     /// Whether any finding of the report matches this violation.
     pub fn is_in(&self, report: &Report) -> bool {
-        let mut anomalies = report.findings.iter().map(|finding| finding.anomaly);
         report.validity == Validity::Invalid
             && self.checker == report.checker
-            && anomalies.any(|anomaly| anomaly == self.anomaly)
+            && report.findings.iter().any(|finding| self.is(finding))
+    }
+
+    pub fn is(&self, finding: &Finding) -> bool {
+        finding.anomaly == self.anomaly && finding.subject() == self.subject.as_deref()
     }
 }
 

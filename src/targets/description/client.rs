@@ -121,6 +121,16 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for UrlOrTable<T> {
 }
 
 impl Description {
+    #[cfg(can_run)]
+    pub(crate) fn is_embedded_store(&self) -> bool {
+        self.client == ClientKind::Embedded && faultbench_stores::store_named(&self.name).is_some()
+    }
+
+    /// Whether programs of the user run as clients, outside the nodes.
+    pub fn has_client_programs(&self) -> bool {
+        matches!(self.client, ClientKind::Command(_))
+    }
+
     /// A custom function without an HTTP request is a mistake, which the client reports.
     pub fn supports(&self, call: &Call) -> bool {
         let f = call.f();

@@ -1,6 +1,6 @@
 //! Writes the faults and the maintenance of each shape of run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::Rng;
@@ -57,6 +57,8 @@ pub struct Schedule<'a> {
     pub draft: &'a mut Draft,
     pub seed: u64,
     pub families: BTreeSet<String>,
+    /// By what to multiply the weights of fault families.
+    pub preferred: &'a BTreeMap<&'static str, f64>,
 }
 
 /// A fault that a mix can use.
@@ -139,7 +141,9 @@ impl Schedule<'_> {
         let felt = self.space.felt_ms();
         self.draft.length_ms = MIX_MS_MIN.max(5 * felt / 2);
         let (all, count) = (self.kinds(), rng.random_range(2..=FAMILIES_MAX));
-        let Ok(kinds) = all.choose_multiple_weighted(rng, count, |kind| kind.weight) else {
+        let preference = |kind: &Kind| self.preferred.get(&*kind.request).unwrap_or(&1.0);
+        let weight = |kind: &Kind| f64::from(kind.weight) * preference(kind);
+        let Ok(kinds) = all.choose_multiple_weighted(rng, count, weight) else {
             return;
         };
         let kinds = Vec::from_iter(kinds);
