@@ -62,6 +62,7 @@ fn plan() -> Plan {
         consistency: Vec::new(),
         promised: None,
         custom_workload: None,
+        suite: None,
         model: None,
         network: Conditions::default(),
         nemesis: Vec::new(),

@@ -14,6 +14,7 @@ pub mod log_watch;
 pub mod maelstrom;
 pub mod outcome;
 pub mod simulation;
+pub mod suites;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -23,6 +23,7 @@ use std::time::Duration;
 use faultbench_checkers::consistency::{self, Model as Consistency};
 use faultbench_checkers::registry::{CUSTOM, model_named};
 use faultbench_workloads::custom::CustomWorkload;
+use faultbench_workloads::suite::{self, Suite};
 use faultbench_workloads::{Call, Workload, WorkloadKind, workload_named};
 use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
@@ -48,7 +49,7 @@ use virtual_time::VirtualTime;
 pub const PLAN_VERSION: u32 = 2;
 
 /// The workload of a target without a client, and its only function.
-pub const HEALTH: &str = "health";
+pub const HEALTH: &str = suite::HEALTH;
 
 /// The inputs from which a plan is generated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +87,9 @@ pub struct Setting {
     /// The workload's definition, if the target file defines it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom_workload: Option<CustomWorkload>,
+    /// The test commands that this run uses, if the workload is a suite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suite: Option<Suite>,
     /// Overrides the workload's model with a built-in model (by name) or a program (by path).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
@@ -154,6 +158,11 @@ impl Setting {
         self.workload == HEALTH && self.custom_workload.is_none()
     }
 
+    /// Whether a client reads and writes data, so that faultbench knows what the calls mean.
+    pub fn has_client(&self) -> bool {
+        !self.checks_only_health() && self.suite.is_none()
+    }
+
     pub fn op_timeout(&self) -> Duration {
         Duration::from_millis(self.op_timeout_ms)
     }
@@ -219,6 +228,9 @@ impl Setting {
     }
 
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
+        if let Some(suite) = &self.suite {
+            return suite.build().map_err(PlanError::Workload);
+        }
         match &self.custom_workload {
             Some(custom) => custom.build().map_err(PlanError::Workload),
             None if self.checks_only_health() => {
@@ -422,7 +434,8 @@ fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
             .current();
         paced(setting, n, call)
     };
-    (0..setting.ops()).map(draw).collect()
+    let count = setting.ops().min(workload.calls_max());
+    (0..count).map(draw).collect()
 }
 
 /// Schedules the `n`th call of the load at the configured rate.

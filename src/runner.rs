@@ -20,6 +20,7 @@ pub mod sdk;
 mod start;
 pub mod start_up_faults;
 pub mod stop;
+mod suite;
 mod trouble;
 mod watch;
 mod worker;
@@ -75,6 +76,7 @@ pub struct RunContext {
     trouble: ClientTrouble,
     ends_failed: Mutex<Vec<String>>,
     start_allowance: StartAllowance,
+    turns: suite::Turns,
     next_process: AtomicI64,
 }
 
@@ -100,6 +102,7 @@ impl RunContext {
             trouble: ClientTrouble::default(),
             ends_failed: Mutex::default(),
             start_allowance: StartAllowance::default(),
+            turns: suite::Turns::default(),
             next_process: AtomicI64::new(0),
         })
     }
@@ -306,6 +309,9 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     if had_recovered {
         let broken = checks::after_load(context).await;
         facts.checks_broken.extend(broken);
+        facts
+            .final_reads_missing
+            .extend(suite::run_last(context).await);
     }
     if facts.has_recovered() && !facts.interrupted {
         enter(context, Phase::FinalUpdates);
@@ -336,7 +342,7 @@ async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
         })?;
     }
     warm_up_clients(context).await;
-    Ok(())
+    suite::run_first(context).await
 }
 
 /// If the clients are external programs, makes one call to every node before any fault starts. The

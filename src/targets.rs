@@ -93,6 +93,8 @@ pub struct Target {
     pub(crate) seed: u64,
     #[cfg(can_run)]
     pub(crate) is_built_in: bool,
+    #[cfg(can_run)]
+    pub(crate) suite: Option<faultbench_workloads::suite::Suite>,
     options: Options,
     binaries: BTreeMap<String, PathBuf>,
     /// Programs to upgrade to, keyed by the name of the program they replace.
@@ -146,6 +148,7 @@ impl TargetKind {
 /// Loads the target's description. Makes clients move between nodes if the workload requires it.
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
+    description.follow_suite(setting);
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.moves_sessions() {
         description.clients = ClientPlacement::Moving;
@@ -240,6 +243,8 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         seed: setting.seed,
         #[cfg(can_run)]
         is_built_in: is_built_in(&setting.target),
+        #[cfg(can_run)]
+        suite: setting.suite.clone(),
         options,
         binaries: setting.binaries.clone(),
         upgrades: setting.upgrades.clone(),

@@ -77,6 +77,13 @@ impl Topology {
         (part.size() > 0).then_some(part)
     }
 
+    /// The nodes that a fault may choose without naming them.
+    pub fn exposed(&self) -> Topology {
+        let mut part = self.clone();
+        (part.nodes).retain(|node| self.role_of(*node).is_none_or(Role::is_exposed));
+        part
+    }
+
     /// The groups of nodes in which majorities count: each role, or else the whole cluster.
     pub fn groups(&self) -> Vec<Topology> {
         let roles = self.roles.iter().filter_map(|role| self.only(&role.name));
@@ -99,7 +106,7 @@ impl Topology {
                 let is_new = !borders.contains(&format!("{other}/{}", role.name));
                 borders.extend(is_new.then(|| format!("{}/{other}", role.name)));
             }
-            let is_group = (2..self.size()).contains(&role.nodes.len());
+            let is_group = (2..self.size()).contains(&role.nodes.len()) && !role.exempt;
             borders.extend(is_group.then(|| role.nodes.join("+")));
         }
         borders

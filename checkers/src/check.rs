@@ -16,6 +16,7 @@ pub(crate) mod per_key;
 pub mod report;
 mod requests;
 pub mod shrink;
+pub mod suite;
 pub(crate) mod sums;
 pub(crate) mod words;
 
@@ -197,7 +198,7 @@ impl Check {
         }
         report.warn(self.pairing.warnings());
         let is_unasked = self.succeeded > 0 && !self.is_asked;
-        report.shows_nothing = !self.has_observation && report.validity != Validity::Invalid;
+        report.shows_nothing |= !self.has_observation && report.validity != Validity::Invalid;
         if report.shows_nothing && report.validity == Validity::Valid && is_unasked {
             report.shows_nothing = false;
             report.warnings.push(NO_READS.to_owned());

@@ -21,6 +21,7 @@ mod probe;
 mod replace;
 mod sdk;
 mod start_order;
+mod suite;
 mod testbed;
 
 use std::net::Ipv4Addr;
@@ -29,7 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use faultbench_workloads::Call;
+use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
@@ -43,7 +44,7 @@ use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::host::sandbox::shared_memory;
 use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, CpuUse, System};
+use crate::runner::client::{Client, CpuUse, System, TestRun};
 use crate::runner::sdk::Inbox;
 use crate::targets::Target;
 use crate::targets::access::Access;
@@ -316,6 +317,10 @@ impl System for Cluster {
         node: NodeId,
     ) -> BoxFuture<'a, Result<Output, String>> {
         Box::pin(self.check_output(name, node))
+    }
+
+    fn run_test<'a>(&'a self, run: TestRun<'a>, kill: BoxFuture<'a, ()>) -> BoxFuture<'a, Outcome> {
+        Box::pin(self.test(run, kill))
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

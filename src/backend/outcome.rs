@@ -132,7 +132,8 @@ impl FinishedRun {
         let mut warnings = clients::warnings(setting, &self.facts);
         if verdict.exit() != verdict::Exit::Safety {
             warnings.extend(asked::warnings(setting, &self.facts));
-            warnings.extend(statistics.and_then(coverage::unfelt));
+            let of_calls = statistics.filter(|_| setting.suite.is_none());
+            warnings.extend(of_calls.and_then(coverage::unfelt));
         } else {
             warnings.extend(sentence::caveats(setting, &self.facts));
         }

@@ -272,6 +272,7 @@ impl CampaignArgs {
         let target = targets::describe(self.target.name()).map_err(Failure::usage)?;
         let common = self.common(&target);
         let given = spec(&common)?;
+        let target = given.description()?;
         let fixed = Vec::from_iter(given.options.keys().map(String::as_str));
         let mut all = Matrix::of(&target, &fixed);
         all.rate_per_s = self.rate;

@@ -144,6 +144,7 @@ impl TestOptions {
             consistency.push("strict-serializable".to_owned());
         }
         let setting = Setting {
+            suite: None,
             roles: Vec::new(),
             version: PLAN_VERSION,
             seed,

@@ -53,7 +53,8 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     if !output.json {
         out!("{}", report::probe::roles(&description));
     }
-    let plans = plans(args, description.workloads)?;
+    let spec = args.run.spec(args.target.name(), args.workload.clone());
+    let plans = plans(args, spec.description()?.workloads)?;
     let mut series = output.start(&plans, options)?;
     if let Some(plan) = plans
         .first()

@@ -44,6 +44,15 @@ impl InPlace {
         })
     }
 
+    /// Without the nodes that are exempt from faults.
+    pub fn exposed(&self) -> InPlace {
+        InPlace {
+            topology: self.topology.exposed(),
+            cluster: self.cluster.clone(),
+            faults: self.faults.clone(),
+        }
+    }
+
     /// All nodes, including stopped nodes.
     pub fn all(&self) -> Vec<NodeId> {
         self.topology.nodes().collect()

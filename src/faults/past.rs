@@ -32,7 +32,10 @@ impl Past {
     ) -> Result<NodeSelector, String> {
         let times = |all: &[NodeId], node: &NodeId| all.iter().filter(|it| *it == node).count();
         let is_in = |node: &NodeId| times(&self.hit, node) == times(&self.recovered, node);
-        let group = selector.group(topology);
+        let group = match selector.within() {
+            Some(_) => selector.group(topology),
+            None => selector.group(topology).exposed(),
+        };
         let node = match selector.inner() {
             NodeSelector::Same => same.ok_or("no event has chosen a node")?,
             NodeSelector::Recovered => {

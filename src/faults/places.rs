@@ -131,7 +131,7 @@ impl Aim {
     ) -> Option<NodeSelector> {
         let (choice, role) = match self {
             Aim::Named(selector) => return Some(selector.clone()),
-            Aim::Choice(choice, None) => return choice.draw(scope, in_place, rng),
+            Aim::Choice(choice, None) => return choice.draw(scope, &in_place.exposed(), rng),
             Aim::Choice(choice, Some(role)) => (choice, role),
         };
         let in_place = in_place.within(role)?;

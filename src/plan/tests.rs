@@ -20,6 +20,7 @@ pub(crate) fn setting() -> Setting {
         consistency: Vec::new(),
         promised: None,
         custom_workload: None,
+        suite: None,
         model: None,
         network: Conditions::default(),
         nemesis: ["partition", "kill:leader", "pause"]

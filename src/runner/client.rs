@@ -81,6 +81,14 @@ pub struct CpuUse {
     pub waited: Duration,
 }
 
+/// One start of a test command.
+#[derive(Debug, Clone, Copy)]
+pub struct TestRun<'a> {
+    pub node: NodeId,
+    pub name: &'a str,
+    pub seed: u64,
+}
+
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
@@ -138,6 +146,12 @@ pub trait System: Send + Sync {
         _node: NodeId,
     ) -> BoxFuture<'a, Result<Output, String>> {
         Box::pin(async { Err("needs real processes".to_owned()) })
+    }
+
+    /// Runs a command of the plan's suite, and kills it if `kill` resolves first. A command that
+    /// exits with an error is declined, and one that was killed has an unknown outcome.
+    fn run_test<'a>(&'a self, _: TestRun<'a>, _kill: BoxFuture<'a, ()>) -> BoxFuture<'a, Outcome> {
+        Box::pin(async { Outcome::ClientBroken("test commands need a local cluster".to_owned()) })
     }
 
     /// Waits until all nodes agree on the leader. Until they do, the final reads could see a state

@@ -31,7 +31,7 @@ impl Client for Health {
 
 impl RunContext {
     pub(super) fn connect(&self, node: NodeId) -> Box<dyn Client> {
-        if !self.plan.setting.checks_only_health() {
+        if self.plan.setting.has_client() {
             return self.system.connect(node);
         }
         let system = Arc::clone(&self.system);

@@ -35,7 +35,12 @@ pub(super) async fn run(
 ) -> Loaded {
     let (start, tally, mut feeding) = (Instant::now(), Arc::<Tally>::default(), JoinSet::new());
     let (ended, has_ended) = oneshot::channel();
-    match context.feed.lock().take() {
+    let feed = context.feed.lock().take();
+    // A feed says nothing of the end until it has come.
+    let limit = feed
+        .is_none()
+        .then(|| start + context.plan.setting.time_limit());
+    match feed {
         Some(feed) => {
             let shared = (Arc::clone(context), Arc::clone(&tally));
             feeding.spawn(feed::follow(feed, shared, leader, ended));
@@ -45,6 +50,9 @@ pub(super) async fn run(
     let mut holders = JoinSet::new();
     let calls = async {
         let mut begun = has_ended.await.expect("following a feed does not panic");
+        let is_listed = begun.end.makes_late_calls;
+        let end = limit.filter(|_| !is_listed).unwrap_or_else(Instant::now);
+        context.turns.end_load(end, is_listed);
         while let Some(done) = begun.workers.join_next().await {
             if let Ok(worker) = done {
                 holders.spawn(worker.keep_lock().boxed());

@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use faultbench_checkers::check::suite::NAME as ANY_SUITE;
 use faultbench_workloads::workload_named;
+use rand::Rng;
+use rand::seq::IndexedRandom;
 
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
@@ -28,6 +31,8 @@ const OP_TIMEOUT: Duration = Duration::from_secs(1);
 /// A health check may start a slow program.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 const HEALTH_RATE_PER_NODE_S: u32 = 2;
+const SUITE_TIMEOUT: Duration = Duration::from_secs(60);
+const SUITE_CLIENTS: usize = 4;
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// The options of `faultbench run`, whose help describes them. Each defaults to what it does there.
@@ -109,24 +114,63 @@ impl RunSpec {
         self
     }
 
+    fn target(&self) -> &str {
+        self.target.as_deref().unwrap_or("raft")
+    }
+
+    /// The target, with the suites in its containers. Fetches the images if it must look for those.
+    pub fn description(&self) -> Result<Description, PlanError> {
+        let description = targets::describe(self.target()).map_err(PlanError::Options)?;
+        #[cfg(can_run)]
+        if description.may_have_suites_for(self.workload.as_deref()) && !self.simulated {
+            let setting = self.setting_of(&description, &description.workloads[0], 0)?;
+            let suites = crate::backend::suites::in_containers(&setting);
+            let mut description = description;
+            description.add_suites(suites.map_err(PlanError::Options)?);
+            return Ok(description);
+        }
+        Ok(description)
+    }
+
     /// The base setting for this target: one client, no faults, a time limit of `TIME_MS_MAX`.
     pub fn setting(&self, seed: u64) -> Result<Setting, PlanError> {
-        let target = self.target.as_deref().unwrap_or("raft");
-        let description = targets::describe(target).map_err(PlanError::Options)?;
+        let description = self.description()?;
+        let suite = description
+            .suites
+            .choose(&mut Seed(seed).stream("template", 0));
+        let suite = suite.map(|suite| suite.name());
+        let workload = match (self.workload.as_deref(), &description.workloads[..], &suite) {
+            (Some(ANY_SUITE), _, Some(suite)) => suite,
+            (Some(named), ..) => named,
+            (None, [only], _) => only,
+            (None, all, Some(suite)) if all.len() == description.suites.len() => suite,
+            (None, ..) => "bank",
+        };
+        self.setting_of(&description, workload, seed)
+    }
+
+    fn setting_of(
+        &self,
+        description: &Description,
+        workload: &str,
+        seed: u64,
+    ) -> Result<Setting, PlanError> {
+        let target = self.target();
         let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
         let known = || description.workloads.iter().map(String::as_str);
-        let only = match &description.workloads[..] {
-            [only] => only,
-            _ => "bank",
-        };
-        let workload = self.workload.as_deref().unwrap_or(only);
-        let is_health = description.client == ClientKind::Health;
-        let op_timeout = if is_health { HEALTH_TIMEOUT } else { OP_TIMEOUT };
         let workload = names::find(workload, known()).ok_or_else(|| {
             let missing = names::missing("workload", workload, known());
             PlanError::Workload(format!("target {}: {missing}", description.name))
         })?;
         let custom = description.workload.get(workload);
+        let suite = description.suites.iter().find(|it| it.name() == workload);
+        let op_timeout = match suite {
+            Some(_) => SUITE_TIMEOUT,
+            None if description.client == ClientKind::Health => HEALTH_TIMEOUT,
+            None => OP_TIMEOUT,
+        };
+        let mut rng = Seed(seed).stream("commands", 0);
+        let pick = |count: usize| rng.random_range(0..count as u64) as usize;
         Ok(Setting {
             version: PLAN_VERSION,
             seed,
@@ -146,6 +190,7 @@ impl RunSpec {
                 .map_or_else(|| claimed(workload), <[String]>::to_vec),
             promised: None,
             custom_workload: custom.cloned(),
+            suite: suite.map(|suite| suite.clone().for_one_run(pick)),
             model: custom.and_then(|custom| custom.model.clone()),
             network: Conditions::default(),
             nemesis: Vec::new(),
@@ -260,7 +305,10 @@ impl RunSpec {
         let mixed = self.is_swarm() && self.nemesis.len() == 1;
         let in_turn = if overlap { 1 } else { nemesis.len() };
         let times = self.times(self.notices.or(target.notices), in_turn);
-        let concurrency = self.concurrency.unwrap_or(Concurrency::PerNode(clients));
+        let concurrency = self.concurrency.unwrap_or(match base.suite {
+            Some(_) => Concurrency::Clients(SUITE_CLIENTS),
+            None => Concurrency::PerNode(clients),
+        });
         let setting = Setting {
             consistency: self.models(&base, &target)?,
             model: self.model.clone().or(base.model.clone()),

@@ -1,5 +1,7 @@
 //! `client = { built-in = "NAME" }`: a target file that uses the client of a built-in target.
 
+use faultbench_workloads::suite::is_suite;
+
 use super::description::{ClientKind, ClientPlacement, Description};
 use crate::text::names;
 
@@ -29,7 +31,7 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
     if let Some(workload) = file
         .workloads
         .iter()
-        .find(|w| !built_in.workloads.contains(w))
+        .find(|w| !built_in.workloads.contains(w) && !is_suite(w))
     {
         let known = built_in.workloads.iter().map(String::as_str);
         let missing = names::missing("workload", workload, known);

@@ -19,6 +19,7 @@ pub mod placeholders;
 mod process;
 pub mod role;
 mod security;
+pub mod suites;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -31,6 +32,7 @@ use faultbench_checkers::registry::model_named;
 #[cfg(feature = "run")]
 use faultbench_stores::store_named;
 use faultbench_workloads::custom::CustomWorkload;
+use faultbench_workloads::suite::Suite;
 use faultbench_workloads::{WORKLOADS, workload_named};
 use serde::Deserialize;
 
@@ -195,6 +197,10 @@ pub struct Description {
     pub check: Vec<CustomCheck>,
     #[serde(default)]
     pub workload: BTreeMap<String, CustomWorkload>,
+    /// A directory with test commands, or with several such directories.
+    pub tests: Option<PathBuf>,
+    #[serde(skip)]
+    pub suites: Vec<Suite>,
     /// The directory of the target file. Relative paths are resolved against it.
     #[serde(skip)]
     pub dir: PathBuf,
@@ -270,6 +276,7 @@ impl Description {
         }
         self.lay_out()?;
         self.resolve_workloads()?;
+        self.read_tests()?;
         self.check()?;
         Ok(self)
     }
@@ -311,8 +318,11 @@ impl Description {
                 "unknown assumption {unknown:?} in `assume`; choose from {known}"
             ));
         }
-        let is_own =
-            |name: &str| self.workload.contains_key(name) || self.client == ClientKind::Health;
+        let is_own = |name: &str| {
+            self.workload.contains_key(name)
+                || self.client == ClientKind::Health
+                || self.suites.iter().any(|it| it.name() == name)
+        };
         let mut workloads = self.workloads.iter();
         let unknown = workloads.find(|name| workload_named(name).is_none() && !is_own(name));
         if let Some(unknown) = unknown {

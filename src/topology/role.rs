@@ -21,9 +21,19 @@ pub struct Role {
     /// The nodes finish while the cluster starts, and get no faults. Such roles come last.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub once: bool,
+    /// Faults choose these nodes only if they name them.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub exempt: bool,
     /// The other roles that it is known to talk to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<String>,
+}
+
+impl Role {
+    /// Whether a fault that names no role may choose this one.
+    pub fn is_exposed(&self) -> bool {
+        !self.once && !self.exempt
+    }
 }
 
 #[cfg(test)]
@@ -36,6 +46,7 @@ impl Role {
             serves_clients: name == "app",
             has_leader: name == "db",
             once: name == "migrate",
+            exempt: false,
             calls: Vec::from_iter((name == "app").then(|| "db".to_owned())),
         };
         vec![

@@ -44,8 +44,9 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     }
     let shown = findings.setting.zip(findings.statistics);
     // Health checks show nothing about data, and one of each node comes after the last fault.
-    let drawn = shown.filter(|(setting, _)| setting.is_drawn() && !setting.checks_only_health());
-    if let Some((setting, statistics)) = shown.filter(|_| part.ok()) {
+    let drawn = shown.filter(|(setting, _)| setting.is_drawn() && setting.has_client());
+    // A suite's checker knows which of its commands must finish.
+    if let Some((setting, statistics)) = shown.filter(|(it, _)| part.ok() && it.suite.is_none()) {
         asked::functions(&mut part, setting, facts, statistics);
     }
     if let Some((setting, statistics)) = drawn.filter(|_| part.ok()) {

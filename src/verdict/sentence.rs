@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::check::suite;
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
 use crate::plan::Setting;
@@ -32,6 +33,9 @@ pub fn of_run(
             "{target} did not crash and became healthy again on {nodes} {faults}. That is all that \
              was checked: without a client, no data was written or read"
         ),
+        Exit::Valid if setting.suite.is_some() => {
+            format!("{target} passed its tests on {nodes} {faults}")
+        }
         Exit::Valid
             if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
         {
@@ -49,6 +53,9 @@ pub fn of_run(
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
         Exit::Safety if report.is_some_and(Report::failed_a_command) => {
             format!("{target} failed a check {faults}")
+        }
+        Exit::Safety if first == Some(suite::FAILED) => {
+            format!("{target} failed a test command {faults}")
         }
         Exit::Safety if first == Some(assertions::FAILED) => {
             format!("{target} failed an assertion {faults}")

@@ -63,6 +63,8 @@ mod sql;
 #[cfg(target_os = "linux")]
 mod starts;
 #[cfg(target_os = "linux")]
+mod suites;
+#[cfg(target_os = "linux")]
 mod trials;
 #[cfg(target_os = "linux")]
 mod triggers;
@@ -110,6 +112,7 @@ fn main() -> std::process::ExitCode {
         maintenance::TESTS,
         roles::TESTS,
         assertions::TESTS,
+        suites::TESTS,
         extending::TESTS,
         faults::TESTS,
         maelstrom::TESTS,

@@ -8,6 +8,7 @@ mod objects;
 pub mod programs;
 mod simulated;
 mod store;
+mod suites;
 
 use std::fs;
 use std::sync::Mutex;
@@ -28,6 +29,7 @@ pub const TESTS: &[Test] = tests![
     maelstrom => passes(&MAELSTROM),
     simulation => passes(&SIMULATION),
     every_backend_has_a_row,
+    suites => suites::none_passes(),
 ];
 
 /// The cells in which a saboteur strikes and may pass, as `(ways, workloads, reason)`.

@@ -208,6 +208,11 @@ fn assertion_limits() -> String {
             "characters",
         ),
         ("size of an output, without FUSE", file >> 20, "MiB"),
+        (
+            "test commands",
+            faultbench::targets::description::suites::COMMANDS_MAX,
+            "in a template",
+        ),
     ];
     let row = |(name, most, unit)| format!("| {name} | {most} {unit} |\n");
     format!(

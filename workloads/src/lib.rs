@@ -24,6 +24,7 @@ pub mod ranges;
 pub mod register;
 pub mod sessions;
 pub mod set;
+pub mod suite;
 mod table;
 pub mod transactions;
 pub mod unique_ids;

@@ -45,6 +45,11 @@ pub trait Workload: Sync + Send {
     /// Returns the generator for call `n` of the load phase. Use `n` to derive unique values.
     fn call(&self, n: u64) -> BoxedStrategy<Call>;
 
+    /// The most calls that a load has, however long it is.
+    fn calls_max(&self) -> u64 {
+        u64::MAX
+    }
+
     /// One call of each kind, ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 

@@ -4,7 +4,7 @@ use super::claims::{self, Judged, Procedure};
 use crate::Op;
 use crate::check::commands::NoModel;
 use crate::check::per_key::PerKey;
-use crate::check::{Check, Checker, Params, keys};
+use crate::check::{Check, Checker, Params, keys, suite};
 use crate::consistency::{self, Model as Consistency};
 use crate::invariants::{
     bank, breaker, comments, counter_bounds, dirty_reads, echo, etcd, g2, kafka, leader_per_term,
@@ -111,6 +111,16 @@ pub static CUSTOM: ModelKind = ModelKind {
     functions: &[],
     judged: Judged::Invariant,
     build: |_| Box::new(NoModel),
+};
+
+/// The test commands of a suite. Like a user-defined model, it accepts any function.
+pub static SUITE: ModelKind = ModelKind {
+    name: suite::NAME,
+    aliases: &[],
+    about: "test commands: each exits with 0",
+    functions: &[],
+    judged: Judged::Invariant,
+    build: |_| Box::<suite::Suite>::default(),
 };
 
 /// All models. This is a `static` because each use of a `const` would compile the checkers again.
@@ -476,5 +486,6 @@ fn versioned(numbering: Numbering, params: &Params) -> Box<dyn Checker> {
 pub fn model_named(name: &str) -> Option<&'static ModelKind> {
     MODELS
         .iter()
+        .chain([&SUITE])
         .find(|kind| kind.name == name || kind.aliases.contains(&name))
 }

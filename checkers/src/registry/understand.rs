@@ -8,10 +8,11 @@ use super::clock::{self, TimeUnit};
 use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
-use super::models::{ModelKind, model_named};
+use super::models::{ModelKind, SUITE, model_named};
 use super::quoted_numbers::QuotedNumbers;
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
+use crate::check::suite::Prefix;
 use crate::history::events::says_sessions_only;
 use crate::invariants::lock_safety;
 use crate::{Op, OpType, Value};
@@ -75,6 +76,9 @@ const ENDS_ALONE: &str =
 /// Infers how to interpret a history from some of its operations. Fails if no model fits. A history
 /// without client operations is treated as a register history.
 pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
+    let is_command = |op: &Op| Prefix::of(&op.f).is_some_and(Prefix::is_of_load);
+    let model = asked.model.or(ops.iter().any(is_command).then_some(&SUITE));
+    let asked = Asked { model, ..asked };
     let read = |ops: &[Op], asked: Asked| match asked.model {
         Some(model) if model.functions.is_empty() => Ok(as_written(model, ops, asked)),
         _ => read(ops, asked),

@@ -65,6 +65,7 @@ impl Cluster {
         if !self.topology.roles().is_empty() {
             deadline = Deadline::after(within);
         }
+        self.until_set_up(deadline).await?;
         self.show_awaited("the store to accept clients".to_owned());
         self.until_prepared(deadline).await?;
         self.show_awaited("the nodes to agree on a leader".to_owned());

@@ -1,7 +1,7 @@
 //! Runs a target's one-shot commands on a node: setup, wipe, stop and probes.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
+use nix::sys::stat::{Mode, fchmod};
 use parking_lot::{RwLock, RwLockWriteGuard};
 
 use super::clocks::Clocks;
@@ -25,6 +27,12 @@ use crate::topology::node::NodeId;
 
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_POLL: Duration = Duration::from_millis(2);
+/// Test commands run for long, and many at once.
+const TEST_POLL: Duration = Duration::from_millis(10);
+/// How much of the end of a test command's output is kept in memory.
+const TAIL_BYTES: usize = 4096;
+/// How long to wait for the rest of the output. A process outside the tree may hold the pipe open.
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
 /// Shell exit codes for "not executable" and "not found".
 const NOT_EXECUTED: [i32; 2] = [126, 127];
 
@@ -86,6 +94,8 @@ pub struct NodeTask {
     command: NodeCommand,
     /// Set if the command runs in the node's container.
     inside: Option<Inside>,
+    /// The command has the network and the clock of the clients.
+    is_client: bool,
     /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
     pub within: Duration,
@@ -160,22 +170,87 @@ impl NodeTask {
 
     /// Starts the command and waits for it to exit. Returns `None` if it had to be killed.
     fn wait(&self, spawn: Spawn<'_>) -> Result<Option<ExitStatus>, NotReady> {
+        let start = || spawn.start_maybe_in(self.inside.as_ref());
+        let ended = self.watch(|| start().map_err(|error| error.to_string()), COMMAND_POLL);
+        ended.map_err(|failed| self.failed(failed.hopeless, &failed.why))
+    }
+
+    fn watch(
+        &self,
+        start: impl FnOnce() -> Result<Process, String>,
+        poll: Duration,
+    ) -> Result<Option<ExitStatus>, NotReady> {
         let _running = self.running.lock.read();
         let generation = || self.running.generation.load(Ordering::Relaxed);
         let first = generation();
-        let mut process = spawn
-            .start_maybe_in(self.inside.as_ref())
-            .map_err(|error| self.failed(true, &error.to_string()))?;
+        let mut process = start().map_err(|why| NotReady {
+            why,
+            hopeless: true,
+        })?;
         let start = Instant::now();
         loop {
             let is_wanted = generation() == first && !self.is_abandoned.load(Ordering::Relaxed);
             match process.try_exit_status() {
-                Ok(None) if is_wanted && start.elapsed() <= self.within => {
-                    std::thread::sleep(COMMAND_POLL)
-                }
-                ended => return ended.map_err(|error| self.failed(false, &error.to_string())),
+                Ok(None) if is_wanted && start.elapsed() <= self.within => std::thread::sleep(poll),
+                ended => return ended.map_err(|error| error.to_string().into()),
             }
         }
+    }
+
+    pub fn logging_to(self, log: PathBuf) -> NodeTask {
+        NodeTask { log, ..self }
+    }
+
+    /// Moves the command out of its node, where no fault reaches it.
+    pub fn into_client(self, cwd: PathBuf) -> NodeTask {
+        NodeTask {
+            is_client: true,
+            running: Arc::default(),
+            cwd,
+            ..self
+        }
+    }
+
+    /// Runs the command until it exits, or until it has been killed after `kill`. Also returns the
+    /// end of its output.
+    pub async fn run_until(
+        mut self,
+        kill: BoxFuture<'_, ()>,
+    ) -> Result<(Option<ExitStatus>, String), String> {
+        self.within = Duration::MAX;
+        let abandon = Abandon(Arc::clone(&self.is_abandoned));
+        let mut ended = std::pin::pin!(self.in_background(|task| task.run_with_tail()));
+        tokio::select! {
+            biased;
+            ended = &mut ended => return ended?,
+            () = kill => drop(abandon),
+        }
+        ended.await?
+    }
+
+    fn run_with_tail(&self) -> Result<(Option<ExitStatus>, String), String> {
+        let prepare = || {
+            let log = File::options().create(true).append(true).open(&self.log)?;
+            let (output, input) = io::pipe()?;
+            // A script of any user may open /dev/stderr.
+            fchmod(&input, Mode::from_bits_truncate(0o666))?;
+            let streams = [
+                File::open("/dev/null")?.into(),
+                input.try_clone()?.into(),
+                input.into(),
+            ];
+            let (sender, tail) = std::sync::mpsc::channel();
+            std::thread::Builder::new().spawn(move || sender.send(copy(output, log)))?;
+            io::Result::Ok((streams, tail))
+        };
+        let (streams, tail) =
+            prepare().map_err(|error| format!("cannot log a command: {error}"))?;
+        let status = self.watch(|| self.start_with_streams(streams), TEST_POLL);
+        let status = status.map_err(|failed| failed.why)?;
+        Ok((
+            status,
+            tail.recv_timeout(DRAIN_TIME_MAX).unwrap_or_default(),
+        ))
     }
 
     /// Starts a command of this machine and returns a pipe from its stdout.
@@ -197,9 +272,12 @@ impl NodeTask {
             args: self.command.args.clone(),
             env: self.command.env.clone(),
             cwd: Some(self.cwd.clone()),
-            namespace: self.fabric.namespace(self.node),
-            diversion: self.fabric.diversion(self.node),
-            clock: self.clocks.of(self.node),
+            namespace: match self.is_client {
+                true => self.fabric.hub_namespace(),
+                false => self.fabric.namespace(self.node),
+            },
+            diversion: self.fabric.diversion(self.node).filter(|_| !self.is_client),
+            clock: self.clocks.of(self.node).filter(|_| !self.is_client),
             user: self.user.clone(),
             stdout: Some(self.log.clone()),
             stderr: Some(self.log.clone()),
@@ -228,6 +306,23 @@ impl NodeTask {
         let _abandon = Abandon(Arc::clone(&self.is_abandoned));
         let ended = tokio::task::spawn_blocking(move || run(self)).await;
         ended.map_err(|error| error.to_string())
+    }
+}
+
+/// Copies a command's output to its log, and returns the end of it.
+fn copy(mut output: impl Read, mut log: File) -> String {
+    let (mut buffer, mut tail) = (vec![0; 1 << 16], Vec::new());
+    loop {
+        match output.read(&mut buffer) {
+            Ok(length @ 1..) => {
+                // Keep reading if the disk is full, or the command would block.
+                let _ = log.write_all(&buffer[..length]);
+                tail.extend(&buffer[..length]);
+                tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            _ => return String::from_utf8_lossy(&tail).into_owned(),
+        }
     }
 }
 
@@ -262,6 +357,7 @@ impl Cluster {
             name: self.topology.name(node),
             command,
             inside,
+            is_client: false,
             user: None,
             within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),

@@ -28,7 +28,7 @@ impl Cluster {
             let kind = self.target.description.layout.get(node.0);
             let mut state = self.members[node.0].lock();
             let (finished, exits): (Vec<_>, Vec<_>) = state.ended().into_iter().partition(|exit| {
-                kind.is_some_and(|it| it.once) && exit.status.as_ref().is_ok_and(|it| it.success())
+                self.may_finish(node) && exit.status.as_ref().is_ok_and(|it| it.success())
             });
             state
                 .finished

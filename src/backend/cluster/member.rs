@@ -55,7 +55,7 @@ pub struct State {
     pub was_starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: HashSet<usize>,
-    /// Processes of a role with `once` that have exited with 0.
+    /// Processes that have exited with 0, as they may.
     pub finished: HashSet<usize>,
     pub mode: StartMode,
     /// Incremented each time the node starts.
@@ -132,6 +132,16 @@ impl State {
             true => Ok(()),
             false => Err("it is down"),
         }
+    }
+
+    /// Whether all processes have exited with 0, as they may.
+    pub fn has_finished(&self) -> bool {
+        !self.finished.is_empty() && self.finished.len() == self.processes.len()
+    }
+
+    /// Whether the first process still has this id, and has not been asked to end.
+    pub fn keeps_running(&self, pid: Option<i32>) -> bool {
+        !self.ending && self.first_pid() == pid
     }
 
     pub fn first_pid(&self) -> Option<i32> {

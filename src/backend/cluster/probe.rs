@@ -36,6 +36,9 @@ impl Cluster {
 
     /// Runs the probes of all the node's processes once, each for at most `within`.
     pub(super) async fn is_healthy(&self, node: NodeId, within: Duration) -> Result<(), String> {
+        if self.members[node.0].lock().has_finished() {
+            return Ok(());
+        }
         self.members[node.0].lock().check_running()?;
         for process in 0..self.target.description.processes(node).len() {
             let served = self.serves(node, process, &mut { within }).await;

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
 
 use parking_lot::Mutex;
@@ -25,6 +26,7 @@ const OUTPUT: &str = "output/sdk.jsonl";
 /// A file of its own, because Go's SDK truncates it.
 const LOCAL_OUTPUT: &str = "local.jsonl";
 const RANDOM: &str = "random";
+const RANDOM_VARIABLE: &str = "FAULTBENCH_SDK_RANDOM";
 const STOP_FAULTS: &str = "stop-faults";
 
 /// The variables of a program, with the files that they name.
@@ -33,7 +35,7 @@ const VARIABLES: [(&str, &str); 5] = [
     ("ANTITHESIS_SDK_LOCAL_OUTPUT", LOCAL_OUTPUT),
     ("ANTITHESIS_STOP_FAULTS", STOP_FAULTS),
     ("FAULTBENCH_SDK_OUTPUT", OUTPUT),
-    ("FAULTBENCH_SDK_RANDOM", RANDOM),
+    (RANDOM_VARIABLE, RANDOM),
 ];
 
 #[derive(Default)]
@@ -42,6 +44,17 @@ pub(super) struct Sdk {
     /// Those of the nodes, and then that of the clients. Empty for an embedded store.
     dirs: Vec<Dir>,
     reader: Mutex<Option<Reader>>,
+    /// The number of test commands so far.
+    commands: AtomicU64,
+}
+
+/// A test command's own random numbers, which last until this is dropped.
+pub(super) struct Numbers(PathBuf);
+
+impl Drop for Numbers {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
 }
 
 struct Dir {
@@ -106,6 +119,32 @@ impl Sdk {
         let dir = self.dir(node).map(|dir| dir.as_seen(is_inside));
         let all = dir.map(|dir| VARIABLES.map(|(name, file)| (name.into(), dir.join(file).into())));
         all.into_iter().flatten().collect()
+    }
+
+    /// Gives a test command numbers that do not depend on what else runs. Returns its variables.
+    pub fn seeded(
+        &self,
+        node: NodeId,
+        seed: u64,
+    ) -> Result<(Numbers, [(&str, String); 2]), String> {
+        let dir = self
+            .dir(node)
+            .ok_or("this target cannot run test commands")?;
+        let file = format!("{RANDOM}-{}", self.commands.fetch_add(1, Ordering::Relaxed));
+        let counter: u64 = Seed(seed).stream("sdk", 0).random();
+        let written = dir.write(&file, &counter.to_le_bytes(), 0o666);
+        written.map_err(|error| format!("cannot write to {}: {error}", dir.path.display()))?;
+        let seen = dir.as_seen(dir.is_contained).join(&file);
+        let variables = [
+            (RANDOM_VARIABLE, seen.display().to_string()),
+            ("FAULTBENCH_SEED", seed.to_string()),
+        ];
+        Ok((Numbers(dir.path.join(file)), variables))
+    }
+
+    /// A directory in which the clients may keep files.
+    pub fn scratch(&self) -> Option<PathBuf> {
+        Some(self.dir(NodeId::CLIENTS)?.path.join(OUTPUT_DIR))
     }
 
     /// What the node's container needs, apart from a library where it has `taken` that place.

@@ -6,8 +6,8 @@ use crate::faults::in_place::Members;
 use crate::faults::places::{Aim, Places, Unresolved};
 use crate::faults::selector::NodeSelector;
 use crate::faults::{GROW, REPLACE, SHRINK, Scope, Strength};
-use crate::topology::Topology;
 use crate::topology::node::NodeId;
+use crate::topology::{Role, Topology};
 
 impl Request {
     /// The meaning of the places that the request names. `None` if it names none.
@@ -109,10 +109,10 @@ impl Request {
         asked: Option<&str>,
     ) -> Result<Vec<Aim>, String> {
         let scope = self.family.strikes;
-        let is_wanted = |name: &str| match asked {
-            Some(asked) => name == asked,
-            None if self.needs_servers() => name == topology.roles()[0].name,
-            None => true,
+        let is_wanted = |role: &Role| match asked {
+            Some(asked) => role.name == asked,
+            None if self.needs_servers() => role.name == topology.roles()[0].name,
+            None => !role.exempt,
         };
         let spans_roles =
             |choice: &NodeChoice| asked.is_none() && choice.spans_roles() && !self.needs_servers();
@@ -120,7 +120,7 @@ impl Request {
         for role in topology
             .roles()
             .iter()
-            .filter(|it| !it.once && is_wanted(&it.name))
+            .filter(|it| !it.once && is_wanted(it))
         {
             let fits = |choice: &&&'static NodeChoice| {
                 let is_possible = choice.nodes_min <= role.nodes.len()

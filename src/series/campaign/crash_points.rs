@@ -375,13 +375,15 @@ impl CrashPoints {
     }
 }
 
-/// False for the start-up of a role that others wait for. Their own first start, such as a
-/// migration or a copy of the data, need not survive its crash.
+/// False for a role that is exempt from faults, and for the start-up of a role that others wait
+/// for. Their own first start, such as a migration, need not survive its crash.
 fn is_fair(space: &Space, seen: &FileCount) -> bool {
     let layout = &space.target.layout;
     let mut awaited = layout.iter().flat_map(|node| &node.after);
     let is_awaited = awaited.any(|(node, _)| seen.role.as_ref() == Some(&layout[node.0].role));
+    let mut exempt = layout.iter().filter(|it| it.exempt == Some(true));
     !(is_awaited && seen.during == START_UP)
+        && exempt.all(|it| seen.role.as_ref() != Some(&it.role))
 }
 
 /// False for the sync of a file or a directory that has not changed in the same activity. Some

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use faultbench_workloads::workload_named;
+use faultbench_workloads::{suite, workload_named};
 
 use super::{Combination, Strategy, case};
 use crate::plan::HEALTH;
@@ -181,7 +181,11 @@ impl Matrix {
         let notices_s = self.notices.as_millis().div_ceil(1000);
         let (before_s, after_s) = (2, notices_s.clamp(2, 12));
         let fault_s = notices_s + notices_s.clamp(3, 6);
-        let own = if workload == HEALTH { HEALTH_RATE_PER_S } else { RATE_PER_S };
+        let own = match workload {
+            HEALTH => HEALTH_RATE_PER_S,
+            _ if suite::is_suite(workload) => suite::RATE_PER_S,
+            _ => RATE_PER_S,
+        };
         let usual = workload_named(workload).map_or(own, |kind| (kind.build)().rate_per_s());
         [
             format!("--workload={workload}"),
@@ -197,7 +201,7 @@ impl Matrix {
 
 /// The single faults of a target with roles: on the links between them, and on each of them.
 fn at_roles(topology: &Topology) -> Vec<String> {
-    let roles = topology.roles().iter().filter(|role| !role.once);
+    let roles = topology.roles().iter().filter(|role| role.is_exposed());
     let victim = |role: &Role| {
         format!(
             "{}@{}",

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use faultbench_workloads::suite::is_suite;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -163,20 +164,29 @@ impl Space {
     }
 
     pub fn rate(&self, load: Load) -> u32 {
+        self.rate_of(load, self.matrix.workloads.iter().all(|it| is_suite(it)))
+    }
+
+    fn rate_of(&self, load: Load, is_of_suites: bool) -> u32 {
         let given = self.matrix.rate_per_s.or(self.given.rate);
         let most = if self.given.virtual_time.is_some() {
             VIRTUAL_RATE_PER_S_MAX
         } else {
             u32::MAX
         };
-        given.unwrap_or(self.pace(load, 1).0.min(most))
+        given.unwrap_or(self.pace(load, 1, is_of_suites).0.min(most))
     }
 
     /// The calls per second and the number of clients.
-    fn pace(&self, load: Load, nodes: usize) -> (u32, usize) {
+    fn pace(&self, load: Load, nodes: usize, is_of_suites: bool) -> (u32, usize) {
         // Each client program is a process.
         let is_program = matches!(self.target.client, ClientKind::Command(_));
         match (load, is_program) {
+            _ if is_of_suites => match load {
+                Load::Idle | Load::Light => (2, 2),
+                Load::Usual => (4, 4),
+                Load::Heavy | Load::Saturating => (16, 8),
+            },
             _ if self.target.client == ClientKind::Health => (HEALTH_RATE_PER_S, nodes),
             (Load::Idle, _) => (4, nodes),
             (Load::Light, _) => (12, nodes),
@@ -191,7 +201,8 @@ impl Space {
 
     /// The combination that runs a draft once. `number` tells it from the others.
     pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
-        let (_, clients) = self.pace(draft.load, draft.nodes);
+        let is_of_suite = is_suite(&draft.workload);
+        let (_, clients) = self.pace(draft.load, draft.nodes, is_of_suite);
         let has_faults = !draft.schedule.is_empty();
         // Each start that a fault hits should be another one.
         let can_share = !draft.schedule.iter().any(|it| it.ends_with(START_UP));
@@ -200,7 +211,7 @@ impl Space {
             is_shared.then(|| format!("--kernel-seed={}", number / RUNS_PER_KERNEL_SEED)),
             Some(format!("--workload={}", draft.workload)),
             Some(format!("--nodes={}", draft.nodes)),
-            Some(format!("--rate={}", self.rate(draft.load))),
+            Some(format!("--rate={}", self.rate_of(draft.load, is_of_suite))),
             Some(format!("--concurrency={clients}")),
             Some(format!("--time-limit={}ms", draft.length_ms)),
             draft.network.map(|network| format!("--network={network}")),

@@ -26,7 +26,7 @@ pub const TOP: Keys = Keys {
 };
 
 pub const SERVICE: Keys = Keys {
-    ignored: "ports expose logging labels label_file annotations attach develop platform \
+    ignored: "ports expose logging label_file annotations attach develop platform \
               pull_policy pull_refresh_after init tty stdin_open cap_drop security_opt shm_size \
               cpus cpuset cpu_count cpu_percent cpu_shares cpu_period cpu_quota cpu_rt_runtime \
               cpu_rt_period mem_limit mem_reservation mem_swappiness memswap_limit pids_limit \

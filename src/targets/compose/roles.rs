@@ -30,6 +30,7 @@ pub fn of(services: &[Service]) -> Result<Table, String> {
             stem.is_some(),
             image,
             once.contains(name),
+            service.is_exempt,
         );
         groups
             .entry(kind)
@@ -37,7 +38,7 @@ pub fn of(services: &[Service]) -> Result<Table, String> {
             .insert((number, name), service);
     }
     let mut roles = Table::new();
-    for ((stem, _, _, is_once), members) in groups {
+    for ((stem, _, _, is_once, _), members) in groups {
         let mut tables = Vec::from_iter(members.values().map(|it| (&it.name, node(it, is_once))));
         if let [(name, table)] = &mut tables[..] {
             roles.insert((*name).clone(), std::mem::take(table).into());
@@ -116,6 +117,7 @@ fn node(service: &Service, is_once: bool) -> Table {
     set("workdir", text(&service.workdir));
     set("hostname", text(&service.hostname));
     set("once", flag(is_once));
+    set("exempt", flag(service.is_exempt));
     set("restart", flag(service.restarts));
     set("read-only", flag(service.is_read_only));
     set("stop-signal", text(&service.stop_signal));

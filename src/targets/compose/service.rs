@@ -13,6 +13,7 @@ use super::{keys, words};
 /// Docker's defaults for a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(30);
 const HEALTH_RETRIES: u32 = 3;
+const EXEMPT: &str = "com.antithesis.exclude_from_faults";
 
 #[derive(Debug, Clone, Default)]
 pub struct Service {
@@ -28,6 +29,8 @@ pub struct Service {
     pub workdir: Option<String>,
     pub hostname: Option<String>,
     pub restarts: bool,
+    /// A label excludes it from faults.
+    pub is_exempt: bool,
     pub is_read_only: bool,
     pub stop_signal: Option<String>,
     pub stop_timeout: Option<Duration>,
@@ -80,6 +83,7 @@ impl Service {
             stop_signal: fields.text("stop_signal")?.map(str::to_owned),
             stop_timeout: fields.time("stop_grace_period")?,
             ulimits: ulimits(&mut fields, notes)?,
+            is_exempt: is_exempt(&mut fields, notes)?,
             health: health(&mut fields, notes)?,
             env: environment(&mut fields, project)?,
             mounts: Mounts::read(&mut fields, project)?,
@@ -192,6 +196,19 @@ impl Service {
         }
         Ok(())
     }
+}
+
+/// Other labels are ignored.
+fn is_exempt(service: &mut Fields, notes: &mut Notes) -> Result<bool, String> {
+    let Some(labels) = service.get("labels") else {
+        return Ok(false);
+    };
+    let all = labels.named()?;
+    let is_it = |(entry, _): &(&str, Field)| entry.split('=').next() == Some(EXEMPT);
+    if !all.iter().all(is_it) {
+        labels.ignore(notes);
+    }
+    Ok(all.iter().any(is_it))
 }
 
 fn argv(field: &Field, notes: &mut Notes) -> Result<Vec<String>, String> {

@@ -156,6 +156,16 @@ fn profiles_and_without_choose_the_services() {
 }
 
 #[test]
+fn a_label_exempts_a_service_from_faults() {
+    let text = "services:
+      db1: { image: x }
+      db2: { image: x, labels: [com.antithesis.exclude_from_faults=kill] }";
+    let roles = read(text, "").unwrap();
+    assert_eq!(roles["db1"].get("exempt"), None);
+    assert_eq!(roles["db2"]["exempt"], true.into());
+}
+
+#[test]
 fn a_name_with_two_meanings_is_refused() {
     let text = "services:
       a: { image: x, links: ['c:db'] }

@@ -269,7 +269,8 @@ impl Description {
     pub(super) fn resolve_workloads(&mut self) -> Result<(), String> {
         if self.client == ClientKind::Health {
             let has_workloads = !(self.workloads.is_empty() && self.workload.is_empty());
-            if has_workloads || self.role.is_empty() || self.has_hosts() {
+            let needs_roles = self.role.is_empty() && self.tests.is_none();
+            if has_workloads || needs_roles || self.has_hosts() {
                 return Err("this target needs a `client`, such as client = \"resp\"".to_owned());
             }
             self.workloads.push(crate::plan::HEALTH.to_owned());

@@ -29,6 +29,8 @@ pub struct NodeKind {
     /// What must have happened before its first start.
     pub after: Vec<(NodeId, Stage)>,
     pub once: bool,
+    /// `None` unless the target or its suites say so.
+    pub exempt: Option<bool>,
     pub restart: bool,
     pub networks: Vec<String>,
     pub address: Option<Ipv4Addr>,
@@ -108,6 +110,7 @@ impl<'a> Expanded<'a> {
             env: table.env.clone(),
             after: Vec::new(),
             once: self.once,
+            exempt: self.table.exempt,
             restart: table.restart == Some(true),
             networks: networks.unwrap_or_else(|| vec![DEFAULT_NETWORK.to_owned()]),
             address: table.address,
@@ -268,6 +271,7 @@ impl Description {
                 has_leader: self.role[role].leader.is_some()
                     || serves && self.servers_have_leader(),
                 once: *once,
+                exempt: nodes[0].exempt == Some(true),
                 calls: Vec::from_iter(BTreeSet::from_iter(called.map(|it| it.role.clone()))),
             }
         };

@@ -35,6 +35,8 @@ pub struct RoleTable {
     pub after: Option<After>,
     /// The command must exit with status 0 while the cluster starts.
     pub once: Option<bool>,
+    /// Faults choose its nodes only if they name them.
+    pub exempt: Option<bool>,
     /// Starts a process again after it has crashed. The crash is still reported.
     pub restart: Option<bool>,
     #[serde(default)]
@@ -123,7 +125,7 @@ impl RoleTable {
     /// The settings of one of this role's nodes.
     pub(super) fn with(&self, node: &RoleTable) -> Result<RoleTable, String> {
         let nested = (!node.node.is_empty()).then(|| "node".to_owned());
-        if let Some(key) = first_key!(node, nodes, port, peers, leader).or(nested) {
+        if let Some(key) = first_key!(node, nodes, port, peers, leader, exempt).or(nested) {
             return Err(format!("`{key}` belongs to the role; move it there"));
         }
         let mut all = self.clone();

@@ -151,7 +151,7 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Stri
             300,
         );
     }
-    for group in space.target.topology(nodes).groups() {
+    for group in space.target.topology(nodes).exposed().groups() {
         let (last, has_peers) = (
             group.nodes().next_back().unwrap_or(NodeId(0)),
             group.size() > 1,

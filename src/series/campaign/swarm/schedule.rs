@@ -214,7 +214,7 @@ impl Schedule<'_> {
         let roles = topology
             .roles()
             .iter()
-            .filter(|it| !it.once && it.nodes.len() > 1);
+            .filter(|it| it.is_exposed() && it.nodes.len() > 1);
         let role = Vec::from_iter(roles).choose(rng).copied();
         let has_leader = role.map_or(!self.space.target.is_leaderless(), |it| it.has_leader);
         let leader = if has_leader { "leader" } else { "one" };

@@ -1,0 +1,221 @@
+//! Checks that the test commands of a suite exit with 0, and that they tested something.
+//!
+//! A call's function is the command's name. It is `ok` if the command exited with 0, `fail` with a
+//! `declined` error if it exited otherwise, and `info` if it was killed.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+use serde_json::json;
+
+use crate::check::assertions::{self, printable};
+use crate::check::budget::Budget;
+use crate::check::report::{Finding, Report};
+use crate::check::words::Moment;
+use crate::check::{Checker, OpError};
+use crate::history::CallId;
+use crate::history::events::Phase;
+use crate::{Op, OpType, Process, Value};
+
+pub const NAME: &str = "suite";
+pub const FAILED: &str = "failed-command";
+
+/// The start of a command's name, which says when the command runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Prefix {
+    First,
+    Parallel,
+    Serial,
+    Singleton,
+    Anytime,
+    Eventually,
+    Finally,
+}
+
+impl Prefix {
+    pub const ALL: [(Prefix, &'static str); 7] = [
+        (Prefix::First, "first_"),
+        (Prefix::Parallel, "parallel_driver_"),
+        (Prefix::Serial, "serial_driver_"),
+        (Prefix::Singleton, "singleton_driver_"),
+        (Prefix::Anytime, "anytime_"),
+        (Prefix::Eventually, "eventually_"),
+        (Prefix::Finally, "finally_"),
+    ];
+
+    pub fn of(name: &str) -> Option<Prefix> {
+        let found = Prefix::ALL.iter().find(|(_, text)| name.starts_with(text));
+        found.map(|(prefix, _)| *prefix)
+    }
+
+    pub fn is_driver(self) -> bool {
+        matches!(self, Prefix::Parallel | Prefix::Serial | Prefix::Singleton)
+    }
+
+    /// Whether the command runs beside the faults.
+    pub fn is_of_load(self) -> bool {
+        self.is_driver() || self == Prefix::Anytime
+    }
+
+    pub fn is_last(self) -> bool {
+        matches!(self, Prefix::Eventually | Prefix::Finally)
+    }
+}
+
+#[derive(Default)]
+pub struct Suite {
+    begun: FxHashMap<usize, Moment>,
+    /// Whether each command has ever exited by itself.
+    has_exited: BTreeMap<String, bool>,
+    /// The commands that passed, apart from the first.
+    passed: u64,
+    /// The first failure of each command.
+    failures: Vec<Finding>,
+    has_load: bool,
+    has_catalog: bool,
+    has_asserted: bool,
+    has_asserted_in_load: bool,
+    has_fault: bool,
+    has_run_after_fault: bool,
+}
+
+impl Checker for Suite {
+    fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        // Other calls are health checks.
+        let Some(prefix) = Prefix::of(&op.f) else {
+            return Ok(());
+        };
+        let has_exited = self.has_exited.entry(op.f.to_string()).or_default();
+        if op.kind == OpType::Invoke {
+            self.begun.insert(call.number, Moment::of(op));
+            return Ok(());
+        }
+        let (begin, error) = (self.begun.remove(&call.number), exit_error(op));
+        *has_exited |= op.kind == OpType::Ok || error.is_some();
+        self.passed += u64::from(op.kind == OpType::Ok && prefix != Prefix::First);
+        self.has_run_after_fault |= self.has_fault && op.kind != OpType::Fail;
+        let is_new = self.failures.iter().all(|it| it.subject() != Some(&op.f));
+        if let Some(error) = error.filter(|_| is_new && self.failures.len() < Report::FINDINGS_MAX)
+        {
+            let summary = printable(&format!("{} {error}", op.f));
+            let events = Vec::from_iter(begin.into_iter().chain([Moment::of(op)]));
+            let details = json!({ "command": op.f });
+            (self.failures).push(Finding::new(FAILED, summary, &events, details));
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, op: &Op) {
+        let field = |name| op.value.get(name).and_then(Value::as_name);
+        self.has_load |= field("phase") == Some(Phase::Load.name());
+        self.has_fault |= op.process == Process::NEMESIS && field("event") == Some("begin");
+        if op.f == assertions::EVENT {
+            let is_evaluated = op.value.get("condition").is_some_and(|it| !it.is_nil());
+            self.has_catalog |= !is_evaluated;
+            self.has_asserted |= is_evaluated;
+            self.has_asserted_in_load |= is_evaluated && self.has_load;
+        }
+    }
+
+    fn finish(self: Box<Self>, _: &Budget) -> Report {
+        let mut report = Report::new(NAME, "passing its tests");
+        report.figure("commands_passed", self.passed);
+        if let Some(why) = self.why_untested().filter(|_| self.failures.is_empty()) {
+            report.doubt(why);
+            report.shows_nothing = true;
+        }
+        let unfinished = self
+            .has_exited
+            .iter()
+            .filter(|(_, has_exited)| !**has_exited);
+        let warning = |(name, _): (&String, _)| format!("{} never ran to its end", printable(name));
+        report.warnings.extend(unfinished.map(warning));
+        report.add_violations(self.failures);
+        report
+    }
+}
+
+impl Suite {
+    fn why_untested(&self) -> Option<&'static str> {
+        if self.passed == 0 && !self.has_asserted_in_load {
+            Some(
+                "no test command finished and no assertion arrived after the set-up; if the \
+                 commands need more time, raise --time-limit or --op-timeout",
+            )
+        } else if self.has_catalog && !self.has_asserted {
+            Some("the programs declared assertions, but reached none of them")
+        } else {
+            let early = "every test command had ended before the first fault; let the faults \
+                         begin sooner, or add an `eventually_` command";
+            (self.has_fault && !self.has_run_after_fault).then_some(early)
+        }
+    }
+}
+
+/// How a command exited, if by itself and not with 0.
+fn exit_error(op: &Op) -> Option<&str> {
+    let error = op.error.as_ref().filter(|_| op.kind == OpType::Fail)?;
+    match error.as_items()? {
+        [kind, text] if kind.as_name() == Some("declined") => text.as_name(),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::assertions::tests::{assertion, event};
+    use crate::check::report::Validity::{self, *};
+    use crate::testing::recording::Recording;
+
+    /// Each word is a command with its end, or an event.
+    fn verdict(story: &str) -> Validity {
+        let mut recording = Recording::default();
+        recording.call(0, "health", Value::Nil);
+        for (process, word) in (1..).zip(story.split(' ')) {
+            let (f, end) = word.split_once(':').unwrap_or(("", word));
+            let f = if f == "first" { "first_a" } else { "parallel_driver_a" };
+            let error = |kind| Some(Value::List(vec![Value::str(kind), Value::str("why")]));
+            if word.contains(':') {
+                recording.invoke(process, f, Value::Nil);
+            }
+            match end {
+                "ok" => _ = recording.ok(process, f, Value::Nil),
+                "killed" => _ = recording.info(process, f, Value::Nil),
+                "declined" | "unavailable" => {
+                    recording.fail(process, f, Value::Nil).error = error(end);
+                }
+                "load" => recording
+                    .ops
+                    .push(event("phase", &json!({ "phase": "load" }))),
+                "fault" => recording.ops.push(Op {
+                    process: Process::NEMESIS,
+                    ..event("kill", &json!({ "event": "begin" }))
+                }),
+                _ => recording
+                    .ops
+                    .push(assertion("always", "m", end.parse().ok())),
+            }
+        }
+        recording.check(NAME).validity
+    }
+
+    #[test]
+    fn a_suite_passes_only_if_it_tested_something() {
+        for (story, expected) in [
+            ("load driver:ok", Valid),
+            ("load driver:ok fault driver:killed", Valid),
+            ("load true driver:killed", Valid),
+            ("load driver:ok driver:declined", Invalid),
+            ("load driver:ok false", Invalid),
+            (
+                "first:ok true load driver:killed driver:unavailable",
+                Unknown,
+            ),
+            ("declared load driver:ok", Unknown),
+            ("load driver:ok fault driver:unavailable", Unknown),
+        ] {
+            assert_eq!(verdict(story), expected, "{story}");
+        }
+    }
+}

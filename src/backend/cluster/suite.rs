@@ -1,0 +1,132 @@
+//! Runs a suite's test commands: in the container that has them, or else like a client program.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+
+use faultbench_workloads::suite::Suite;
+use faultbench_workloads::{Failure, Outcome};
+use futures_util::future::BoxFuture;
+use nix::sys::signal::Signal;
+
+use super::Cluster;
+use super::bring_up::Deadline;
+use super::command::NodeTask;
+use crate::runner::client::TestRun;
+use crate::targets::description::Probe;
+use crate::targets::template::Template;
+use crate::text::clip::clipped;
+use crate::topology::node::NodeId;
+
+const LOG: &str = "tests.log";
+/// The placeholders that a command of this machine finds in its environment.
+const EXPORTED: [&str; 4] = ["node", "ip", "port", "peers"];
+/// How much of a failed command's output a finding quotes.
+const LINES_QUOTED: usize = 3;
+const LINE_CHARS_MAX: usize = 200;
+
+impl Cluster {
+    fn suite_in_containers(&self) -> Option<&Suite> {
+        self.target
+            .suite
+            .as_ref()
+            .filter(|it| it.is_in_containers())
+    }
+
+    /// Whether the node may exit with 0. In a suite, a service may do nothing but wait for the
+    /// others and call `setup_complete`. A health check shows that it is meant to keep running.
+    pub(super) fn may_finish(&self, node: NodeId) -> bool {
+        let description = &self.target.description;
+        let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
+        description.layout.get(node.0).is_some_and(|it| it.once)
+            || self.suite_in_containers().is_some() && probes.all(|it| matches!(it, Probe::None))
+    }
+
+    pub(super) async fn until_set_up(&self, deadline: Deadline) -> Result<(), String> {
+        if self.suite_in_containers().is_none() {
+            return Ok(());
+        }
+        self.show_awaited("a service to call setup_complete".to_owned());
+        while !self.sdk.inbox.is_set_up() {
+            self.check_no_exits()?;
+            let how = r#"call it through an SDK, or append {"antithesis_setup": {"status": "complete"}} to $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
+            let what = "no service called setup_complete";
+            deadline.wait(what, how.to_owned().into()).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn test(&self, run: TestRun<'_>, kill: BoxFuture<'_, ()>) -> Outcome {
+        let (node, is_inside) = (run.node, self.suite_in_containers().is_some());
+        let state = || self.members[node.0].lock();
+        let before = state().first_pid();
+        // A container that has finished is created anew for each command.
+        let has_finished = state().has_finished();
+        let is_away = state().check_running().err();
+        if let Some(why) = is_away.filter(|_| is_inside && !has_finished) {
+            return Outcome::Fail(Failure::Unavailable(why.to_owned()));
+        }
+        let ended = async {
+            let mut task = self.test_task(&run, is_inside)?;
+            let owner = if is_inside { node } else { NodeId::CLIENTS };
+            let (_numbers, variables) = self.sdk.seeded(owner, run.seed)?;
+            variables
+                .iter()
+                .for_each(|(name, value)| task.set_env(name, value));
+            task.run_until(kill).await
+        };
+        let ended = ended.await;
+        self.sdk.catch_up();
+        self.watch();
+        let is_hit = is_inside && !has_finished && !state().keeps_running(before);
+        let is_killed = |status: &ExitStatus| status.signal() == Some(Signal::SIGKILL as i32);
+        match ended {
+            Ok((Some(status), _)) if status.success() => Outcome::Ok(None),
+            Ok((Some(status), output)) if !is_hit && !is_killed(&status) => {
+                Outcome::Fail(Failure::Declined(failure(status, &output)))
+            }
+            Ok(_) => Outcome::Info("it was killed".to_owned()),
+            Err(why) if is_hit => Outcome::Fail(Failure::Unavailable(why)),
+            Err(why) => Outcome::ClientBroken(format!(
+                "{why}; a test command must be a program, or a script with a #! line and Unix \
+                 line ends"
+            )),
+        }
+    }
+
+    fn test_task(&self, run: &TestRun<'_>, is_inside: bool) -> Result<NodeTask, String> {
+        let suite = self.target.suite.as_ref().ok_or("the plan has no suite")?;
+        let argv = [Template::literal(&format!("{}/{}", suite.dir, run.name))];
+        let log = self.members[run.node.0].dir().join(LOG);
+        if is_inside {
+            return Ok(self.task(run.node, &argv)?.logging_to(log));
+        }
+        let dir = self.sdk.scratch().ok_or("the clients have no directory")?;
+        let mut task = self.task_on_host(run.node, &argv)?.into_client(dir);
+        for (name, value) in self.sdk.env(NodeId::CLIENTS, false) {
+            task.set_env(&name.to_string_lossy(), &value.to_string_lossy());
+        }
+        let data = self.members[run.node.0].data();
+        let place = self.target.place(run.node, &self.addresses, &data);
+        for name in EXPORTED {
+            let variable = format!("FAULTBENCH_{}", name.to_uppercase());
+            task.set_env(&variable, &place.value(name).unwrap_or_default());
+        }
+        Ok(task.logging_to(log))
+    }
+}
+
+/// Continues a sentence about the command.
+fn failure(status: ExitStatus, output: &str) -> String {
+    let how = match status.code() {
+        Some(code) => format!("exited with {code}"),
+        None => format!("ended with {status}"),
+    };
+    let lines = output.lines().map(str::trim).filter(|it| !it.is_empty());
+    let mut last = Vec::from_iter(lines.rev().take(LINES_QUOTED));
+    last.reverse();
+    let last = Vec::from_iter(last.iter().map(|it| clipped(it, LINE_CHARS_MAX)));
+    match last.is_empty() {
+        true => format!("{how} and printed nothing"),
+        false => format!("{how} after printing \"{}\"", last.join(" / ")),
+    }
+}

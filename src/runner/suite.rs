@@ -1,0 +1,203 @@
+//! Runs the test commands of a suite by the rules of their prefixes.
+//!
+//! A command of the load waits for its turn before it is recorded. It has no time limit while the
+//! load lasts, because many drivers never end.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use faultbench_checkers::check::assertions::{NOTICE, Notice};
+use faultbench_workloads::suite::{Prefix, Suite};
+use faultbench_workloads::{Call, Outcome};
+use rand::Rng;
+use serde_json::json;
+use tokio::sync::{RwLock, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::client::TestRun;
+use super::queue::Tally;
+use super::recorder::Caller;
+use super::{RunContext, Unserved};
+use crate::seed::Seed;
+use crate::topology::node::NodeId;
+
+/// How long commands may outlast the load if an `eventually_` command follows.
+const BEFORE_EVENTUALLY: Duration = Duration::from_secs(5);
+
+/// What the commands of a run share.
+#[derive(Default)]
+pub(super) struct Turns {
+    /// Parallel drivers share it, and the other drivers have it alone.
+    drivers: RwLock<()>,
+    /// When the load ends, and whether commands may still begin after that.
+    end: watch::Sender<Option<(Instant, bool)>>,
+    was_one_killed: AtomicBool,
+}
+
+impl Turns {
+    pub fn end_load(&self, at: Instant, makes_late_calls: bool) {
+        self.end.send_replace(Some((at, makes_late_calls)));
+    }
+
+    /// Resolves when the load has ended. Returns whether commands may still begin.
+    async fn until_end(&self) -> bool {
+        let known = self
+            .end
+            .subscribe()
+            .wait_for(Option::is_some)
+            .await
+            .map(|it| *it);
+        let (at, makes_late_calls) = known.ok().flatten().expect("the sender is alive");
+        sleep_until(at).await;
+        makes_late_calls
+    }
+
+    async fn until_too_late(&self) {
+        if self.until_end().await {
+            std::future::pending().await
+        }
+    }
+}
+
+/// Makes a call of the load as this process, unless the load ends before its turn.
+pub(super) async fn run_planned(
+    context: &RunContext,
+    suite: &Suite,
+    process: &mut i64,
+    (call, tally): (&Call, &Tally),
+) {
+    let (turns, prefix) = (&context.turns, Prefix::of(call.f()));
+    let turn = async {
+        match prefix {
+            Some(Prefix::Parallel) => (Some(turns.drivers.read().await), None),
+            Some(Prefix::Anytime) => (None, None),
+            _ => (None, Some(turns.drivers.write().await)),
+        }
+    };
+    let _turn = tokio::select! {
+        biased;
+        () = context.stop.requested() => return,
+        turn = turn => turn,
+        () = turns.until_too_late() => return,
+    };
+    let mut more = context.plan.setting.op_timeout();
+    if suite.find(|it| it == Prefix::Eventually).is_some() {
+        more = more.min(BEFORE_EVENTUALLY);
+    }
+    let over = async {
+        // Without a time limit, the load has no end to cut a command short.
+        let is_listed = turns.until_end().await;
+        sleep(if is_listed { context.plan.setting.op_timeout() } else { more }).await;
+    };
+    tally.note_issued();
+    match run(context, suite, *process, call, over).await {
+        Outcome::Ok(_) => tally.note_succeeded(),
+        Outcome::Fail(_) => {}
+        _ => {
+            turns.was_one_killed.store(true, Ordering::Relaxed);
+            *process = context.new_process();
+        }
+    }
+}
+
+/// Fails unless the first command, if there is one, passes.
+pub(super) async fn run_first(context: &RunContext) -> Result<(), String> {
+    match run_alone(context, |it| it == Prefix::First).await {
+        None | Some((_, Outcome::Ok(_))) => Ok(()),
+        Some(_) if context.stop.is_requested() => Ok(()),
+        Some((name, Outcome::Fail(failure))) => Err(format!("{name} {}", failure.reason())),
+        Some((name, _)) => Err(format!("{name} {}", too_slow(context))),
+    }
+}
+
+/// Returns the last command and the reason, if it did not exit by itself.
+pub(super) async fn run_last(context: &RunContext) -> Option<(String, Unserved)> {
+    let suite = context.plan.setting.suite.as_ref()?;
+    let finally = suite.find(|it| it == Prefix::Finally);
+    if let Some(finally) = finally.filter(|_| context.turns.was_one_killed.load(Ordering::Relaxed))
+    {
+        let text = format!("{} did not run, because a command was killed", finally.name);
+        let notice = json!(Notice {
+            text,
+            is_loss: false
+        });
+        context.recorder.events().write(NOTICE, &notice);
+        return None;
+    }
+    let (name, outcome) = run_alone(context, Prefix::is_last).await?;
+    let why = match outcome {
+        Outcome::Ok(_) | Outcome::Fail(_) => return None,
+        _ if context.stop.is_requested() => return None,
+        _ => format!("it {}", too_slow(context)),
+    };
+    Some((format!("command {name}"), Unserved::Late(why)))
+}
+
+fn too_slow(context: &RunContext) -> String {
+    let within = context.plan.setting.op_timeout();
+    format!("did not finish within {within:?} (--op-timeout)")
+}
+
+async fn run_alone(context: &RunContext, kind: fn(Prefix) -> bool) -> Option<(&str, Outcome)> {
+    let setting = &context.plan.setting;
+    let suite = setting
+        .suite
+        .as_ref()
+        .filter(|_| !context.stop.is_requested())?;
+    let command = suite.find(kind)?;
+    let call = command.call(Seed(setting.seed).stream(&command.name, 0).random());
+    let over = sleep(setting.op_timeout());
+    let outcome = run(context, suite, context.new_process(), &call, over).await;
+    Some((&command.name, outcome))
+}
+
+/// Runs and records a command. It is killed when its time is `over`.
+async fn run(
+    context: &RunContext,
+    suite: &Suite,
+    process: i64,
+    call: &Call,
+    over: impl Future<Output = ()> + Send,
+) -> Outcome {
+    let (name, seed) = (call.f(), call.value().as_int().unwrap_or_default() as u64);
+    let nodes = nodes(context, suite, name);
+    let Some(&node) = nodes.get(seed as usize % nodes.len().max(1)) else {
+        let problem = format!("the plan calls {name}, which no node of its suite has");
+        context.trouble.broken(problem.clone());
+        return Outcome::ClientBroken(problem);
+    };
+    let caller = Caller { process, node };
+    context.recorder.invoke(caller, call);
+    let kill = Box::pin(async {
+        tokio::select! {
+            biased;
+            () = context.stop.requested() => {}
+            () = over => {}
+        }
+    });
+    let outcome = context
+        .system
+        .run_test(TestRun { node, name, seed }, kill)
+        .await;
+    context.recorder.complete(caller, call, outcome.clone());
+    if let Outcome::ClientBroken(problem) = &outcome {
+        context.trouble.broken(problem.clone());
+    }
+    outcome
+}
+
+/// The nodes in which a command can run, or which it can be told to call.
+fn nodes(context: &RunContext, suite: &Suite, name: &str) -> Vec<NodeId> {
+    let topology = &context.topology;
+    let Some(command) = suite.commands.iter().find(|it| it.name == name) else {
+        return Vec::new();
+    };
+    if command.nodes.is_empty() {
+        let serving = suite.serves.as_ref().and_then(|role| topology.only(role));
+        return serving.as_ref().unwrap_or(topology).servers().collect();
+    }
+    let named = command.nodes.iter().filter_map(|name| topology.find(name));
+    named
+        .filter(|it| topology.position(*it).is_some())
+        .collect()
+}
