@@ -309,9 +309,9 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     if had_recovered {
         let broken = checks::after_load(context).await;
         facts.checks_broken.extend(broken);
-        facts
-            .final_reads_missing
-            .extend(suite::run_last(context).await);
+        let late = suite::run_last(context).await;
+        let late = late.map(|(command, why)| (command, Unserved::Late(why)));
+        facts.final_reads_missing.extend(late);
     }
     if facts.has_recovered() && !facts.interrupted {
         enter(context, Phase::FinalUpdates);

@@ -14,10 +14,10 @@ use serde_json::json;
 use tokio::sync::{RwLock, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::RunContext;
 use super::client::TestRun;
 use super::queue::Tally;
 use super::recorder::Caller;
-use super::{RunContext, Unserved};
 use crate::seed::Seed;
 use crate::topology::node::NodeId;
 
@@ -111,7 +111,7 @@ pub(super) async fn run_first(context: &RunContext) -> Result<(), String> {
 }
 
 /// Returns the last command and the reason, if it did not exit by itself.
-pub(super) async fn run_last(context: &RunContext) -> Option<(String, Unserved)> {
+pub(super) async fn run_last(context: &RunContext) -> Option<(String, String)> {
     let suite = context.plan.setting.suite.as_ref()?;
     let finally = suite.find(|it| it == Prefix::Finally);
     if let Some(finally) = finally.filter(|_| context.turns.was_one_killed.load(Ordering::Relaxed))
@@ -130,7 +130,7 @@ pub(super) async fn run_last(context: &RunContext) -> Option<(String, Unserved)>
         _ if context.stop.is_requested() => return None,
         _ => format!("it {}", too_slow(context)),
     };
-    Some((format!("command {name}"), Unserved::Late(why)))
+    Some((format!("command {name}"), why))
 }
 
 fn too_slow(context: &RunContext) -> String {

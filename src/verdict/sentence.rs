@@ -27,7 +27,6 @@ pub fn of_run(
     let faults = faults_phrase(setting, facts, verdict.exit());
     let nodes = counted(setting.nodes, "node");
     let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
-    let first = report.and_then(|report| Some(report.findings.first()?.anomaly));
     match verdict.exit() {
         Exit::Valid if setting.checks_only_health() => format!(
             "{target} did not crash and became healthy again on {nodes} {faults}. That is all that \
@@ -51,20 +50,14 @@ pub fn of_run(
              promise, so other runs may fail"
         ),
         Exit::Valid => format!("{target} kept its promise of {promise} on {nodes} {faults}"),
-        Exit::Safety if report.is_some_and(Report::failed_a_command) => {
-            format!("{target} failed a check {faults}")
-        }
-        Exit::Safety if first == Some(suite::FAILED) => {
-            format!("{target} failed a test command {faults}")
-        }
-        Exit::Safety if first == Some(assertions::FAILED) => {
-            format!("{target} failed an assertion {faults}")
-        }
-        Exit::Safety => format!(
-            "{target}{} {} {faults}",
-            options(setting),
-            violation(setting, facts, with(Validity::Invalid), promise)
-        ),
+        Exit::Safety => match report.and_then(what_failed) {
+            Some(what) => format!("{target} failed {what} {faults}"),
+            None => format!(
+                "{target}{} {} {faults}",
+                options(setting),
+                violation(setting, facts, with(Validity::Invalid), promise)
+            ),
+        },
         Exit::Unknown => {
             let why = report.and_then(|report| report.unknown.as_deref());
             let why = verdict.overload.as_deref().or(why);
@@ -72,10 +65,8 @@ pub fn of_run(
             format!("cannot decide whether {target} kept its promise of {promise}: {why}")
         }
         Exit::Liveness if facts.first_op.is_none() => {
-            format!(
-                "{target} did not start: {}",
-                first_problem(&verdict.liveness)
-            )
+            let problem = first_problem(&verdict.liveness);
+            format!("{target} did not start: {problem}")
         }
         Exit::Liveness if matches!(verdict.cause(), Some(Cause::Crashed | Cause::Malformed)) => {
             format!("{target} failed: {}", first_problem(&verdict.liveness))
@@ -92,6 +83,15 @@ pub fn of_run(
             "{target} is not judged: {}",
             first_problem(&verdict.harness)
         ),
+    }
+}
+
+/// `None` if the first finding comes from a consistency model.
+fn what_failed(report: &Report) -> Option<&'static str> {
+    match report.findings.first()?.anomaly {
+        assertions::FAILED => Some("an assertion"),
+        suite::FAILED => Some("a test command"),
+        _ => report.failed_a_command().then_some("a check"),
     }
 }
 

@@ -12,7 +12,7 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     a_script_s_assertions_survive_truncation,
-    a_bad_line_keeps_a_run_from_passing => bad_line("--fabric=tun"),
+    a_bad_line_keeps_a_run_from_passing => bad_line("--fabric=user"),
     a_bad_line_is_found_without_namespaces => bad_line("--fabric=loopback"),
     the_rust_sdk_gets_seeded_numbers_on_the_host_and_in_a_container,
     the_python_sdk_reports_its_catalog,

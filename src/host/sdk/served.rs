@@ -1,7 +1,7 @@
 //! Covers the outputs with files of a FUSE file system, which stores nothing.
 //!
-//! Go's SDK truncates its output and does not append, so its processes would overwrite each other in
-//! a plain file. Here each `open` is a stream of its own, and a write returns once it is recorded.
+//! Go's SDK truncates its output and does not append, so its processes would overwrite each other
+//! in a plain file. Here each `open` is a stream of its own, and a write returns once recorded.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;

@@ -29,8 +29,8 @@ pub fn entries(dir: &Path) -> Vec<String> {
 }
 
 impl Templates {
-    /// Adds the file `name` of the template `dir`, which is at `file` on this machine. `node` is the
-    /// node whose container has it.
+    /// Adds the file `name` of the template `dir`, which is at `file` on this machine. `node` is
+    /// the node whose container has it.
     pub fn add(
         &mut self,
         (dir, name): (&str, &str),
