@@ -42,7 +42,7 @@ CMD ["from", "the image"]
 LOOK = r"""
 echo "process $$ with arguments: $*"
 id; umask; pwd; hostname; cat /etc/hostname; ulimit -Sn; ulimit -Hn
-xargs -0 -n1 </proc/1/environ | sort
+xargs -0 -n1 </proc/1/environ | grep -v -e ^ANTITHESIS_ -e ^FAULTBENCH_SDK_ | sort
 echo "started before: $(cat /order/names)"
 stat -c '%n %u:%g %a' / /data /data/sub /data/sub/file /secret /old/* /order /tmp /run /dev/shm /etc/hosts
 stat -c '%n %h' /old/*

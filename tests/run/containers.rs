@@ -265,7 +265,7 @@ hosts.extra = '10.1.2.3'
 volumes = ['./look:/look:ro', 'fresh:/data']
 command = ['sh', '/look']"#;
     let look = r#"echo $(hostname) $(hostname -i) $(id -u) $(pwd) $(ulimit -n) $(cat /data/seed)
-xargs -0 -n1 </proc/1/environ | sort | xargs
+xargs -0 -n1 </proc/1/environ | grep -v -e ^ANTITHESIS_ -e ^FAULTBENCH_SDK_ | sort | xargs
 for file in /x /tmp/x /dev/shm/x /data/x /look; do touch $file && echo $file; done
 for name in web-2 front far; do nc $name 80 </dev/null && echo $name; done 2>&1
 grep extra /etc/hosts; ls /sys/class/net | grep eth
