@@ -160,7 +160,8 @@ fn a_label_exempts_a_service_from_faults() {
     let text = "services:
       db1: { image: x }
       db2: { image: x, labels: [com.antithesis.exclude_from_faults=kill] }";
-    let roles = read(text, "").unwrap();
+    let compose = read(text, "").unwrap();
+    let roles = compose.under(toml::Table::new()).unwrap();
     assert_eq!(roles["db1"].get("exempt"), None);
     assert_eq!(roles["db2"]["exempt"], true.into());
 }
