@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn the_kind_of_run_that_reached_a_rare_assertion_is_preferred() {
-        let rushes = |is_rewarded: bool| {
+        let mixes = |is_rewarded: bool| {
             let (mut space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
             space.matrix.workloads = vec!["bank".to_owned()];
             let mut campaign = Campaign::default();
@@ -243,13 +243,13 @@ mod tests {
                 swarm.prefer(&campaign);
                 let draft = swarm.draw(&space, &Avoided::default(), at as u64).unwrap();
                 campaign.combinations.push(space.combination(&draft, at, 1));
-                // The first run is a rush.
+                // The first run is a mix.
                 let rare = super::super::assertions::tests::sometimes("m", is_rewarded && at == 0);
                 campaign.assertions.add(at, vec![rare]);
             }
-            swarm.drawn[&(Shape::Rush, "bank".to_owned())]
+            swarm.drawn[&(Shape::Mix, "bank".to_owned())]
         };
-        assert!(rushes(true) > rushes(false));
+        assert!(mixes(true) > mixes(false));
     }
 
     #[test]
