@@ -57,6 +57,8 @@ impl Drop for Numbers {
     }
 }
 
+type Variables = [(&'static str, String); 2];
+
 struct Dir {
     owner: String,
     path: PathBuf,
@@ -122,11 +124,7 @@ impl Sdk {
     }
 
     /// Gives a test command numbers that do not depend on what else runs. Returns its variables.
-    pub fn seeded(
-        &self,
-        node: NodeId,
-        seed: u64,
-    ) -> Result<(Numbers, [(&str, String); 2]), String> {
+    pub fn seeded(&self, node: NodeId, seed: u64) -> Result<(Numbers, Variables), String> {
         let dir = self
             .dir(node)
             .ok_or("this target cannot run test commands")?;
