@@ -9,8 +9,10 @@ use crate::trials::Outcome;
 const PASS: (&str, &str) = ("parallel_driver_a", "true");
 const HANG: &str = "exec sleep 1d";
 
-/// Each way with its commands and its exit code.
-const WAYS: [(&str, &[(&str, &str)], i32); 8] = [
+/// A name, the commands with their scripts, and the exit code.
+type Way = (&'static str, &'static [(&'static str, &'static str)], i32);
+
+const WAYS: [Way; 8] = [
     ("honest", &[PASS], 0),
     (
         "never-finishes",
@@ -38,7 +40,7 @@ const WAYS: [(&str, &[(&str, &str)], i32); 8] = [
 ];
 
 pub fn none_passes() -> Outcome {
-    let cell = |(way, commands, code): (&str, &[(&str, &str)], i32)| {
+    let cell = |(way, commands, code): Way| {
         let lab = Lab::new()?;
         write(&lab, FOLDER, commands);
         // A command that is meant to end has all the time it needs.
