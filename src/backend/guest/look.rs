@@ -74,13 +74,13 @@ impl Visit<'_> {
         let mut follower = Follower::new(guest, copy)?;
         follower.time_limit = self.plan.setting.time_limit();
         let (mut looks, mut seen, mut keys) = (self.looks.iter(), Seen::default(), None);
+        // A guest that ends before it has reported the last look has failed.
+        let mut is_done = false;
         let refused = |problem: String| Ok(Err(RunError::Refused(problem)));
         loop {
             let message = match follower.follow(progress.as_deref(), None, stop)? {
                 Followed::Message(message) => message,
-                Followed::Failed(_) if progress.is_none() && looks.len() == 0 && keys.is_none() => {
-                    break;
-                }
+                Followed::Failed(_) if is_done => break,
                 Followed::Failed(output) => return Err(output.into()),
                 Followed::Finished(_) => {
                     return refused(format!("the run ends before {:?}; lower --at", self.at));
@@ -101,6 +101,7 @@ impl Visit<'_> {
                         Err(problem) => return refused(format!("at {:?}, {problem}", self.at)),
                     }
                     let look = looks.next();
+                    is_done = look.is_none();
                     if look.is_some_and(|look| matches!(look.action, Action::Shell { .. })) {
                         keys = Some(Keys::begin()?);
                     }

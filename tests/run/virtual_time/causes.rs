@@ -72,6 +72,9 @@ pub fn a_replay_stops_at_any_moment_for_a_look() -> Outcome {
     expect(&look(0.05, "--signal=n1:term"), 0, "Received SIGTERM");
     expect(&look(0.39, "--signal=n1:TERM"), 254, "n1 is down");
     expect(&look(60.0, "--core=n1"), 254, "the run ends before");
+    // The command's parent is the controller in the guest.
+    let cut_short = look(0.05, "--exec=n1: kill -9 $PPID; sleep 5");
+    expect(&cut_short, 255, "ended without a result");
 
     // A paused process is dumped too.
     let core = look(0.19, "--core=n1");
