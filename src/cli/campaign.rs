@@ -261,7 +261,9 @@ impl CampaignArgs {
         common.extend(self.is_virtual.then(|| "--virtual".to_owned()));
         common.extend(self.more.iter().cloned());
         let has_timeout = self.more.iter().any(|arg| arg.starts_with("--op-timeout"));
-        if matches!(target.client, ClientKind::Command(_)) && !has_timeout {
+        // Test commands have a longer one already.
+        let is_program = matches!(target.client, ClientKind::Command(_));
+        if is_program && target.suites.is_empty() && !has_timeout {
             common.push(format!("--op-timeout={PROGRAM_OP_TIMEOUT}"));
         }
         common

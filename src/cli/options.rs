@@ -91,9 +91,10 @@ pub struct PlanOptions {
     #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Option<Duration>,
 
-    /// Number of concurrent clients, such as 10, or 2n for two per node
-    #[arg(long, short, default_value = "2n", value_parser = parse_concurrency, value_name = "N")]
-    concurrency: Concurrency,
+    /// Number of concurrent clients, such as 10, or 2n for two per node [default: 2n; 4 for test
+    /// commands]
+    #[arg(long, short, value_parser = parse_concurrency, value_name = "N")]
+    concurrency: Option<Concurrency>,
 
     /// Operations per second across all clients [default: set by the workload, usually 400; at most
     /// 100 with --virtual]
@@ -226,10 +227,10 @@ pub struct TargetOptions {
     #[arg(long, short, value_name = "N")]
     nodes: Option<usize>,
 
-    /// How long a client waits for a response before it records the outcome as unknown
-    #[arg(long, default_value = "1s", value_name = "TIME",
-          value_parser = crate::text::duration::parse)]
-    op_timeout: Duration,
+    /// How long a client waits for a response before it records the outcome as unknown [default:
+    /// 1s, 10s for a health check, 60s for a test command]
+    #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
+    op_timeout: Option<Duration>,
 
     /// Time limit for the cluster to start serving requests. Applies at startup and again after the
     /// faults are healed [default: set by the target, or 20s]
@@ -276,7 +277,7 @@ impl TargetOptions {
             ids: self.ids,
             bug: self.bug.clone(),
             nodes: self.nodes,
-            op_timeout: Some(self.op_timeout),
+            op_timeout: self.op_timeout,
             recovery_deadline: self.recovery_deadline,
             ..RunSpec::default()
         }
@@ -296,7 +297,7 @@ impl PlanOptions {
             fault_duration: self.fault_duration,
             fault_gap: self.fault_gap,
             time_limit: self.time_limit,
-            concurrency: Some(self.concurrency),
+            concurrency: self.concurrency,
             rate: self.rate,
             virtual_time: self.virtual_time.asked(),
             asked: self.asked.0.clone(),

@@ -32,6 +32,7 @@ const OP_TIMEOUT: Duration = Duration::from_secs(1);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 const HEALTH_RATE_PER_NODE_S: u32 = 2;
 const SUITE_TIMEOUT: Duration = Duration::from_secs(60);
+const CLIENTS_PER_NODE: usize = 2;
 const SUITE_CLIENTS: usize = 4;
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
@@ -288,12 +289,9 @@ impl RunSpec {
         let base = self.setting(seed)?;
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;
         let mut suitable = base.workload()?.rate_per_s();
-        let (servers, mut clients) = (base.topology().servers().count(), 2);
+        let servers = base.topology().servers().count();
         if base.checks_only_health() {
-            (suitable, clients) = (HEALTH_RATE_PER_NODE_S * servers as u32, 1);
-        } else if !base.roles.is_empty() {
-            // A single entry point needs as many clients as three nodes have together.
-            clients = clients.max(6 / servers.max(1));
+            suitable = HEALTH_RATE_PER_NODE_S * servers as u32;
         }
         if self.virtual_time.is_some() {
             suitable = suitable.min(DEFAULT_RATE_PER_S);
@@ -307,7 +305,7 @@ impl RunSpec {
         let times = self.times(self.notices.or(target.notices), in_turn);
         let concurrency = self.concurrency.unwrap_or(match base.suite {
             Some(_) => Concurrency::Clients(SUITE_CLIENTS),
-            None => Concurrency::PerNode(clients),
+            None => Concurrency::PerNode(CLIENTS_PER_NODE),
         });
         let setting = Setting {
             consistency: self.models(&base, &target)?,
