@@ -2,11 +2,13 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
+use std::time::Duration;
 
 use faultbench_workloads::suite::Suite;
 use faultbench_workloads::{Failure, Outcome};
 use futures_util::future::BoxFuture;
 use nix::sys::signal::Signal;
+use tokio::time::{Instant, sleep};
 
 use super::Cluster;
 use super::bring_up::Deadline;
@@ -23,6 +25,9 @@ const EXPORTED: [&str; 4] = ["node", "ip", "port", "peers"];
 /// How much of a failed command's output a finding quotes.
 const LINES_QUOTED: usize = 3;
 const LINE_CHARS_MAX: usize = 200;
+/// How long after its commands a container may end.
+const CONTAINER_ENDS_WITHIN: Duration = Duration::from_secs(3);
+const END_POLL: Duration = Duration::from_millis(10);
 
 impl Cluster {
     fn suite_in_containers(&self) -> Option<&Suite> {
@@ -76,12 +81,11 @@ impl Cluster {
         };
         let ended = ended.await;
         self.sdk.catch_up();
-        self.watch();
-        let is_hit = is_inside && !has_finished && !state().keeps_running(before);
-        let is_killed = |status: &ExitStatus| status.signal() == Some(Signal::SIGKILL as i32);
+        let status = ended.as_ref().ok().and_then(|(status, _)| *status);
+        let is_hit = is_inside && !has_finished && self.has_ended(node, before, status).await;
         match ended {
             Ok((Some(status), _)) if status.success() => Outcome::Ok(None),
-            Ok((Some(status), output)) if !is_hit && !is_killed(&status) => {
+            Ok((Some(status), output)) if !is_hit => {
                 Outcome::Fail(Failure::Declined(failure(status, &output)))
             }
             Ok(_) => Outcome::Info("it was killed".to_owned()),
@@ -90,6 +94,21 @@ impl Cluster {
                 "{why}; a test command must be a program, or a script with a #! line and Unix \
                  line ends"
             )),
+        }
+    }
+
+    /// Whether the container whose first process was `pid` has ended under a command. Linux kills
+    /// the command before it reports the end of that process.
+    async fn has_ended(&self, node: NodeId, pid: Option<i32>, command: Option<ExitStatus>) -> bool {
+        let is_killed = command.and_then(|it| it.signal()) == Some(Signal::SIGKILL as i32);
+        let until = Instant::now() + if is_killed { CONTAINER_ENDS_WITHIN } else { Duration::ZERO };
+        loop {
+            self.watch();
+            let has_ended = !self.members[node.0].lock().keeps_running(pid);
+            if has_ended || Instant::now() >= until {
+                return has_ended;
+            }
+            sleep(END_POLL).await;
         }
     }
 

@@ -12,7 +12,7 @@ const HANG: &str = "exec sleep 1d";
 /// A name, the commands with their scripts, and the exit code.
 type Way = (&'static str, &'static [(&'static str, &'static str)], i32);
 
-const WAYS: [Way; 8] = [
+const WAYS: [Way; 9] = [
     ("honest", &[PASS], 0),
     (
         "never-finishes",
@@ -25,6 +25,11 @@ const WAYS: [Way; 8] = [
         4,
     ),
     ("exits-with-an-error", &[PASS, ("finally_a", "exit 1")], 1),
+    (
+        "is-killed-by-no-fault",
+        &[PASS, ("finally_a", "kill -9 $$")],
+        1,
+    ),
     (
         "asserts-and-exits-with-0",
         &[("serial_driver_a", "say always a false >>$OUT")],
