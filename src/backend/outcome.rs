@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
+use faultbench_checkers::check::assertions::{Listed, Status};
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::consistency::{Model, ModelSet};
 use faultbench_checkers::registry::{Judged, Words};
@@ -146,7 +147,8 @@ impl FinishedRun {
         warnings
     }
 
-    /// Returns `None` if the store did not start or the client was broken.
+    /// Returns `None` if the client was broken, or if the store did not start and failed no
+    /// assertion on the way.
     fn analyse(
         &self,
         setting: &Setting,
@@ -155,10 +157,15 @@ impl FinishedRun {
     ) -> Result<Option<Analysis>, String> {
         let request = Request::of_run(setting, limits)?;
         let Recording { input, source } = history;
-        if self.facts.first_op.is_none() || self.facts.client_broken.is_some() {
+        if self.facts.client_broken.is_some() {
             return Ok(None);
         }
         let analysis = analyse(input, &source, &request);
+        if self.facts.first_op.is_none() {
+            let has_failed = |it: &Listed| it.status == Status::Failed;
+            let has_asserted = |it: &Analysis| it.report.assertions().iter().any(has_failed);
+            return Ok(analysis.ok().filter(has_asserted));
+        }
         analysis.map(Some).map_err(|error| error.to_string())
     }
 }

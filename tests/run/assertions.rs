@@ -14,6 +14,9 @@ pub const TESTS: &[Test] = tests![
     a_script_s_assertions_survive_truncation,
     a_bad_line_keeps_a_run_from_passing => bad_line("--fabric=user"),
     a_bad_line_is_found_without_namespaces => bad_line("--fabric=loopback"),
+    a_flood_loses_nothing_that_came_before => flood("--fabric=user"),
+    a_flood_loses_nothing_without_namespaces => flood("--fabric=loopback"),
+    an_assertion_counts_although_the_node_never_starts,
     the_rust_sdk_gets_seeded_numbers_on_the_host_and_in_a_container,
     the_python_sdk_reports_its_catalog,
 ];
@@ -93,6 +96,30 @@ fn bad_line(fabric: &str) -> Outcome {
         "app wrote the line `{\"antithesis_assert\": tru`",
     );
     assert_eq!(statuses(&lab), ["after: passed", "before: passed"]);
+    Ok(())
+}
+
+/// A huge line, and then lines until the run ends.
+fn flood(fabric: &str) -> Outcome {
+    let lab = Lab::new()?;
+    let script = r#"exec 3>>"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"
+{ say always before false; head -c 5000000 /dev/zero; echo; say always after true; } >&3
+yes "$(say sometimes endless true)" >&3 &"#;
+    let ended = run(&lab, script, &[fabric]);
+    expect(&ended, 1, "app wrote a line of over 4 MiB");
+    assert_eq!(statuses(&lab)[..2], ["after: passed", "before: failed"]);
+    assert!(lab.latest_history().len() < 100);
+    Ok(())
+}
+
+fn an_assertion_counts_although_the_node_never_starts() -> Outcome {
+    let lab = Lab::new()?;
+    let script = |holds| {
+        format!(r#"say always intact {holds} >>"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"; exit 2"#)
+    };
+    let failed = r#"the assertion "intact" (always) was false"#;
+    expect(&run(&lab, &script(false), &[]), 1, failed);
+    expect(&run(&lab, &script(true), &[]), 3, "did not start");
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::assertions::{SAY, expect};
 use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
 
@@ -19,6 +20,7 @@ pub const TESTS: &[Test] = tests![
     a_probe_shows_each_kind_of_call_with_its_answer,
     lock_holder_never_acquires_a_second_lock,
     a_finding_names_the_node_that_the_client_reports,
+    a_client_s_own_assertion_is_a_finding,
 ];
 
 /// A run with a broken client must be aborted, instead of lasting for its time limit of 60 s.
@@ -71,6 +73,15 @@ while read -r call; do
     n=$((n + 1))
 done
 "#;
+
+fn a_client_s_own_assertion_is_a_finding() -> Outcome {
+    let lab = Lab::new()?;
+    let asserts = r#"say always 'one session' false >>"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl""#;
+    let client = [SAY, asserts, HONEST].concat();
+    let run = run(&lab, &client, &["--time-limit", "200ms"]);
+    expect(&run, 1, r#"on clients: the assertion "one session""#);
+    Ok(())
+}
 
 fn a_finding_names_the_node_that_the_client_reports() -> Outcome {
     let lab = Lab::new()?;
