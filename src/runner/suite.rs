@@ -32,6 +32,7 @@ pub(super) struct Turns {
     /// When the load ends, and whether commands may still begin after that.
     end: watch::Sender<Option<(Instant, bool)>>,
     was_one_killed: AtomicBool,
+    has_singleton_ended: AtomicBool,
 }
 
 impl Turns {
@@ -98,6 +99,16 @@ pub(super) async fn run_planned(
             *process = context.new_process();
         }
     }
+    if prefix == Some(Prefix::Singleton) {
+        turns.has_singleton_ended.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Whether no more commands will run, so that a further fault would test nothing.
+pub(super) fn is_over(context: &RunContext) -> bool {
+    let follows = |it: Prefix| it == Prefix::Anytime || it.is_last();
+    context.turns.has_singleton_ended.load(Ordering::Relaxed)
+        && (context.plan.setting.suite.iter()).all(|suite| suite.find(follows).is_none())
 }
 
 /// Fails unless the first command, if there is one, passes.
