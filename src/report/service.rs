@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-use faultbench_checkers::statistics::Statistics;
+use faultbench_checkers::check::suite::Prefix;
+use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
 
 use super::outage;
 use super::style::DIM;
@@ -47,6 +48,14 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
         }
     }
     lines
+}
+
+/// How often each test command of a suite passed.
+pub fn commands(statistics: &Statistics) -> Vec<String> {
+    let commands = statistics.overall.functions.iter();
+    let commands = commands.filter(|it| Prefix::of(&it.f).is_some());
+    let line = |it: &FunctionStatistics| format!("{}: {} of {} passed", it.f, it.ok, it.invoked);
+    commands.map(line).collect()
 }
 
 /// Returns a label and a line for each listed fault. The line shows the fault's interval, nodes and
@@ -114,9 +123,10 @@ fn outage_ns(results: &Results, fault: &FaultRecord) -> u64 {
     longest.map_or(0, |outage| outage.ns())
 }
 
-/// The position of a fault in the statistics.
+/// The position of a fault in the statistics. A test command that takes long is no outage.
 fn measured<'a>(results: &'a Results, fault: &FaultRecord) -> Option<(&'a Statistics, usize)> {
-    let statistics = results.statistics.as_ref()?;
+    let statistics = results.statistics.as_ref();
+    let statistics = statistics.filter(|_| results.setting.suite.is_none())?;
     let mut windows = statistics.windows.iter();
     let at = windows.position(|window| window.fault == u64::from(fault.id))?;
     Some((statistics, at))

@@ -68,8 +68,10 @@ fn summarize(results: &Results, in_full: bool) -> Text {
     if !results.explanations.is_empty() && !out.ends_with("\n\n") {
         out.push('\n');
     }
-    if let Some(statistics) = &results.statistics {
-        measures(&mut out, statistics, in_full);
+    match (&results.statistics, &results.setting.suite) {
+        (Some(statistics), Some(_)) => fields(&mut out, "commands", service::commands(statistics)),
+        (Some(statistics), None) => measures(&mut out, statistics, in_full),
+        (None, _) => {}
     }
     for (name, line) in service::faults(results, in_full) {
         field(&mut out, &name, &line);

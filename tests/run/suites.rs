@@ -16,6 +16,10 @@ pub const TESTS: &[Test] = tests![
     a_compose_file_with_commands_needs_no_option => compose_passes(&with_compose(PASSES)?),
     a_plain_user_runs_commands_in_containers => compose_passes(&with_compose(PASSES)?.into_nobodys()?),
     a_command_that_a_fault_kills_is_no_violation,
+    a_command_that_no_fault_kills_is_a_violation,
+    a_fault_after_the_last_command_is_not_covered,
+    commands_wait_for_the_set_up,
+    a_gate_expects_failed_assertions_and_commands,
     a_campaign_lists_every_assertion,
     a_failed_assertion_is_shrunk_and_repeats_in_virtual_time,
 ];
@@ -166,9 +170,13 @@ fn compose_passes(lab: &Lab) -> Outcome {
     let schedule = "--schedule=kill:all at 100ms for 200ms";
     let ended = lab.run(&[&RUN[..], &["--time-limit=1s", schedule]].concat());
     expect(&ended, 0, "passed its tests");
+    expect(&ended, 0, "eventually_a: 1 of 1 passed");
+    assert!(!ended.stdout.contains("outage"), "{ended}");
     assert_eq!(statuses(lab), ["ran: passed", "rare: never-true"]);
     let results = ended.results();
     assert_eq!(results["setting"]["workload"], "suite-main");
+    assert_eq!(results["setting"]["op_timeout_ms"], 60_000);
+    assert_eq!(results["setting"]["concurrency"], 4);
     let killed = results["faults"][0]["what"].as_str().unwrap();
     assert!(
         killed.contains("web") && !killed.contains("driver"),
@@ -190,6 +198,76 @@ fn a_command_that_a_fault_kills_is_no_violation() -> Outcome {
     let last = history.iter().rfind(|it| f(it) == "singleton_driver_a");
     assert_eq!(last.unwrap()["type"], "info", "{ended}");
     assert!(ended.stdout.contains("finally_a did not run"), "{ended}");
+    Ok(())
+}
+
+/// The driver's container ends in the second run, and takes the command with it.
+fn a_command_that_no_fault_kills_is_a_violation() -> Outcome {
+    let lab = with_compose(&[("singleton_driver_a", "kill -9 $$")])?;
+    let args = [&RUN[..], &["--time-limit=500ms"]].concat();
+    expect(
+        &lab.run(&args),
+        1,
+        "singleton_driver_a ended with signal: 9",
+    );
+
+    let lab = with_compose(&[("singleton_driver_a", "touch /tmp/end; sleep 1d")])?;
+    let until_told = "sh -c 'until [ -e /tmp/end ]; do sleep 0.05; done'";
+    let compose = COMPOSE.replace("sleep 1d", until_told);
+    fs::write(lab.path("compose.yaml"), compose).unwrap();
+    expect(
+        &lab.run(&args),
+        4,
+        "singleton_driver_a never ran to its end",
+    );
+    Ok(())
+}
+
+/// The driver ends during the first fault, which ends only after that.
+fn a_fault_after_the_last_command_is_not_covered() -> Outcome {
+    let lab = Lab::new()?;
+    let script = r#"until grep -q '"begin"' "$RUN/history.jsonl"; do sleep 0.05; done"#;
+    let target = format!("env.RUN = '{{dir}}/store/latest'\n{FOLDER}");
+    write(&lab, &target, &[("singleton_driver_a", script)]);
+    let schedule = "--schedule=pause:n1 at 0s for 5s; kill:n1 at 6s for 100ms";
+    let ended = lab.run(&["--target=./t.toml", "--time-limit=6200ms", schedule]);
+    let history = lab.latest_history();
+    let end = history.iter().rposition(|it| f(it) == "singleton_driver_a");
+    match history.iter().position(|it| f(it) == "kill") {
+        kill if kill < end => skip("the machine is too busy to end a script in 6 s"),
+        _ => {
+            expect(&ended, 4, "not observed: every test command had ended");
+            Ok(())
+        }
+    }
+}
+
+fn commands_wait_for_the_set_up() -> Outcome {
+    let lab = with_compose(PASSES)?;
+    let compose = COMPOSE.replace("antithesis_setup", "other");
+    fs::write(lab.path("compose.yaml"), compose).unwrap();
+    let ended = lab.run(&[&RUN[..], &["--recovery-deadline=8s"]].concat());
+    expect(&ended, 3, "no service called setup_complete");
+    assert!(!lab.latest().join("nodes/driver/tests.log").exists());
+    Ok(())
+}
+
+fn a_gate_expects_failed_assertions_and_commands() -> Outcome {
+    let lab = Lab::new()?;
+    let script = "say always sorted false >>$OUT; exit 1";
+    write(&lab, FOLDER, &[("singleton_driver_a", script)]);
+    let gate = "[run]\ntarget = './t.toml'\ntime-limit = '500ms'
+[[case]]\nname = 'a'\nexpect = 'failed-assertion'
+[[case]]\nname = 'b'\nexpect = 'failed-command'
+[[case]]\nname = 'c'";
+    fs::write(lab.path("gate.toml"), gate).unwrap();
+    let ended = lab.faultbench(&["gate", "gate.toml", "--junit=gate.xml"]);
+    expect(&ended, 1, r#"the assertion "sorted""#);
+    let xml = fs::read_to_string(lab.path("gate.xml")).unwrap();
+    assert!(
+        xml.contains(r#"tests="3" skipped="0" failures="1""#),
+        "{xml}"
+    );
     Ok(())
 }
 
