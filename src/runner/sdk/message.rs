@@ -35,7 +35,9 @@ struct Written {
     condition: Option<bool>,
     hit: Option<bool>,
     must_hit: Option<bool>,
-    location: Option<Location>,
+    /// Any value, so that a slip in it does not lose the assertion.
+    #[serde(default)]
+    location: Json,
     #[serde(default)]
     details: Json,
 }
@@ -46,12 +48,6 @@ enum AssertType {
     Always,
     Sometimes,
     Reachability,
-}
-
-#[derive(Deserialize)]
-struct Location {
-    file: Option<String>,
-    begin_line: Option<i64>,
 }
 
 impl Message {
@@ -103,6 +99,14 @@ fn quiet(seconds: &Json) -> Result<Duration, String> {
     Ok(length.min(Duration::from_millis(TIME_MS_MAX)))
 }
 
+fn place(location: &Json) -> Option<String> {
+    let file = location["file"].as_str().filter(|file| !file.is_empty())?;
+    let line = &location["begin_line"];
+    let line = line.as_f64().or_else(|| line.as_str()?.parse().ok());
+    let line = line.filter(|line| *line > 0.0).map(|it| format!(":{it}"));
+    Some(file.to_owned() + &line.unwrap_or_default())
+}
+
 fn details(value: &Json) -> String {
     match value.is_null() || value.as_object().is_some_and(Map::is_empty) {
         true => String::new(),
@@ -125,17 +129,12 @@ impl Written {
             Kind::Reachable | Kind::Unreachable => Some(kind == Kind::Reachable),
             _ => Some(self.condition.ok_or("missing field `condition`")?),
         };
-        let location = self.location.and_then(|location| {
-            let file = location.file.filter(|file| !file.is_empty())?;
-            let line = location.begin_line.filter(|line| *line > 0);
-            Some(file + &line.map(|line| format!(":{line}")).unwrap_or_default())
-        });
         Ok(Assertion {
             kind,
             message: clipped(&self.message, NAME_CHARS_MAX),
             condition,
             node: node.to_owned(),
-            location: clipped(&location.unwrap_or_default(), NAME_CHARS_MAX),
+            location: clipped(&place(&self.location).unwrap_or_default(), NAME_CHARS_MAX),
             details: details(&self.details),
         })
     }

@@ -49,6 +49,15 @@ fn lines_may_come_in_any_pieces() {
 }
 
 #[test]
+fn an_odd_location_does_not_lose_the_assertion() {
+    for (line_number, location) in [("\"3\"", "a.py:3"), ("3.0", "a.py:3"), ("[]", "a.py")] {
+        let text = line("m", false).replace(":3,", &format!(":{line_number},"));
+        let events = recorded(|mut stream| stream.push(text.as_bytes()));
+        assert_eq!(events[0]["location"], location);
+    }
+}
+
+#[test]
 fn a_bad_line_is_reported_and_costs_no_other() {
     let lacking = r#"{"antithesis_assert": {"assert_type": "always", "message": "m"}}"#;
     let misspelt = line("m", false).replace("antithesis_assert", "antithesis_asert");
