@@ -37,6 +37,26 @@ pub struct Series {
     pub count: Vec<u32>,
 }
 
+/// The counts of one function and outcome, by bin and then by bucket.
+#[derive(Clone, Default)]
+struct Table {
+    counts: Vec<u32>,
+    /// The cells that are not 0, which are few.
+    used: Vec<usize>,
+}
+
+impl Table {
+    fn add(&mut self, cell: usize) {
+        if self.counts.is_empty() {
+            self.counts = vec![0; BINS * BUCKETS];
+        }
+        if self.counts[cell] == 0 {
+            self.used.push(cell);
+        }
+        self.counts[cell] += 1;
+    }
+}
+
 impl Tracks {
     /// Returns `None` if the history has no calls or no times.
     pub fn of(survey: &Survey) -> Option<Tracks> {
@@ -45,24 +65,19 @@ impl Tracks {
         }
         let step = survey.end.abs_diff(survey.begin) / BINS as u64 + 1;
         // Use one dense table of counts per function and outcome. Sorting the calls is slower.
-        let mut tables = vec![Vec::new(); (FUNCTIONS_MAX + 1) * KINDS];
+        let mut tables = vec![Table::default(); (FUNCTIONS_MAX + 1) * KINDS];
         for seen in &survey.calls {
-            let table: &mut Vec<u32> =
-                &mut tables[seen.function as usize * KINDS + code(seen.kind)];
-            if table.is_empty() {
-                table.resize(BINS * BUCKETS, 0);
-            }
             let bin = (seen.begin.abs_diff(survey.begin) / step) as usize;
             let bucket = match seen.kind {
                 Kind::Open => 0,
                 _ => bucket(seen.took),
             };
-            table[bin * BUCKETS + bucket] += 1;
+            tables[seen.function as usize * KINDS + code(seen.kind)].add(bin * BUCKETS + bucket);
         }
         let used = tables
-            .iter()
+            .into_iter()
             .enumerate()
-            .filter(|(_, table)| !table.is_empty());
+            .filter(|(_, table)| !table.used.is_empty());
         let series = used.map(|(n, table)| Series::of(n / KINDS, n % KINDS, table));
         Some(Tracks {
             step,
@@ -73,20 +88,20 @@ impl Tracks {
 }
 
 impl Series {
-    fn of(function: usize, kind: usize, table: &[u32]) -> Series {
+    fn of(function: usize, kind: usize, mut table: Table) -> Series {
         let mut series = Series {
             function,
             kind,
             ..Series::default()
         };
         let mut last = 0;
-        for (bin, buckets) in table.chunks(BUCKETS).enumerate() {
-            for (bucket, count) in buckets.iter().enumerate().filter(|(_, count)| **count > 0) {
-                series.bin.push(bin - last);
-                series.bucket.push(bucket);
-                series.count.push(*count);
-                last = bin;
-            }
+        table.used.sort_unstable();
+        for cell in table.used {
+            let bin = cell / BUCKETS;
+            series.bin.push(bin - last);
+            series.bucket.push(cell % BUCKETS);
+            series.count.push(table.counts[cell]);
+            last = bin;
         }
         series
     }
