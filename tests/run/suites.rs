@@ -257,15 +257,14 @@ fn a_gate_expects_failed_assertions_and_commands() -> Outcome {
     let script = "say always sorted false >>$OUT; exit 1";
     write(&lab, FOLDER, &[("singleton_driver_a", script)]);
     let gate = "[run]\ntarget = './t.toml'\ntime-limit = '500ms'
-[[case]]\nname = 'a'\nexpect = 'failed-assertion'
-[[case]]\nname = 'b'\nexpect = 'failed-command'
-[[case]]\nname = 'c'";
+[[case]]\nname = 'a'\nexpect = ['failed-assertion', 'failed-command']
+[[case]]\nname = 'b'\nexpect = 'failed-command'";
     fs::write(lab.path("gate.toml"), gate).unwrap();
     let ended = lab.faultbench(&["gate", "gate.toml", "--junit=gate.xml"]);
-    expect(&ended, 1, r#"the assertion "sorted""#);
+    expect(&ended, 1, "found failed-assertion, but expected only");
     let xml = fs::read_to_string(lab.path("gate.xml")).unwrap();
     assert!(
-        xml.contains(r#"tests="3" skipped="0" failures="1""#),
+        xml.contains(r#"tests="2" skipped="0" failures="1""#),
         "{xml}"
     );
     Ok(())
