@@ -5,7 +5,7 @@
 #     ci/release.sh                        # needs Debian 12 or Ubuntu 22.04+, and python3-venv
 #     ci/release.sh --image [BUILDAH_ARG]  # also builds ci/Containerfile, which needs buildah
 #     KERNEL=no ci/release.sh              # leaves out the kernel; see kernel/build.sh for its tools
-#     PROFILE=dev ci/release.sh            # tests the packaging: unoptimized, with default features
+#     PROFILE=dev ci/release.sh            # tests the packaging: unoptimized, with the tests' features
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -24,7 +24,7 @@ if ! test -x target/maturin/bin/wheel; then
 fi
 
 profile=(--release)
-if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features default --strip); fi
+if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features "default,schemas" --strip); fi
 # The static flag applies to the final crate only, so an existing build is just relinked.
 target/maturin/bin/maturin build "${profile[@]}" --locked --out dist --auditwheel skip \
     --compatibility manylinux2014 -- -C target-feature=+crt-static

@@ -4,6 +4,8 @@
 export CARGO_TERM_COLOR=never
 # Everything is built only once, so incremental compilation would just add time.
 export CARGO_INCREMENTAL=0
+# A panic names its line without debug information.
+export CARGO_PROFILE_DEV_DEBUG=0
 export FAULTBENCH_KERNEL=$PWD/target/faultbench-kernel
 mkdir -p target
 
