@@ -47,8 +47,13 @@ impl<'a> MakeWriter<'a> for RunLog {
     }
 }
 
+/// The target of the commands that are sent to hosts. A level below `info` would not do, because
+/// the default build leaves those out.
+#[cfg(can_run)]
+pub(crate) const COMMANDS: &str = "commands";
+
 /// Starts logging. `RUST_LOG` sets the level for standard error. Without `RUST_LOG`, `verbose` sets
-/// the level: 0 shows warnings, 1 adds run events, and 2 or more adds debug output.
+/// the level: 0 shows warnings, 1 adds run events, and 2 or more adds the commands for hosts.
 /// Later calls return the first log.
 pub fn init(verbose: u8) -> RunLog {
     static LOG: OnceLock<RunLog> = OnceLock::new();

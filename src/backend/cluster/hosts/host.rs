@@ -11,6 +11,7 @@ use super::lock;
 use super::shell::{Output, Shell};
 use crate::backend::cluster::log;
 use crate::targets::NodeCommand;
+use crate::text::log::COMMANDS;
 use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 
@@ -60,7 +61,7 @@ impl Host {
         {
             return Err(failure.clone());
         }
-        tracing::debug!(host = self.name, script, "sent");
+        tracing::info!(target: COMMANDS, host = self.name, script, "sent");
         let answer = block_in_place(|| {
             let before = self.disconnects.load(Ordering::SeqCst);
             let mut shell = self.shell()?;
@@ -69,7 +70,7 @@ impl Host {
             idle.extend((self.disconnects.load(Ordering::SeqCst) == before).then_some(shell));
             Ok(output)
         });
-        tracing::debug!(host = self.name, ?answer, "received");
+        tracing::info!(target: COMMANDS, host = self.name, ?answer, "received");
         answer.map_err(|problem: String| {
             let failure = format!("{self}: {problem}");
             self.disconnect();
