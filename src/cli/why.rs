@@ -32,7 +32,7 @@ Examples:
 
 Exit codes:
   0    the interval is as short as --precision
-  2    the runs or the time ran out first
+  2    the runs or the time ran out first, or the failure never became inevitable
   254  the run did not fail, is not in virtual time, or does not repeat
   255  the harness failed")]
 pub struct WhyArgs {

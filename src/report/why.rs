@@ -131,7 +131,7 @@ fn sentence(why: &Why) -> String {
         ),
         None => format!("The failure ({failure}) was inevitable by {to}. No branch avoided it."),
     };
-    if !why.is_precise {
+    if !why.is_precise && why.avoidable_ns < Some(why.inevitable_ns) {
         text += match why.branches.iter().any(|it| it.undecided > 0) {
             true => {
                 " The interval is wide, because some branches failed in another way or had no verdict."

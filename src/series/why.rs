@@ -14,6 +14,7 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::history::events::{Phase, Timeline};
+use faultbench_checkers::history::op::OpType;
 use serde::Serialize;
 
 use super::campaign::symptoms;
@@ -24,11 +25,11 @@ use crate::backend::guest::forks::Forks;
 use crate::backend::lifecycle::Judged;
 use crate::backend::{Options, RunError};
 use crate::plan::Plan;
-use crate::verdict::Exit;
 use crate::verdict::analysis::{Examples, Limits};
 use crate::verdict::logs::window;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Cause, Exit};
 use bisection::{Bisection, Outcomes, Probe};
 use branch::{branch, until};
 use evidence::Evidence;
@@ -59,7 +60,7 @@ pub struct Why {
     pub avoidable_ns: Option<i64>,
     /// The first time after that at which none did.
     pub inevitable_ns: i64,
-    /// Whether the interval is as short as was asked for.
+    /// Whether there is an interval, and it is as short as was asked for.
     pub is_precise: bool,
     pub load_ns: i64,
     pub branches: Vec<Branches>,
@@ -75,7 +76,7 @@ pub struct Branches {
     pub time_ns: i64,
     pub failed: u32,
     pub passed: u32,
-    /// These had no verdict, or failed in another way.
+    /// These had no verdict, served too few calls, or failed in another way.
     pub undecided: u32,
 }
 
@@ -95,6 +96,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
     let results = results.map_err(|error| RunError::Refused(error.to_string()))?;
     let failure = failure(run, &results).map_err(RunError::Refused)?;
     let (load_ns, end_ns) = times(run, &results).map_err(RunError::Refused)?;
+    let ok_ops = ok_ops_until(run, end_ns).map_err(RunError::Refused)?;
     let ms = |ns: i64| ((ns - load_ns).max(0) as u64).div_ceil(NS_PER_MS as u64);
     let precision_ms = budget.precision.as_millis() as u64;
     let mut search = Search {
@@ -102,6 +104,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         plan: &plan,
         shortened: until(&plan, ms(end_ns) + LOAD_AFTER_FINDING_MS),
         failure: &failure,
+        ok_ops,
         runs: 1,
         until: started + budget.within,
     };
@@ -124,7 +127,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         run: path.to_string(),
         avoidable_ns: avoidable.map(ns),
         inevitable_ns: ns(inevitable),
-        is_precise: search.bisection.is_precise(),
+        is_precise: search.bisection.has_found_the_moment(),
         load_ns,
         branches: search.bisection.outcomes.iter().map(branches).collect(),
         evidence: evidence??,
@@ -184,12 +187,37 @@ fn times(run: &RunDir, results: &Results) -> Result<(i64, i64), String> {
     Ok((load.1, shown.map_or(last, |span| *span.end())))
 }
 
+fn ok_ops_until(run: &RunDir, end_ns: i64) -> Result<u64, String> {
+    let mut count = 0;
+    for op in run.history_reader()? {
+        let op = op.map_err(|error| error.to_string())?;
+        let is_ok = op.kind == OpType::Ok && op.process.client().is_some();
+        count += u64::from(is_ok && op.time <= Some(end_ns));
+    }
+    Ok(count)
+}
+
+/// Whether a branch could have shown a failure that took the run `ok_ops` calls, and did not.
+fn has_avoided(branch: &Record, ok_ops: u64) -> bool {
+    use Cause::{FaultNotObserved, NoFailover, OneSideNotCalled};
+    match (branch.exit(), branch.cause) {
+        (Exit::Valid, _) => true,
+        // A branch is meant to lack faults, or to end them early.
+        (Exit::Coverage, Some(FaultNotObserved | NoFailover | OneSideNotCalled)) => true,
+        // Its load ends soon after the failure's time, which may be too soon for a verdict.
+        (Exit::Coverage, _) => branch.ok_ops >= ok_ops.max(1),
+        _ => false,
+    }
+}
+
 struct Search<'a> {
     bisection: Bisection,
     plan: &'a Plan,
     /// The plan that the branches are made from.
     shortened: Plan,
     failure: &'a str,
+    /// The calls that had succeeded when the run showed its failure.
+    ok_ops: u64,
     runs: usize,
     until: Instant,
 }
@@ -300,8 +328,7 @@ impl Source for Branching<'_, '_> {
             || (symptoms(record, results.as_ref()).iter()).any(|it| it.0 == search.failure);
         match record.exit() {
             Exit::Safety | Exit::Liveness if has_it() => seen.failed += 1,
-            // A branch without its faults is not covered.
-            Exit::Valid | Exit::Coverage => seen.passed += 1,
+            _ if has_avoided(record, search.ok_ops) => seen.passed += 1,
             _ => seen.undecided += 1,
         }
         let is_over = seen.passed > 0 && self.probe.ends_at_a_pass;
@@ -310,5 +337,26 @@ impl Source for Branching<'_, '_> {
 
     fn deadline(&self) -> Deadline {
         Deadline::ToEnd(self.search.until)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::record::tests::record;
+
+    #[test]
+    fn a_branch_that_served_too_little_avoids_nothing() {
+        let avoids = |exit, cause, ok_ops| {
+            let mut branch = record(exit, &[]);
+            (branch.cause, branch.ok_ops) = (cause, ok_ops);
+            has_avoided(&branch, 20)
+        };
+        assert!(avoids(Exit::Valid, None, 10));
+        assert!(avoids(Exit::Coverage, Some(Cause::FaultNotObserved), 10));
+        assert!(avoids(Exit::Coverage, Some(Cause::TooFewReads), 20));
+        assert!(!avoids(Exit::Coverage, Some(Cause::TooFewReads), 19));
+        assert!(!avoids(Exit::Coverage, Some(Cause::NothingTested), 0));
+        assert!(!avoids(Exit::Unknown, None, 100));
     }
 }

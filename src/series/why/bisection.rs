@@ -17,7 +17,7 @@ const PLOTTED: u32 = 3;
 pub struct Outcomes {
     pub failed: u32,
     pub passed: u32,
-    /// The branches that had no verdict, or failed in another way.
+    /// The branches that had no verdict, served too few calls, or failed in another way.
     pub undecided: u32,
 }
 
@@ -64,7 +64,13 @@ impl Bisection {
         (avoided, later.map_or(self.end_ms, |it| *it.0))
     }
 
-    pub fn is_precise(&self) -> bool {
+    /// Not so if a branch avoided the failure even at the time when the run had shown it.
+    pub fn has_found_the_moment(&self) -> bool {
+        let (from, to) = self.interval();
+        self.is_precise() && from < Some(to)
+    }
+
+    fn is_precise(&self) -> bool {
         match self.interval() {
             (Some(from), to) => to.saturating_sub(from) <= self.precision_ms,
             (None, to) => to == 0,
@@ -140,7 +146,10 @@ mod tests {
             let (found, runs) = search(|at, _| Some(at >= moment));
             let (from, to) = found.interval();
             assert!(from.unwrap() < moment && moment <= to, "{moment}");
-            assert!(found.is_precise() && runs < 50, "{moment}: {runs} runs");
+            assert!(
+                found.has_found_the_moment() && runs < 50,
+                "{moment}: {runs} runs"
+            );
         }
     }
 
@@ -154,6 +163,12 @@ mod tests {
     #[test]
     fn a_failure_that_nothing_avoids_is_there_from_the_start() {
         assert_eq!(search(|_, _| Some(true)).0.interval(), (None, 0));
+    }
+
+    #[test]
+    fn a_failure_that_every_branch_avoids_has_no_moment() {
+        assert!(!search(|_, _| Some(false)).0.has_found_the_moment());
+        assert!(search(|_, _| Some(true)).0.has_found_the_moment());
     }
 
     #[test]
