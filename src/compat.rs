@@ -135,6 +135,7 @@ pub mod testbed {
 
 pub mod plan {
     pub use crate::seed;
+    pub use faultbench_workloads::health::NAME as HEALTH;
 }
 
 pub mod origin {
@@ -267,5 +268,20 @@ impl crate::plan::Setting {
     /// Whether every run of a plan gives the same history.
     pub fn is_deterministic(&self) -> bool {
         crate::backend::of(self).repeats()
+    }
+}
+
+impl crate::plan::Setting {
+    #[deprecated = "use `Workload::driver`"]
+    pub fn checks_only_health(&self) -> bool {
+        self.workload()
+            .is_ok_and(|it| it.driver() == faultbench_workloads::Driver::HealthCheck)
+    }
+
+    #[deprecated = "use `Workload::driver`"]
+    pub fn has_client(&self) -> bool {
+        self.workload().map_or(true, |it| {
+            it.driver() == faultbench_workloads::Driver::Client
+        })
     }
 }

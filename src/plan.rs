@@ -23,8 +23,8 @@ use std::time::Duration;
 use faultbench_checkers::consistency::{self, Model as Consistency};
 use faultbench_checkers::registry::{CUSTOM, model_named};
 use faultbench_workloads::custom::CustomWorkload;
-use faultbench_workloads::suite::{self, Suite};
-use faultbench_workloads::{Call, Workload, WorkloadKind, workload_named};
+use faultbench_workloads::suite::Suite;
+use faultbench_workloads::{Call, Evidence, WORKLOADS, Workload, build_workload};
 use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
@@ -47,9 +47,6 @@ use script::Script;
 use virtual_time::VirtualTime;
 
 pub const PLAN_VERSION: u32 = 2;
-
-/// The workload of a target without a client, and its only function.
-pub const HEALTH: &str = suite::HEALTH;
 
 /// The inputs from which a plan is generated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,14 +150,9 @@ impl Setting {
         Topology::numbered_from(usize::from(!self.is_maelstrom()), self.nodes)
     }
 
-    /// Whether the target has no client, so that each call only asks whether a node is healthy.
-    pub fn checks_only_health(&self) -> bool {
-        self.workload == HEALTH && self.custom_workload.is_none()
-    }
-
-    /// Whether a client reads and writes data, so that faultbench knows what the calls mean.
-    pub fn has_client(&self) -> bool {
-        !self.checks_only_health() && self.suite.is_none()
+    /// What the workload requires of a run.
+    pub fn evidence(&self) -> Evidence {
+        self.workload().map(|it| it.evidence()).unwrap_or_default()
     }
 
     pub fn op_timeout(&self) -> Duration {
@@ -228,19 +220,11 @@ impl Setting {
     }
 
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
-        if let Some(suite) = &self.suite {
-            return suite.build().map_err(PlanError::Workload);
-        }
-        match &self.custom_workload {
-            Some(custom) => custom.build().map_err(PlanError::Workload),
-            None if self.checks_only_health() => {
-                let call = serde_json::json!([{ "f": HEALTH }]);
-                let health = serde_json::json!({ "ops": call, "final-reads": call });
-                let health = CustomWorkload::deserialize(health).expect("the table is valid");
-                health.build().map_err(PlanError::Workload)
-            }
-            None => workload_kind(&self.workload).map(|kind| (kind.build)()),
-        }
+        workload(
+            &self.workload,
+            self.custom_workload.as_ref(),
+            self.suite.as_ref(),
+        )
     }
 
     /// Runs the workload's generator program. Returns `None` if there is no such program.
@@ -447,12 +431,15 @@ fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
     }
 }
 
-fn workload_kind(name: &str) -> Result<&'static WorkloadKind, PlanError> {
-    workload_named(name).ok_or_else(|| {
-        let known: Vec<_> = faultbench_workloads::WORKLOADS
-            .iter()
-            .map(|kind| kind.name)
-            .collect();
+/// The workload with this name, which a target may have defined.
+pub(crate) fn workload(
+    name: &str,
+    custom: Option<&CustomWorkload>,
+    suite: Option<&Suite>,
+) -> Result<Box<dyn Workload>, PlanError> {
+    let built = build_workload(name, custom, suite).map_err(PlanError::Workload)?;
+    built.ok_or_else(|| {
+        let known: Vec<_> = WORKLOADS.iter().map(|kind| kind.name).collect();
         PlanError::NoSuchWorkload {
             name: name.to_owned(),
             known: known.join(", "),

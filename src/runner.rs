@@ -6,6 +6,7 @@
 mod answers;
 pub mod checks;
 pub mod client;
+mod driver;
 pub mod faults;
 pub mod feed;
 mod final_reads;
@@ -31,7 +32,7 @@ use std::time::Duration;
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Process, Value};
-use faultbench_workloads::Workload;
+use faultbench_workloads::{Driver, Workload};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
@@ -46,7 +47,8 @@ use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use answers::Answers;
 pub use answers::{Malformed, Unsupported};
-use client::System;
+use client::{Client, System};
+use driver::CallDriver;
 use faults::FaultRecord;
 use feed::Feed;
 pub use final_updates::RefusedUpdate;
@@ -76,7 +78,7 @@ pub struct RunContext {
     trouble: ClientTrouble,
     ends_failed: Mutex<Vec<String>>,
     start_allowance: StartAllowance,
-    turns: suite::Turns,
+    driver: Box<dyn CallDriver>,
     next_process: AtomicI64,
 }
 
@@ -88,8 +90,14 @@ impl RunContext {
         stop: Stop,
     ) -> Result<RunContext, PlanError> {
         recorder.name_nodes(plan.setting.topology());
+        let workload = plan.setting.workload()?;
+        let driver: Box<dyn CallDriver> = match workload.driver() {
+            Driver::Client => Box::new(driver::Clients),
+            Driver::HealthCheck => Box::new(health::HealthChecks),
+            Driver::Commands => Box::new(suite::Commands::of(&plan.setting)?),
+        };
         Ok(RunContext {
-            workload: plan.setting.workload()?,
+            workload,
             topology: plan.setting.topology(),
             answers: Answers::new(plan.setting.topology()),
             plan,
@@ -102,9 +110,13 @@ impl RunContext {
             trouble: ClientTrouble::default(),
             ends_failed: Mutex::default(),
             start_allowance: StartAllowance::default(),
-            turns: suite::Turns::default(),
+            driver,
             next_process: AtomicI64::new(0),
         })
+    }
+
+    fn connect(&self, node: NodeId) -> Box<dyn Client> {
+        self.driver.connect(self, node)
     }
 
     fn first_server(&self) -> NodeId {
@@ -307,10 +319,11 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     facts.final_reads_missing = final_reads::make(context, loaded.calls, facts).await;
     // Skip the checks if the store is down, because their errors would look like violations.
     if had_recovered {
+        context.driver.note_recovery(context);
         let broken = checks::after_load(context).await;
         facts.checks_broken.extend(broken);
-        let late = suite::run_last(context).await;
-        let late = late.map(|(command, why)| (command, Unserved::Late(why)));
+        let late = context.driver.after_checks(context).await;
+        let late = late.map(|late| (late.what, Unserved::Late(late.why)));
         facts.final_reads_missing.extend(late);
     }
     if facts.has_recovered() && !facts.interrupted {
@@ -342,7 +355,7 @@ async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
         })?;
     }
     warm_up_clients(context).await;
-    suite::run_first(context).await
+    context.driver.before_load(context).await
 }
 
 /// If the clients are external programs, makes one call to every node before any fault starts. The

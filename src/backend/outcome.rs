@@ -133,7 +133,7 @@ impl FinishedRun {
         let mut warnings = clients::warnings(setting, &self.facts);
         if verdict.exit() != verdict::Exit::Safety {
             warnings.extend(asked::warnings(setting, &self.facts));
-            let of_calls = statistics.filter(|_| setting.suite.is_none());
+            let of_calls = statistics.filter(|_| setting.evidence().measures_service);
             warnings.extend(of_calls.and_then(coverage::unfelt));
         } else {
             warnings.extend(sentence::caveats(setting, &self.facts));

@@ -5,7 +5,7 @@ use faultbench_checkers::consistency::{self, Model};
 use faultbench_checkers::formats::FORMATS;
 use faultbench_checkers::registry::MODELS;
 use faultbench_stores::store::BugKind;
-use faultbench_workloads::WORKLOADS;
+use faultbench_workloads::{WITHOUT_CLIENT, WORKLOADS};
 use serde::Serialize;
 
 use super::CommandResult;
@@ -88,7 +88,10 @@ impl Kind {
     fn rows(self) -> Vec<Row> {
         match self {
             Kind::Targets => TARGETS.iter().map(target_row).collect(),
-            Kind::Workloads => rows("workload", WORKLOADS.iter().map(|w| (w.name, w.about))),
+            Kind::Workloads => {
+                let all = WORKLOADS.iter().chain(WITHOUT_CLIENT);
+                rows("workload", all.map(|w| (w.name, w.about)))
+            }
             Kind::Nemeses => FAMILIES.iter().flat_map(nemesis_rows).collect(),
             Kind::Victims => rows("victims", CHOICES.iter().map(|c| (c.name, c.about))),
             Kind::Bugs => TARGETS.iter().flat_map(bug_rows).collect(),

@@ -179,9 +179,10 @@ pub fn page(story: &PageContent<'_>, collector: Collector) -> String {
 impl Picture {
     /// Adds outages and evidence to the faults.
     fn annotate_faults(&mut self, story: &PageContent<'_>) {
-        // A test command that takes long is no outage.
-        let is_suite = story.run.is_some_and(|run| run.setting.suite.is_some());
-        let statistics = story.statistics.filter(|_| !is_suite);
+        let is_measured = story
+            .run
+            .is_none_or(|run| run.setting.evidence().measures_service);
+        let statistics = story.statistics.filter(|_| is_measured);
         let outages = statistics.map_or(&[][..], |statistics| &statistics.outages);
         for (fault, outages) in self.faults.iter_mut().zip(outages) {
             fault.outages = Some(outages.clone());

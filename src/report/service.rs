@@ -123,10 +123,10 @@ fn outage_ns(results: &Results, fault: &FaultRecord) -> u64 {
     longest.map_or(0, |outage| outage.ns())
 }
 
-/// The position of a fault in the statistics. A test command that takes long is no outage.
+/// The position of a fault in the statistics, if they measure the service.
 fn measured<'a>(results: &'a Results, fault: &FaultRecord) -> Option<(&'a Statistics, usize)> {
     let statistics = results.statistics.as_ref();
-    let statistics = statistics.filter(|_| results.setting.suite.is_none())?;
+    let statistics = statistics.filter(|_| results.setting.evidence().measures_service)?;
     let mut windows = statistics.windows.iter();
     let at = windows.position(|window| window.fault == u64::from(fault.id))?;
     Some((statistics, at))

@@ -68,10 +68,12 @@ fn summarize(results: &Results, in_full: bool) -> Text {
     if !results.explanations.is_empty() && !out.ends_with("\n\n") {
         out.push('\n');
     }
-    match (&results.statistics, &results.setting.suite) {
-        (Some(statistics), Some(_)) => fields(&mut out, "commands", service::commands(statistics)),
-        (Some(statistics), None) => measures(&mut out, statistics, in_full),
-        (None, _) => {}
+    match &results.statistics {
+        Some(statistics) if results.setting.evidence().measures_service => {
+            measures(&mut out, statistics, in_full);
+        }
+        Some(statistics) => fields(&mut out, "commands", service::commands(statistics)),
+        None => {}
     }
     for (name, line) in service::faults(results, in_full) {
         field(&mut out, &name, &line);

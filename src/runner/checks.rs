@@ -12,7 +12,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
-use crate::plan::HEALTH;
 use crate::text::shell::Output;
 pub use rules::{CheckNodes, CheckRules};
 
@@ -62,16 +61,6 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
 /// Runs each check on the healed cluster. If the nodes disagree or the result is unknown, retries
 /// until the recovery deadline. Returns an error message for each broken check.
 pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
-    if context.plan.setting.checks_only_health() {
-        // Every node has just passed its health check, or this phase would not have begun.
-        let passed = CommandCheck {
-            name: HEALTH.to_owned(),
-            result: CommandResult::Passed,
-            nodes: String::new(),
-            text: String::new(),
-        };
-        record(context, &passed);
-    }
     let within = context.plan.setting.recovery_deadline();
     let mut checks = context.system.checks();
     let is_alone = |check: &CheckRules| check.group(&context.topology).size() == 1;
@@ -139,7 +128,7 @@ async fn outputs(
     }
 }
 
-fn record(context: &RunContext, result: &CommandCheck) {
+pub(super) fn record(context: &RunContext, result: &CommandCheck) {
     let value = json::value(&serde_json::json!(result)).unwrap_or_default();
     context.record_event(EVENT, value);
 }

@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::RunContext;
 use super::sdk::Inbox;
 use super::stop::Stop;
-use super::{RunContext, suite};
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::past::Past;
 use crate::faults::selector::{SelectedNodes, minority_side};
@@ -115,8 +115,6 @@ impl FaultRecord {
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CLASSES_SHOWN_MAX: usize = 8;
 const QUIET: &str = "a program asked for a quiet period";
-const SUITE_OVER: &str = "every test command had ended; lower --fault-gap and --fault-duration, or \
-                          add an `eventually_` command";
 
 /// The planned end of a fault.
 pub(super) enum Until {
@@ -343,8 +341,8 @@ async fn inject_by(
 ) -> Result<Active, String> {
     context.answers.note_fault();
     loop {
-        if suite::is_over(context) {
-            return Err(SUITE_OVER.to_owned());
+        if let Some(why) = context.driver.why_over() {
+            return Err(why.to_owned());
         }
         let injected = match context.system.inbox().and_then(Inbox::quiet_until) {
             Some(_) => Err(QUIET.to_owned()),

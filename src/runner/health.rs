@@ -1,13 +1,15 @@
-//! The client of a target that has none of its own: each call runs a node's health check.
+//! The driver for a target without a client: each call runs a node's health check.
 
 use std::sync::Arc;
 
 use faultbench_checkers::Value;
-use faultbench_workloads::{Call, Failure, Outcome};
+use faultbench_checkers::check::commands::{CommandCheck, CommandResult};
+use faultbench_workloads::{Call, Failure, Outcome, health};
 use futures_util::future::BoxFuture;
 
-use super::RunContext;
 use super::client::{Client, System};
+use super::driver::CallDriver;
+use super::{RunContext, checks};
 use crate::topology::node::NodeId;
 
 struct Health {
@@ -29,12 +31,21 @@ impl Client for Health {
     }
 }
 
-impl RunContext {
-    pub(super) fn connect(&self, node: NodeId) -> Box<dyn Client> {
-        if self.plan.setting.has_client() {
-            return self.system.connect(node);
-        }
-        let system = Arc::clone(&self.system);
+pub(super) struct HealthChecks;
+
+impl CallDriver for HealthChecks {
+    fn connect(&self, context: &RunContext, node: NodeId) -> Box<dyn Client> {
+        let system = Arc::clone(&context.system);
         Box::new(Health { system, node })
+    }
+
+    fn note_recovery(&self, context: &RunContext) {
+        let passed = CommandCheck {
+            name: health::NAME.to_owned(),
+            result: CommandResult::Passed,
+            nodes: String::new(),
+            text: String::new(),
+        };
+        checks::record(context, &passed);
     }
 }

@@ -52,7 +52,7 @@ pub(super) async fn run(
         let mut begun = has_ended.await.expect("following a feed does not panic");
         let is_listed = begun.end.makes_late_calls;
         let end = limit.filter(|_| !is_listed).unwrap_or_else(Instant::now);
-        context.turns.end_load(end, is_listed);
+        context.driver.end_load(end, is_listed);
         while let Some(done) = begun.workers.join_next().await {
             if let Ok(worker) = done {
                 holders.spawn(worker.keep_lock().boxed());

@@ -9,24 +9,78 @@ use std::time::Duration;
 use faultbench_checkers::check::assertions::{NOTICE, Notice};
 use faultbench_workloads::suite::{Prefix, Suite};
 use faultbench_workloads::{Call, Outcome};
+use futures_util::future::BoxFuture;
 use rand::Rng;
 use serde_json::json;
 use tokio::sync::{RwLock, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::RunContext;
-use super::client::TestRun;
-use super::queue::Tally;
+use super::client::{Client, TestRun};
+use super::driver::{CallDriver, LateCall, LoadCall};
+use super::health::HealthChecks;
 use super::recorder::Caller;
+use crate::plan::{PlanError, Setting};
 use crate::seed::Seed;
 use crate::topology::node::NodeId;
 
 /// How long commands may outlast the load if an `eventually_` command follows.
 const BEFORE_EVENTUALLY: Duration = Duration::from_secs(5);
+const SUITE_OVER: &str = "every test command had ended; lower --fault-gap and --fault-duration, or \
+                          add an `eventually_` command";
+
+pub(super) struct Commands {
+    suite: Suite,
+    turns: Turns,
+}
+
+impl Commands {
+    pub fn of(setting: &Setting) -> Result<Commands, PlanError> {
+        let problem = "the plan has no test commands in `suite`; make it with `faultbench plan`";
+        let suite = setting.suite.clone();
+        Ok(Commands {
+            suite: suite.ok_or_else(|| PlanError::Workload(problem.to_owned()))?,
+            turns: Turns::default(),
+        })
+    }
+}
+
+impl CallDriver for Commands {
+    /// Workers use their clients only to see whether the nodes serve.
+    fn connect(&self, context: &RunContext, node: NodeId) -> Box<dyn Client> {
+        HealthChecks.connect(context, node)
+    }
+
+    fn before_load<'a>(&'a self, context: &'a RunContext) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(run_first(context, &self.suite))
+    }
+
+    fn call<'a>(
+        &'a self,
+        context: &'a RunContext,
+        call: LoadCall<'a>,
+    ) -> Option<BoxFuture<'a, ()>> {
+        Some(Box::pin(run_planned(context, self, call)))
+    }
+
+    fn end_load(&self, at: Instant, makes_late_calls: bool) {
+        self.turns.end.send_replace(Some((at, makes_late_calls)));
+    }
+
+    fn why_over(&self) -> Option<&'static str> {
+        let follows = |it: Prefix| it == Prefix::Anytime || it.is_last();
+        let has_ended = self.turns.has_singleton_ended.load(Ordering::Relaxed);
+        (has_ended && self.suite.find(follows).is_none()).then_some(SUITE_OVER)
+    }
+
+    fn after_checks<'a>(&'a self, context: &'a RunContext) -> BoxFuture<'a, Option<LateCall>> {
+        Box::pin(run_last(context, self))
+    }
+}
 
 /// What the commands of a run share.
 #[derive(Default)]
-pub(super) struct Turns {
+struct Turns {
     /// Parallel drivers share it, and the other drivers have it alone.
     drivers: RwLock<()>,
     /// When the load ends, and whether commands may still begin after that.
@@ -36,10 +90,6 @@ pub(super) struct Turns {
 }
 
 impl Turns {
-    pub fn end_load(&self, at: Instant, makes_late_calls: bool) {
-        self.end.send_replace(Some((at, makes_late_calls)));
-    }
-
     /// Resolves when the load has ended. Returns whether commands may still begin.
     async fn until_end(&self) -> bool {
         let known = self
@@ -61,13 +111,14 @@ impl Turns {
 }
 
 /// Makes a call of the load as this process, unless the load ends before its turn.
-pub(super) async fn run_planned(
-    context: &RunContext,
-    suite: &Suite,
-    process: &mut i64,
-    (call, tally): (&Call, &Tally),
-) {
-    let (turns, prefix) = (&context.turns, Prefix::of(call.f()));
+async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCall<'_>) {
+    let Commands { suite, turns } = commands;
+    let LoadCall {
+        call,
+        process,
+        tally,
+    } = planned;
+    let prefix = Prefix::of(call.f());
     let turn = async {
         match prefix {
             Some(Prefix::Parallel) => (Some(turns.drivers.read().await), None),
@@ -104,16 +155,9 @@ pub(super) async fn run_planned(
     }
 }
 
-/// Whether no more commands will run, so that a further fault would test nothing.
-pub(super) fn is_over(context: &RunContext) -> bool {
-    let follows = |it: Prefix| it == Prefix::Anytime || it.is_last();
-    context.turns.has_singleton_ended.load(Ordering::Relaxed)
-        && (context.plan.setting.suite.iter()).all(|suite| suite.find(follows).is_none())
-}
-
 /// Fails unless the first command, if there is one, passes.
-pub(super) async fn run_first(context: &RunContext) -> Result<(), String> {
-    match run_alone(context, |it| it == Prefix::First).await {
+async fn run_first(context: &RunContext, suite: &Suite) -> Result<(), String> {
+    match run_alone(context, suite, |it| it == Prefix::First).await {
         None | Some((_, Outcome::Ok(_))) => Ok(()),
         Some(_) if context.stop.is_requested() => Ok(()),
         Some((name, Outcome::Fail(failure))) => Err(format!("{name} {}", failure.reason())),
@@ -122,11 +166,10 @@ pub(super) async fn run_first(context: &RunContext) -> Result<(), String> {
 }
 
 /// Returns the last command and the reason, if it did not exit by itself.
-pub(super) async fn run_last(context: &RunContext) -> Option<(String, String)> {
-    let suite = context.plan.setting.suite.as_ref()?;
+async fn run_last(context: &RunContext, commands: &Commands) -> Option<LateCall> {
+    let Commands { suite, turns } = commands;
     let finally = suite.find(|it| it == Prefix::Finally);
-    if let Some(finally) = finally.filter(|_| context.turns.was_one_killed.load(Ordering::Relaxed))
-    {
+    if let Some(finally) = finally.filter(|_| turns.was_one_killed.load(Ordering::Relaxed)) {
         let text = format!("{} did not run, because a command was killed", finally.name);
         let notice = json!(Notice {
             text,
@@ -135,13 +178,14 @@ pub(super) async fn run_last(context: &RunContext) -> Option<(String, String)> {
         context.recorder.events().write(NOTICE, &notice);
         return None;
     }
-    let (name, outcome) = run_alone(context, Prefix::is_last).await?;
+    let (name, outcome) = run_alone(context, suite, Prefix::is_last).await?;
     let why = match outcome {
         Outcome::Ok(_) | Outcome::Fail(_) => return None,
         _ if context.stop.is_requested() => return None,
         _ => format!("it {}", too_slow(context)),
     };
-    Some((format!("command {name}"), why))
+    let what = format!("command {name}");
+    Some(LateCall { what, why })
 }
 
 fn too_slow(context: &RunContext) -> String {
@@ -149,13 +193,13 @@ fn too_slow(context: &RunContext) -> String {
     format!("did not finish within {within:?} (--op-timeout)")
 }
 
-async fn run_alone(context: &RunContext, kind: fn(Prefix) -> bool) -> Option<(&str, Outcome)> {
+async fn run_alone<'a>(
+    context: &RunContext,
+    suite: &'a Suite,
+    kind: fn(Prefix) -> bool,
+) -> Option<(&'a str, Outcome)> {
     let setting = &context.plan.setting;
-    let suite = setting
-        .suite
-        .as_ref()
-        .filter(|_| !context.stop.is_requested())?;
-    let command = suite.find(kind)?;
+    let command = suite.find(kind).filter(|_| !context.stop.is_requested())?;
     let call = command.call(Seed(setting.seed).stream(&command.name, 0).random());
     let over = sleep(setting.op_timeout());
     let outcome = run(context, suite, context.new_process(), &call, over).await;

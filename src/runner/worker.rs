@@ -13,10 +13,11 @@ use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::RunContext;
 use super::client::{Client, Silence, numbered};
+use super::driver::LoadCall;
 use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
-use super::{RunContext, suite};
 use crate::topology::node::NodeId;
 use stuck_client::Failing;
 
@@ -357,9 +358,13 @@ impl Worker {
     }
 
     async fn call_as_planned(&mut self, call: &Call, tally: &Tally) {
-        if let Some(suite) = &self.context.plan.setting.suite {
-            let process = &mut self.caller.process;
-            return suite::run_planned(&self.context, suite, process, (call, tally)).await;
+        let planned = LoadCall {
+            call,
+            process: &mut self.caller.process,
+            tally,
+        };
+        if let Some(made) = self.context.driver.call(&self.context, planned) {
+            return made.await;
         }
         let holds_one = self.holds.is_some() && matches!(call, Call::Acquire { .. });
         if holds_one || self.lacks(call) {

@@ -30,7 +30,6 @@ const ALL: &str = "all";
 const OP_TIMEOUT: Duration = Duration::from_secs(1);
 /// A health check may start a slow program.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
-const HEALTH_RATE_PER_NODE_S: u32 = 2;
 const SUITE_TIMEOUT: Duration = Duration::from_secs(60);
 const CLIENTS_PER_NODE: usize = 2;
 const SUITE_CLIENTS: usize = 4;
@@ -288,11 +287,8 @@ impl RunSpec {
         }
         let base = self.setting(seed)?;
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;
-        let mut suitable = base.workload()?.rate_per_s();
         let servers = base.topology().servers().count();
-        if base.checks_only_health() {
-            suitable = HEALTH_RATE_PER_NODE_S * servers as u32;
-        }
+        let mut suitable = base.workload()?.rate_per_s_on(servers);
         if self.virtual_time.is_some() {
             suitable = suitable.min(DEFAULT_RATE_PER_S);
         }

@@ -321,7 +321,7 @@ impl Description {
         let is_own = |name: &str| {
             self.workload.contains_key(name)
                 || self.client == ClientKind::Health
-                || self.suites.iter().any(|it| it.name() == name)
+                || self.suite_named(name).is_some()
         };
         let mut workloads = self.workloads.iter();
         let unknown = workloads.find(|name| workload_named(name).is_none() && !is_own(name));

@@ -149,10 +149,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let unseen = &BTreeSet::from_iter(kinds) - &observed_kinds(&facts.faults);
     let unseen = crate::text::names::joined(&Vec::from_iter(unseen)).filter(|_| setting.mixed);
     warnings.extend(unseen.map(|kinds| format!("in this mix, no effect was observed of {kinds}")));
-    let ignored = setting.suite.iter().flat_map(|suite| &suite.ignored);
-    warnings.extend(ignored.map(|name| {
-        format!("{name} never runs, because it has no known prefix; a helper's is `helper_`")
-    }));
+    warnings.extend(setting.workload().iter().flat_map(|it| it.warnings()));
     let is_hit = |node: &NodeId| facts.faults.iter().any(|it| it.nodes.contains(node));
     let unprobed = Vec::from_iter(facts.unprobed.iter().copied().filter(is_hit));
     warnings.extend((!unprobed.is_empty()).then(|| {

@@ -60,7 +60,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     });
     // More clients are no cure for a store that has stopped serving.
     let slow = missed_pace(setting, facts)
-        .filter(|_| stood.is_none() && facts.has_recovered() && setting.has_client());
+        .filter(|_| stood.is_none() && facts.has_recovered() && setting.evidence().needs_reads);
     let stuck = never_reconnected(setting, facts);
     odd.into_iter()
         .chain(stuck)

@@ -43,10 +43,10 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         asked::length(&mut part, facts);
     }
     let shown = findings.setting.zip(findings.statistics);
-    // Health checks show nothing about data, and one of each node comes after the last fault.
-    let drawn = shown.filter(|(setting, _)| setting.is_drawn() && setting.has_client());
-    // A suite's checker knows which of its commands must finish.
-    if let Some((setting, statistics)) = shown.filter(|(it, _)| part.ok() && it.suite.is_none()) {
+    let evidence = findings.setting.map(|it| it.evidence()).unwrap_or_default();
+    let drawn = shown.filter(|(setting, _)| setting.is_drawn() && evidence.needs_reads);
+    if let Some((setting, statistics)) = shown.filter(|_| part.ok() && evidence.needs_each_function)
+    {
         asked::functions(&mut part, setting, facts, statistics);
     }
     if let Some((setting, statistics)) = drawn.filter(|_| part.ok()) {

@@ -27,14 +27,14 @@ pub fn of_run(
     let faults = faults_phrase(setting, facts, verdict.exit());
     let nodes = counted(setting.nodes, "node");
     let with = |validity| report.map_or_else(ModelSet::default, |report| claims(report, validity));
+    let evidence = setting.evidence();
+    if let (Exit::Valid, Some(shown)) = (verdict.exit(), evidence.shown) {
+        let caveat = evidence
+            .caveat
+            .map_or(String::new(), |it| format!(". {it}"));
+        return format!("{target} {shown} on {nodes} {faults}{caveat}");
+    }
     match verdict.exit() {
-        Exit::Valid if setting.checks_only_health() => format!(
-            "{target} did not crash and became healthy again on {nodes} {faults}. That is all that \
-             was checked: without a client, no data was written or read"
-        ),
-        Exit::Valid if setting.suite.is_some() => {
-            format!("{target} passed its tests on {nodes} {faults}")
-        }
         Exit::Valid
             if setting.promised.is_some() && report.is_some_and(|r| !r.claims.is_empty()) =>
         {

@@ -1,20 +1,24 @@
 //! A suite: test commands that the user wrote. Each call runs one, with a seed of its own.
 
-use faultbench_checkers::check::suite::NAME;
-pub use faultbench_checkers::check::suite::Prefix;
+use std::time::Duration;
+
+pub use faultbench_checkers::check::suite::{NAME, Prefix};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 
 use crate::call::{Call, CustomCall};
+use crate::health::{self, HealthChecks};
 use crate::name::intern;
-use crate::workload::{Claim, Workload};
+use crate::workload::{Claim, Driver, Evidence, Pace, Paces, Workload};
 
 pub const RATE_PER_S: u32 = 4;
 /// The function of a call that runs a node's health check.
-pub const HEALTH: &str = "health";
+pub const HEALTH: &str = health::NAME;
+const CLIENTS: usize = 4;
+const OP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The commands of one template, which is a directory.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Suite {
@@ -123,7 +127,8 @@ impl Workload for Suite {
     }
 
     fn calls_max(&self) -> u64 {
-        if self.repeated().is_empty() { 1 } else { u64::MAX }
+        let has_singleton = self.find(|it| it == Prefix::Singleton).is_some();
+        if self.repeated().is_empty() { has_singleton.into() } else { u64::MAX }
     }
 
     fn examples(&self) -> Vec<Call> {
@@ -140,8 +145,7 @@ impl Workload for Suite {
     }
 
     fn probe(&self) -> Call {
-        let (f, key, value) = (HEALTH, None, serde_json::Value::Null);
-        CustomCall { f, key, value }.into()
+        HealthChecks.probe()
     }
 
     fn claim(&self) -> Claim {
@@ -150,6 +154,49 @@ impl Workload for Suite {
 
     fn rate_per_s(&self) -> u32 {
         RATE_PER_S
+    }
+
+    fn clients(&self, _: usize) -> usize {
+        CLIENTS
+    }
+
+    fn op_timeout(&self) -> Duration {
+        OP_TIMEOUT
+    }
+
+    /// Each call starts a process.
+    fn paces(&self, _: usize) -> Option<Paces> {
+        let pace = |rate_per_s, clients| Pace {
+            rate_per_s,
+            clients,
+        };
+        Some(Paces {
+            light: pace(2, 2),
+            usual: pace(RATE_PER_S, CLIENTS),
+            heavy: pace(16, 8),
+        })
+    }
+
+    fn driver(&self) -> Driver {
+        Driver::Commands
+    }
+
+    /// The checker knows which commands must finish, and a command that takes long is no outage.
+    fn evidence(&self) -> Evidence {
+        Evidence {
+            needs_reads: false,
+            needs_each_function: false,
+            measures_service: false,
+            shown: Some("passed its tests"),
+            caveat: None,
+        }
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let warning = |name| {
+            format!("{name} never runs, because it has no known prefix; a helper's is `helper_`")
+        };
+        self.ignored.iter().map(warning).collect()
     }
 }
 

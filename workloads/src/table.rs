@@ -1,11 +1,14 @@
 //! The table of all workloads.
 
-use crate::workload::WorkloadKind;
+use crate::custom::CustomWorkload;
+use crate::suite::{self, Suite};
+use crate::workload::{Workload, WorkloadKind};
 use crate::{
-    bank, breaker, counter, kv_mixed, last_write, leader_election, lock, maelstrom, monotonic,
-    payments, queue, ranges, register, sessions, set, transactions, unique_ids, watch,
+    bank, breaker, counter, health, kv_mixed, last_write, leader_election, lock, maelstrom,
+    monotonic, payments, queue, ranges, register, sessions, set, transactions, unique_ids, watch,
 };
 
+/// The workloads that a client can support.
 pub const WORKLOADS: &[WorkloadKind] = &[
     WorkloadKind {
         name: "bank",
@@ -103,6 +106,36 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         build: || Box::new(watch::Watches),
     },
 ];
+
+/// The workloads that need no client. A target file may give their names to workloads of its own.
+pub const WITHOUT_CLIENT: &[WorkloadKind] = &[
+    WorkloadKind {
+        name: health::NAME,
+        about: "health checks, for a target without a client; no node crashes, and all recover",
+        build: || Box::new(health::HealthChecks),
+    },
+    WorkloadKind {
+        name: suite::NAME,
+        about: "runs the target's own test commands; every command and assertion passes",
+        build: || Box::<Suite>::default(),
+    },
+];
+
+/// Builds a workload from the definition that a target gives it, or else by its name. Returns
+/// `None` for an unknown name, and fails if the definition is not valid.
+pub fn build_workload(
+    name: &str,
+    custom: Option<&CustomWorkload>,
+    suite: Option<&Suite>,
+) -> Result<Option<Box<dyn Workload>>, String> {
+    let defined = suite
+        .map(Suite::build)
+        .or_else(|| custom.map(CustomWorkload::build));
+    let kind = workload_named(name).or(WITHOUT_CLIENT.iter().find(|kind| kind.name == name));
+    Ok(defined
+        .transpose()?
+        .or_else(|| kind.map(|kind| (kind.build)())))
+}
 
 /// Looks up a workload by name, first in [`WORKLOADS`] and then among the Maelstrom workloads.
 pub fn workload_named(name: &str) -> Option<&'static WorkloadKind> {

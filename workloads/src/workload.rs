@@ -1,5 +1,7 @@
 //! The interface between workloads and the harness.
 
+use std::time::Duration;
+
 use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;
@@ -32,6 +34,59 @@ impl Claim {
             consistency: &[],
         }
     }
+}
+
+/// What makes a workload's calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Driver {
+    /// The target's client.
+    Client,
+    /// The health check of the node that is called.
+    HealthCheck,
+    /// The test command that the call names.
+    Commands,
+}
+
+/// What a run must show to be valid, and what it has then shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Evidence {
+    /// Clients must read enough data after updates, and around each kind of fault.
+    pub needs_reads: bool,
+    /// Each function must succeed at least once.
+    pub needs_each_function: bool,
+    /// Calls are short, so their times measure the store's latency and outages.
+    pub measures_service: bool,
+    /// What the target did in a valid run. `None` if it kept the promise that the checker names.
+    pub shown: Option<&'static str>,
+    /// A sentence about what a valid run leaves open.
+    pub caveat: Option<&'static str>,
+}
+
+impl Default for Evidence {
+    fn default() -> Evidence {
+        Evidence {
+            needs_reads: true,
+            needs_each_function: true,
+            measures_service: true,
+            shown: None,
+            caveat: None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Pace {
+    pub rate_per_s: u32,
+    pub clients: usize,
+}
+
+/// The loads among which a campaign chooses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Paces {
+    pub light: Pace,
+    pub usual: Pace,
+    pub heavy: Pace,
 }
 
 /// Generates calls. Each call is generated independently, based on its position in the plan.
@@ -87,6 +142,41 @@ pub trait Workload: Sync + Send {
     fn rate_per_s(&self) -> u32 {
         RATE_PER_S
     }
+
+    /// Like [`Workload::rate_per_s`], once the number of nodes that serve clients is known.
+    fn rate_per_s_on(&self, _servers: usize) -> u32 {
+        self.rate_per_s()
+    }
+
+    /// The default number of concurrent clients.
+    fn clients(&self, servers: usize) -> usize {
+        CLIENTS_PER_SERVER.saturating_mul(servers)
+    }
+
+    /// The default time limit of a call.
+    fn op_timeout(&self) -> Duration {
+        OP_TIMEOUT
+    }
+
+    /// The loads that suit these calls. `None` if that depends on the target's client.
+    fn paces(&self, _nodes: usize) -> Option<Paces> {
+        None
+    }
+
+    fn driver(&self) -> Driver {
+        Driver::Client
+    }
+
+    fn evidence(&self) -> Evidence {
+        Evidence::default()
+    }
+
+    /// Warnings about the parts of its definition that never run.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 const RATE_PER_S: u32 = 400;
+const CLIENTS_PER_SERVER: usize = 2;
+const OP_TIMEOUT: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use faultbench_checkers::registry::{MODELS, model_named};
-use faultbench_workloads::workload_named;
+use faultbench_workloads::{Workload, health, workload_named};
 use serde::Deserialize;
 
 use super::{Argv, ClientKind, Description};
@@ -265,6 +265,11 @@ impl Description {
             .chain(self.maintenance.values().map(|work| &work.command))
     }
 
+    /// Builds one of this target's `workloads`, whether it is built in, custom or a suite.
+    pub fn workload_named(&self, name: &str) -> Result<Box<dyn Workload>, crate::plan::PlanError> {
+        crate::plan::workload(name, self.workload.get(name), self.suite_named(name))
+    }
+
     /// Adds the custom workloads to `workloads`, and makes the paths of their programs absolute.
     pub(super) fn resolve_workloads(&mut self) -> Result<(), String> {
         if self.client == ClientKind::Health {
@@ -273,7 +278,7 @@ impl Description {
             if has_workloads || needs_roles || self.has_hosts() {
                 return Err("this target needs a `client`, such as client = \"resp\"".to_owned());
             }
-            self.workloads.push(crate::plan::HEALTH.to_owned());
+            self.workloads.push(health::NAME.to_owned());
         }
         for (name, workload) in &mut self.workload {
             let model = workload

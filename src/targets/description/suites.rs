@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use faultbench_workloads::health;
 use faultbench_workloads::suite::{Prefix, Suite, TestCommand, is_suite};
 
 use super::{ClientKind, Description};
-use crate::plan::{HEALTH, Setting};
+use crate::plan::Setting;
 use crate::text::clip::escaped;
 
 /// The most commands of one template.
@@ -132,6 +133,10 @@ impl Description {
         Ok(())
     }
 
+    pub fn suite_named(&self, workload: &str) -> Option<&Suite> {
+        self.suites.iter().find(|it| it.name() == workload)
+    }
+
     /// Whether its images must be searched for the suites that a run of this workload may use.
     pub fn may_have_suites_for(&self, workload: Option<&str>) -> bool {
         let is_wanted = workload.map_or(self.client == ClientKind::Health, is_suite);
@@ -152,7 +157,7 @@ impl Description {
             }
         }
         if !suites.is_empty() && self.client == ClientKind::Health {
-            self.workloads.retain(|name| name != HEALTH);
+            self.workloads.retain(|name| name != health::NAME);
         }
         self.workloads.extend(suites.iter().map(Suite::name));
         self.suites.extend(suites);

@@ -150,3 +150,20 @@ fn calls_survive_a_plan_file() {
         }
     }
 }
+
+#[test]
+fn a_definition_takes_precedence_over_a_name() {
+    use crate::Driver;
+    let table = r#"{"ops": [{"f": "health"}], "final-reads": [{"f": "health"}]}"#;
+    let table: CustomWorkload = serde_json::from_str(table).unwrap();
+    let defined = build_workload("health", Some(&table), None)
+        .unwrap()
+        .unwrap();
+    let named = build_workload("health", None, None).unwrap().unwrap();
+    assert_eq!(defined.driver(), Driver::Client);
+    assert_eq!(named.driver(), Driver::HealthCheck);
+    // Stored plans of `health` have the calls of this table.
+    assert_eq!(first_calls(&*named, 3), first_calls(&*defined, 3));
+    assert_eq!(named.final_reads(3), defined.final_reads(3));
+    assert_eq!(named.final_updates(3), defined.final_updates(3));
+}
