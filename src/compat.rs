@@ -11,6 +11,8 @@ macro_rules! renamed {
     };
 }
 
+pub mod shrink;
+
 pub mod root {
     #[cfg(can_run)]
     pub use crate::backend::{cluster, maelstrom};
@@ -237,6 +239,43 @@ pub mod maelstrom {
             ..Options::default()
         };
         super::root::execute::execute(plan.clone(), &options)
+    }
+}
+
+#[cfg(can_run)]
+pub mod campaign_findings {
+    use crate::series::campaign::findings;
+    use crate::series::record::Record;
+    use crate::verdict::results::Results;
+
+    /// The signature and the description of each thing that went wrong, the main one first.
+    #[deprecated = "use `Results::symptoms`"]
+    pub fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
+        let all = findings::symptoms(run, results).into_iter();
+        all.map(|it| (it.to_string(), findings::describe(&it, run, results)))
+            .collect()
+    }
+}
+
+#[cfg(can_run)]
+pub mod node_log {
+    use std::path::PathBuf;
+
+    use crate::backend::cluster::log;
+
+    #[deprecated = "use `failure_lines_since`"]
+    pub fn failure_excerpt_since(logs: &[PathBuf; 2], starts: [u64; 2]) -> String {
+        log::quoted(log::failure_lines_since(logs, starts))
+    }
+
+    #[deprecated = "use `panic_lines`"]
+    pub fn panic_excerpt(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<String> {
+        log::panic_lines(logs, starts).map(log::quoted)
+    }
+
+    #[deprecated = "use `Results::symptoms`"]
+    pub fn unquoted(message: &str) -> Vec<&str> {
+        message.split(log::QUOTE).skip(1).collect()
     }
 }
 

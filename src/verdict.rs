@@ -17,6 +17,7 @@ mod part;
 pub mod results;
 pub mod run_dir;
 pub mod sentence;
+pub mod symptom;
 
 use std::time::Duration;
 
@@ -30,6 +31,7 @@ use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::text::names::counted;
 pub use part::{Cause, Part};
+pub use symptom::Symptom;
 
 /// The process exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

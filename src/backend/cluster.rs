@@ -54,6 +54,7 @@ use crate::targets::template::Template;
 use crate::text::shell::Output;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
+use crate::verdict::logs::failure::FailureOutput;
 
 use clocks::Clocks;
 use command::NodeTask;
@@ -76,6 +77,8 @@ pub struct Cluster {
     topology: Topology,
     /// What start-up is waiting for.
     awaited: Mutex<Option<String>>,
+    /// The output of the last process that did not become ready.
+    failed_start: Mutex<FailureOutput>,
     /// How long the cluster took to start.
     started_in: Mutex<Duration>,
     membership: Arc<tokio::sync::Mutex<()>>,
@@ -149,6 +152,7 @@ impl Cluster {
             members,
             topology,
             awaited: Mutex::default(),
+            failed_start: Mutex::default(),
             started_in: Mutex::default(),
             membership: Arc::default(),
             is_kept: AtomicBool::new(false),
@@ -383,13 +387,15 @@ impl Deployment for Cluster {
         // The nodes are stopped one by one, which their assertions need not expect.
         self.sdk.catch_up();
         self.sdk.inbox.close();
-        let mut crashes = self.crashes();
+        let mut crashes = self.crashes_in_order();
         crashes.extend(self.logged_failures(&crashes));
         if !self.is_kept.load(Ordering::Relaxed) {
             self.stop();
         }
+        let first = crashes.first().map(|it| it.output.clone());
         Ending {
-            crashes,
+            failure_output: first.unwrap_or_else(|| self.failed_start.lock().clone()),
+            crashes: crashes.into_iter().map(|it| it.message).collect(),
             damage: None,
         }
     }

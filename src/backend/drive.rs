@@ -27,6 +27,7 @@ use crate::runner::start_up_faults::StartUpFaults;
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
 use crate::verdict::logs::cluster::ClusterFile;
+use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::results::Times;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
@@ -83,6 +84,8 @@ pub trait Deployment: System + Testbed {
 /// The state in which a run left its nodes.
 pub struct Ending {
     pub crashes: Vec<String>,
+    /// The output of the first process that crashed, or else of one that did not start.
+    pub failure_output: FailureOutput,
     /// What the harness has left in a bad state, such as hosts that need repairs.
     pub damage: Option<String>,
 }
@@ -125,6 +128,7 @@ pub fn drive(
     }?;
     let Ending {
         mut crashes,
+        failure_output,
         damage,
     } = nodes.finish();
     // The first crash is already the reason why start-up failed, and the others repeat it.
@@ -145,6 +149,7 @@ pub fn drive(
         times: Times::of(&facts, reached.ready, options.started),
         facts,
         crashes,
+        failure_output,
         harness,
         network: "simulated".to_owned(),
         target_version: None,

@@ -20,11 +20,12 @@ use crate::targets;
 use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Context;
 use crate::verdict::logs::cluster::ClusterFile;
+use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
-use crate::verdict::{self, Verdict, VerdictInputs, asked, clients, coverage, judge};
+use crate::verdict::{self, Symptom, Verdict, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
 #[derive(Serialize, Deserialize)]
@@ -32,6 +33,8 @@ pub struct FinishedRun {
     pub facts: RunFacts,
     /// Unexpected node exits.
     pub crashes: Vec<String>,
+    /// The output of the first process that crashed, or else of one that did not start.
+    pub failure_output: FailureOutput,
     /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
@@ -100,6 +103,7 @@ impl FinishedRun {
             build: crate::text::version::BUILD,
             started: humantime::format_rfc3339_millis(started).to_string(),
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
+            symptoms: Symptom::all_of(&verdict, report.as_ref(), &self.failure_output),
             setting,
             verdict,
             report,

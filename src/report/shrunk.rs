@@ -13,7 +13,7 @@ use crate::report::markup::row;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
 use crate::series::shrink::reruns::Reproduction;
-use crate::series::shrink::violation::Violation;
+use crate::verdict::Symptom;
 use crate::verdict::run_dir::SMALLEST;
 
 /// The seeds of the suggested gate case. At least one of three runs should show the anomaly.
@@ -130,11 +130,21 @@ fn shown_by(seen: &Reproduction) -> String {
 /// The lines of a gate case that runs the plan and expects its anomalies.
 fn gate_case(shrunk: &Shrunk) -> Vec<String> {
     // A gate cannot expect a liveness failure.
-    if shrunk.violation == Violation::not_live() {
+    if shrunk.symptom.is_of_liveness() {
         return Vec::new();
     }
     let mut anomalies = shrunk.reproduction.anomalies.clone();
     anomalies.insert(shrunk.violation.anomaly.clone());
+    for symptom in shrunk.reproduction.symptoms.iter().chain([&shrunk.symptom]) {
+        if let Symptom::Anomaly {
+            name,
+            subject: Some(_),
+        } = symptom
+        {
+            anomalies.remove(name);
+            anomalies.insert(symptom.to_string());
+        }
+    }
     let anomalies: Vec<String> = anomalies
         .into_iter()
         .map(toml::Value::String)
@@ -162,7 +172,7 @@ mod tests {
     use crate::plan::origin::{AssignedClient, Origin};
     use crate::plan::tests::setting;
     use crate::plan::{PlannedOp, Setting};
-    use crate::series::shrink::violation::Violation;
+    use crate::series::shrink::label::Violation;
     use crate::topology::node::NodeId;
     use faultbench_workloads::Call;
 
@@ -198,6 +208,7 @@ mod tests {
             run: "store/run".into(),
             file: "store/run/smallest.json".into(),
             plan,
+            symptom: Symptom::anomaly("lost", None),
             violation: Violation {
                 checker: "set".into(),
                 anomaly: "lost".into(),
@@ -211,7 +222,8 @@ mod tests {
             reproduction: Reproduction {
                 shown: 19,
                 runs: 20,
-                anomalies: ["stale".to_owned()].into(),
+                anomalies: ["stale".to_owned(), "failed-assertion".to_owned()].into(),
+                symptoms: [Symptom::anomaly("failed-assertion", Some("a \"b\""))].into(),
             },
             is_least: true,
             runs: 60,
@@ -224,6 +236,9 @@ mod tests {
         let case = gate_case(&shrunk()).join("\n");
         let cases = crate::series::gate::file::parse(&case).unwrap().cases;
         assert_eq!(cases[0].option("plan"), Some("store/run/smallest.json"));
-        assert_eq!(cases[0].expectation.anomalies, ["lost", "stale"]);
+        assert_eq!(
+            cases[0].expectation.text(),
+            "lost or stale or failed-assertion: a \"b\""
+        );
     }
 }

@@ -7,7 +7,7 @@
 mod assertions;
 mod crash_points;
 mod exercised;
-mod findings;
+pub(crate) mod findings;
 mod matrix;
 mod search;
 mod space;
@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::campaign_findings::*;
 use crate::series::gate::expect::{Expectation, Minimum};
 use crate::series::gate::file::Case;
 use crate::series::gate::seeds::Seeds;
@@ -25,7 +26,7 @@ use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use exercised::Exercised;
-pub use findings::{Finding, Findings, symptoms};
+pub use findings::{Finding, Findings};
 pub use matrix::Matrix;
 pub use search::Exploration;
 pub use space::Space;
@@ -87,6 +88,7 @@ fn case(name: String, args: Vec<String>, seeds: &[u64]) -> Case {
         seeds: Seeds::These(seeds.to_vec()),
         expectation: Expectation {
             anomalies: Vec::new(),
+            symptoms: Vec::new(),
             shown_min: 0,
             minimum: Minimum::default(),
             fixed_in: None,

@@ -10,7 +10,8 @@ use super::service::Service;
 use crate::text::shell::command;
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
-use crate::verdict::{Cause, Exit};
+use crate::verdict::symptom::stored;
+use crate::verdict::{Cause, Exit, Symptom};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
@@ -25,6 +26,9 @@ pub struct Record {
     pub sentence: String,
     /// The distinct anomalies found, most significant first.
     pub anomalies: Vec<String>,
+    /// Empty in older journals, so read it through [`Record::symptoms`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
     /// Liveness and coverage problems.
     pub problems: Vec<String>,
     /// Failures of faultbench itself.
@@ -109,6 +113,7 @@ impl Record {
             exit_code: verdict.exit_code,
             sentence: results.sentence.clone(),
             anomalies,
+            symptoms: results.symptoms.clone(),
             problems: parts
                 .iter()
                 .flat_map(|part| part.problems.clone())
@@ -145,6 +150,7 @@ impl Record {
             exit_code: Exit::Harness.code(),
             sentence: problem.clone(),
             anomalies: Vec::new(),
+            symptoms: Vec::new(),
             problems: Vec::new(),
             harness: vec![problem],
             cause: Some(Cause::Other),
@@ -165,6 +171,16 @@ impl Record {
     /// The run's verdict. An unknown exit code counts as a harness failure.
     pub fn exit(&self) -> Exit {
         Exit::from_code(self.exit_code).unwrap_or(Exit::Harness)
+    }
+
+    /// What the store did wrong, the main thing first.
+    pub fn symptoms(&self) -> Vec<Symptom> {
+        match self.exit() {
+            _ if !self.symptoms.is_empty() => self.symptoms.clone(),
+            Exit::Safety => stored::of_anomalies(&self.anomalies),
+            Exit::Liveness => vec![stored::of_problem(&self.problem(), self.cause, None)],
+            _ => Vec::new(),
+        }
     }
 
     /// Whether the run had a safety violation, or a liveness failure after a successful call or a
@@ -198,6 +214,7 @@ pub mod tests {
             exit_code: exit.code(),
             sentence: "example verdict".into(),
             anomalies: anomalies.iter().map(ToString::to_string).collect(),
+            symptoms: Vec::new(),
             problems: Vec::new(),
             harness: Vec::new(),
             cause: None,

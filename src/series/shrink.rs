@@ -11,18 +11,19 @@
 #[cfg(can_run)]
 mod ahead;
 pub mod example;
+pub mod label;
 pub mod odds;
 #[cfg(can_run)]
 pub mod of_run;
 pub mod recorded;
 #[cfg(can_run)]
 pub mod reruns;
-pub mod violation;
 
 use std::collections::HashSet;
 
 use faultbench_checkers::check::shrink::least;
 
+pub use crate::compat::shrink::*;
 use crate::plan::{Plan, edit};
 
 /// Limits on the gap between events, tried in order. 200 ms is enough for a call to finish. 1500 ms

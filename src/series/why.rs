@@ -17,7 +17,6 @@ use faultbench_checkers::history::events::{Phase, Timeline};
 use faultbench_checkers::history::op::OpType;
 use serde::Serialize;
 
-use super::campaign::symptoms;
 use super::journal::RunId;
 use super::record::Record;
 use super::{Deadline, Ending, Job, Keep, Next, Ran, Series, Source};
@@ -29,7 +28,7 @@ use crate::verdict::analysis::{Examples, Limits};
 use crate::verdict::logs::window;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
-use crate::verdict::{Cause, Exit};
+use crate::verdict::{Cause, Exit, Symptom};
 use bisection::{Bisection, Outcomes, Probe};
 use branch::{branch, until};
 use evidence::Evidence;
@@ -133,7 +132,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         evidence: evidence??,
         runs: search.runs,
         seconds: started.elapsed().as_secs_f64(),
-        failure,
+        failure: failure.to_string(),
     };
     let (file, text) = (run.path().join(WHY), serde_json::to_string_pretty(&why));
     let written = fs::write(&file, text.expect("plain data always serializes") + "\n");
@@ -141,18 +140,16 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
     Ok(why)
 }
 
-/// The signature of the run's main symptom. Fails unless the run can be searched.
-fn failure(run: &RunDir, results: &Results) -> Result<String, String> {
-    let (path, record) = (
-        run.path().display(),
-        Record::of("", &[], results, Duration::ZERO),
-    );
-    if !matches!(record.exit(), Exit::Safety | Exit::Liveness) {
-        let verdict = record.exit().word();
+/// The run's main symptom. Fails unless the run can be searched.
+fn failure(run: &RunDir, results: &Results) -> Result<Symptom, String> {
+    let path = run.path().display();
+    let exit = results.verdict.exit();
+    let (Exit::Safety | Exit::Liveness, Some(main)) = (exit, results.symptoms.first()) else {
+        let verdict = exit.word();
         return Err(format!(
             "{path}: the verdict is `{verdict}`, so there is no failure to explain"
         ));
-    }
+    };
     if results.virtual_time.is_none() {
         return Err(format!(
             "{path} did not run in virtual time, so it cannot be repeated exactly; find its failure \
@@ -165,7 +162,7 @@ fn failure(run: &RunDir, results: &Results) -> Result<String, String> {
             "{path} was interrupted; use `faultbench replay {path}` first"
         ));
     }
-    Ok(symptoms(&record, Some(results)).swap_remove(0).0)
+    Ok(main.clone())
 }
 
 /// When the load began, and when the failure had happened for certain.
@@ -215,7 +212,7 @@ struct Search<'a> {
     plan: &'a Plan,
     /// The plan that the branches are made from.
     shortened: Plan,
-    failure: &'a str,
+    failure: &'a Symptom,
     /// The calls that had succeeded when the run showed its failure.
     ok_ops: u64,
     runs: usize,
@@ -317,17 +314,16 @@ impl Source for Branching<'_, '_> {
             return Ok(ControlFlow::Continue(()));
         }
         let (search, record) = (&mut *self.search, &ran.record);
-        let results = ran.judged.transpose()?.map(|judged| judged.results);
+        ran.judged.transpose()?;
         search.runs += 1;
         let seen = search
             .bisection
             .outcomes
             .entry(self.probe.at_ms)
             .or_default();
-        let has_it =
-            || (symptoms(record, results.as_ref()).iter()).any(|it| it.0 == search.failure);
+        let has_it = record.symptoms().contains(search.failure);
         match record.exit() {
-            Exit::Safety | Exit::Liveness if has_it() => seen.failed += 1,
+            Exit::Safety | Exit::Liveness if has_it => seen.failed += 1,
             _ if has_avoided(record, search.ok_ops) => seen.passed += 1,
             _ => seen.undecided += 1,
         }

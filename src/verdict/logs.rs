@@ -5,6 +5,7 @@
 
 pub mod baseline;
 pub mod cluster;
+pub mod failure;
 pub mod line;
 pub mod stamps;
 pub mod unusual;

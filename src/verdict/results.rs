@@ -19,7 +19,8 @@ use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::logs::line::UnusualLine;
-use crate::verdict::{Exit, Verdict};
+use crate::verdict::symptom::stored;
+use crate::verdict::{Exit, Symptom, Verdict};
 
 pub const RESULTS_VERSION: u32 = 1;
 
@@ -45,6 +46,9 @@ pub struct Results {
     pub addresses: BTreeMap<String, String>,
     pub setting: Setting,
     pub verdict: Verdict,
+    /// What the store did wrong, the main thing first. Equal symptoms mean the same failure.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
     /// The verdict in one sentence.
     pub sentence: String,
     /// The checker's answer; `None` if there was nothing to check.
@@ -178,7 +182,7 @@ struct Head {
 
 impl Results {
     /// Reads a `results.json` of this or any earlier version. Fields that the file predates are
-    /// empty or zero.
+    /// empty or zero, except for the symptoms, which are worked out.
     pub fn read(path: &Path) -> Result<Results, ReadError> {
         match std::fs::read(path) {
             Ok(text) => Results::parse(&text, path),
@@ -203,7 +207,11 @@ impl Results {
                 version,
             });
         }
-        let results: Results = serde_json::from_slice(text).map_err(malformed)?;
+        let mut results: Results = serde_json::from_slice(text).map_err(malformed)?;
+        if results.symptoms.is_empty() {
+            results.symptoms =
+                stored::of_results(&results.setting, &results.verdict, results.report.as_ref());
+        }
         let code = results.verdict.exit_code;
         let unknown = || serde_json::Error::custom(format!("there is no exit code {code}"));
         Exit::from_code(code)

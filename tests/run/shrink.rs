@@ -1,9 +1,13 @@
 //! End-to-end test of plan shrinking.
 
+use crate::assertions::expect;
 use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![failing_run_ends_the_series_and_is_shrunk,];
+pub const TESTS: &[Test] = tests![
+    failing_run_ends_the_series_and_is_shrunk,
+    one_crash_is_not_shrunk_into_another,
+];
 
 /// Ids are issued twice after all nodes restart and lose their state.
 const REUSED: &[&str] = &[
@@ -46,5 +50,33 @@ fn failing_run_ends_the_series_and_is_shrunk() -> Outcome {
     let replay = lab.faultbench(&["replay", &plan, "--times=3", "--quiet"]);
     assert_eq!(replay.code, Some(1), "{replay}");
     assert!(!std::path::Path::new(dir).join("shrinking").exists());
+    Ok(())
+}
+
+/// After the first run, the store reports another bug in every run, so any plan would still crash.
+fn one_crash_is_not_shrunk_into_another() -> Outcome {
+    let lab = Lab::new()?;
+    let panic_with = |message: &str| {
+        let script = format!("echo \"panic: {message} $$\"; echo started; exec sleep 1d");
+        std::fs::write(lab.path("node.sh"), script).unwrap();
+    };
+    let target = "[role.app]\ncommand = ['sh', '{dir}/node.sh']\nready.log = 'started'";
+    std::fs::write(lab.path("t.toml"), target).unwrap();
+    panic_with("no log");
+    let run = lab.run(&["--target=./t.toml", "--rate=20", "--time-limit=50ms"]);
+    let symptom = serde_json::json!({"kind": "crash", "reason": "panic no log"});
+    let mut results = run.results();
+    assert_eq!(results["symptoms"][0], symptom, "{run}");
+    let shrink = || lab.faultbench(&["shrink", "store/latest", "--within=1h", "--json"]);
+
+    panic_with("bad index");
+    expect(&shrink(), 2, "could not reproduce `crash: panic no log`");
+
+    // Results that were stored without symptoms get the same one.
+    results.as_object_mut().unwrap().remove("symptoms");
+    std::fs::write(lab.latest().join("results.json"), results.to_string()).unwrap();
+    panic_with("no log");
+    let shrunk = shrink();
+    assert_eq!(shrunk.json()["symptom"], symptom, "{shrunk}");
     Ok(())
 }

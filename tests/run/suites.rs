@@ -258,13 +258,20 @@ fn a_gate_expects_failed_assertions_and_commands() -> Outcome {
     write(&lab, FOLDER, &[("singleton_driver_a", script)]);
     let gate = "[run]\ntarget = './t.toml'\ntime-limit = '500ms'
 [[case]]\nname = 'a'\nexpect = ['failed-assertion', 'failed-command']
-[[case]]\nname = 'b'\nexpect = 'failed-command'";
+[[case]]\nname = 'b'\nexpect = 'failed-command'
+[[case]]\nname = 'c'\nexpect = ['failed-assertion: sorted', 'failed-command: singleton_driver_a']
+[[case]]\nname = 'd'\nexpect = ['failed-assertion: unique', 'failed-command']";
     fs::write(lab.path("gate.toml"), gate).unwrap();
     let ended = lab.faultbench(&["gate", "gate.toml", "--junit=gate.xml"]);
-    expect(&ended, 1, "found failed-assertion, but expected only");
+    expect(
+        &ended,
+        1,
+        "found failed-assertion: sorted, but expected only",
+    );
+    expect(&ended, 1, "or failed-assertion: unique");
     let xml = fs::read_to_string(lab.path("gate.xml")).unwrap();
     assert!(
-        xml.contains(r#"tests="2" skipped="0" failures="1""#),
+        xml.contains(r#"tests="4" skipped="0" failures="2""#),
         "{xml}"
     );
     Ok(())

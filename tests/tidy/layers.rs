@@ -115,7 +115,9 @@ impl Modules {
         let definers = absolute.map(|path| self.definer(&path));
         definers
             // Old names are only re-exported.
-            .filter(|other| !module.starts_with(other) && other[..] != ["compat"])
+            .filter(|other| {
+                !module.starts_with(other) && other.first().is_none_or(|top| top != "compat")
+            })
             .collect()
     }
 }

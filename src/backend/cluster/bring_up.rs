@@ -9,6 +9,7 @@ use super::nodes::{Nodes, READY_POLL};
 use super::probe::PROBE_TIMEOUT;
 use super::{Cluster, log};
 use crate::topology::node::NodeId;
+use crate::verdict::logs::failure::FailureOutput;
 
 const READY_POLL_MAX: Duration = Duration::from_millis(500);
 
@@ -161,7 +162,12 @@ impl Cluster {
             self.check_no_exits()?;
             let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;
-            waited.map_err(|why| why + &log::failure_excerpt(&self.logs(node, process)))?;
+            waited.map_err(|why| {
+                let lines = log::failure_lines(&self.logs(node, process));
+                let excerpt = log::quoted(&lines);
+                *self.failed_start.lock() = FailureOutput::of(lines);
+                why + &excerpt
+            })?;
         }
         Ok(())
     }
@@ -190,6 +196,9 @@ impl Cluster {
         let restarts = |node: NodeId| self.target.description.restarts(node);
         let mut ended = self.ended().into_iter();
         let first = ended.find(|(node, _, is_excused)| !(*is_excused && restarts(*node)));
-        first.map_or(Ok(()), |(_, crash, _)| Err(crash))
+        first.map_or(Ok(()), |(_, crash, _)| {
+            *self.failed_start.lock() = crash.output;
+            Err(crash.message)
+        })
     }
 }

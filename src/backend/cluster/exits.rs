@@ -4,10 +4,11 @@
 use std::os::unix::process::ExitStatusExt;
 use std::time::Instant;
 
-use super::member::Exit;
+use super::member::{Crash, Exit};
 use super::nodes::Nodes;
 use super::{Cluster, log};
 use crate::topology::node::NodeId;
+use crate::verdict::logs::failure::FailureOutput;
 
 /// Per node. One with `restart` may crash over and over.
 const CRASHES_KEPT_MAX: usize = 10;
@@ -16,13 +17,13 @@ impl Cluster {
     /// Records the processes that have ended by themselves, and warns of crashes.
     pub fn watch(&self) {
         for (_, crash, _) in self.ended().iter().filter(|(.., is_excused)| !is_excused) {
-            tracing::warn!("{crash}");
+            tracing::warn!("{}", crash.message);
         }
     }
 
     /// Records each process that has ended by itself as a crash, unless a fault excuses it. Returns
     /// the node and a description of each end, and whether it is excused.
-    pub(super) fn ended(&self) -> Vec<(NodeId, String, bool)> {
+    pub(super) fn ended(&self) -> Vec<(NodeId, Crash, bool)> {
         let mut all = Vec::new();
         for node in self.all() {
             let kind = self.target.description.layout.get(node.0);
@@ -36,7 +37,7 @@ impl Cluster {
             drop(state);
             for exit in exits {
                 let logs = self.logs(node, exit.process);
-                let panic = log::panic_excerpt(&logs, exit.log_starts);
+                let panic = log::panic_lines(&logs, exit.log_starts);
                 let is_excused = self.is_excused(node, &exit, panic.is_some());
                 let has_succeeded = exit.status.as_ref().is_ok_and(|it| it.success());
                 let advice = kind.filter(|_| has_succeeded).map(|kind| {
@@ -45,16 +46,22 @@ impl Cluster {
                         kind.role
                     )
                 });
-                let crash = format!(
+                let output = FailureOutput {
+                    lines: panic
+                        .unwrap_or_else(|| log::failure_lines_since(&logs, exit.log_starts)),
+                    is_cut_short: exit.status.as_ref().is_ok_and(|it| it.signal().is_some()),
+                };
+                let message = format!(
                     "{} exited unexpectedly: {}{}; see {}{}",
                     self.name(node, exit.process),
                     exit.how(),
                     advice.unwrap_or_default(),
                     log::written(&logs).display(),
-                    panic.unwrap_or_else(|| log::failure_excerpt_since(&logs, exit.log_starts))
+                    log::quoted(&output.lines)
                 );
+                let crash = Crash { message, output };
                 if is_excused {
-                    tracing::info!("{crash}");
+                    tracing::info!("{}", crash.message);
                 } else {
                     let noticed = (Instant::now(), crash.clone());
                     let crashes = &mut self.members[node.0].lock().crashes;
@@ -84,7 +91,7 @@ impl Cluster {
 
     /// The first panic, failed assertion or sanitizer report of each process, unless one of the
     /// known `crashes` quotes it.
-    pub(super) fn logged_failures(&self, crashes: &[String]) -> Vec<String> {
+    pub(super) fn logged_failures(&self, crashes: &[Crash]) -> Vec<Crash> {
         let description = &self.target.description;
         let mut failures = Vec::new();
         for node in self
@@ -96,15 +103,22 @@ impl Cluster {
                     |line: &str| description.log.is_failure(line, log::is_failure(line));
                 let found = self.logs(node, process).into_iter().find_map(|file| {
                     let line = log::lines(&file).find(|line| is_failure(line))?;
-                    Some((log::quoted([line.as_str()].into_iter()), file))
+                    Some((log::shortened(&line), file))
                 });
-                let is_new = |line: &String| !crashes.iter().any(|crash| crash.contains(line));
+                let is_new = |line: &String| {
+                    !crashes
+                        .iter()
+                        .any(|crash| crash.output.lines.contains(line))
+                };
                 failures.extend(found.filter(|(line, _)| is_new(line)).map(|(line, file)| {
                     let name = self.name(node, process);
-                    format!(
-                        "{name} reported a failure in its log; see {}{line}",
-                        file.display()
-                    )
+                    let output = FailureOutput::of(vec![line]);
+                    let message = format!(
+                        "{name} reported a failure in its log; see {}{}",
+                        file.display(),
+                        log::quoted(&output.lines)
+                    );
+                    Crash { message, output }
                 }));
             }
         }
@@ -112,6 +126,13 @@ impl Cluster {
     }
 
     pub fn crashes(&self) -> Vec<String> {
+        self.crashes_in_order()
+            .into_iter()
+            .map(|it| it.message)
+            .collect()
+    }
+
+    pub(super) fn crashes_in_order(&self) -> Vec<Crash> {
         let members = self.members.iter();
         let mut all = Vec::from_iter(members.flat_map(|m| m.lock().crashes.clone()));
         // The first crash is usually the cause of the others.

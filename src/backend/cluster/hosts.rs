@@ -233,6 +233,7 @@ impl Deployment for Hosts {
         let crashes = stores.flat_map(|store| lock(store).crashes.clone());
         Ending {
             crashes: crashes.collect(),
+            failure_output: Default::default(),
             damage: restored.err(),
         }
     }

@@ -4,25 +4,31 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-const QUOTE: &str = "\n    | ";
+pub use crate::compat::node_log::*;
+use crate::verdict::logs::failure::is_error;
+pub use crate::verdict::logs::failure::{is_failure, is_panic};
+
+pub(crate) const QUOTE: &str = "\n    | ";
 const SHOWN_LINES: usize = 6;
 /// This limit is high because JSON logs put the cause of an error late in the line.
 const SHOWN_LINE_CHARS: usize = 400;
 /// Only this many bytes at the end of a log are searched.
 const SHOWN_BYTES: u64 = 16 * 1024;
 
-/// Words that mark an error in most log formats.
-const ERROR_WORDS: &[&str] = &["error", "fatal", "panic", "panicked", "critical"];
-
 /// Formats a log excerpt to append to an error message: the error lines if there are any, otherwise
 /// the last lines. Returns an empty string for empty logs.
 pub fn failure_excerpt(logs: &[PathBuf]) -> String {
-    let texts: Vec<String> = logs.iter().map(|log| end_of(log, SHOWN_BYTES)).collect();
-    excerpt(&texts)
+    quoted(failure_lines(logs))
 }
 
-/// Like [`failure_excerpt`], for what each log has after its position in `starts`.
-pub fn failure_excerpt_since(logs: &[PathBuf; 2], starts: [u64; 2]) -> String {
+/// The lines that [`failure_excerpt`] quotes.
+pub fn failure_lines(logs: &[PathBuf]) -> Vec<String> {
+    let texts: Vec<String> = logs.iter().map(|log| end_of(log, SHOWN_BYTES)).collect();
+    chosen_lines(&texts)
+}
+
+/// Like [`failure_lines`], for what each log has after its position in `starts`.
+pub fn failure_lines_since(logs: &[PathBuf; 2], starts: [u64; 2]) -> Vec<String> {
     let since = |(log, start): (&PathBuf, u64)| {
         let length = log.metadata().map_or(0, |log| log.len());
         // A log that has been shortened has lost its positions.
@@ -31,11 +37,15 @@ pub fn failure_excerpt_since(logs: &[PathBuf; 2], starts: [u64; 2]) -> String {
             length.checked_sub(start).unwrap_or(length).min(SHOWN_BYTES),
         )
     };
-    excerpt(&Vec::from_iter(logs.iter().zip(starts).map(since)))
+    chosen_lines(&Vec::from_iter(logs.iter().zip(starts).map(since)))
 }
 
 /// Like [`failure_excerpt`], for output that is not in a file.
 pub fn excerpt(texts: &[String]) -> String {
+    quoted(chosen_lines(texts))
+}
+
+fn chosen_lines(texts: &[String]) -> Vec<String> {
     let lines = || texts.iter().flat_map(|text| text.lines());
     let mut excerpt: Vec<&str> = lines().filter(|line| is_error(line)).collect();
     if excerpt.is_empty() {
@@ -48,43 +58,22 @@ pub fn excerpt(texts: &[String]) -> String {
             shown.push(line);
         }
     }
-    quoted(shown.into_iter().rev())
+    shown.into_iter().rev().map(shortened).collect()
 }
 
-pub fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+pub fn shortened(line: &str) -> String {
+    line.chars().take(SHOWN_LINE_CHARS).collect()
+}
+
+pub fn quoted(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     lines
-        .map(|line| line.chars().take(SHOWN_LINE_CHARS).collect::<String>())
-        .map(|line| format!("{QUOTE}{line}"))
+        .into_iter()
+        .map(|line| format!("{QUOTE}{}", shortened(line.as_ref())))
         .collect()
 }
 
-/// The lines that a message has [`quoted`].
-pub fn unquoted(message: &str) -> Vec<&str> {
-    message.split(QUOTE).skip(1).collect()
-}
-
-/// How the runtimes of Go and Rust begin the report of a panic, and what libc prints for a failed
-/// assertion.
-const PANIC_MARKS: [&str; 4] = ["panic: ", "fatal error: ", " panicked at ", ": Assertion "];
 /// A panic is looked for in this many bytes at the end of a log. Its backtrace may be long.
 const PANIC_BYTES: u64 = 1 << 20;
-
-pub fn is_panic(line: &str) -> bool {
-    let (first, anywhere) = PANIC_MARKS.split_at(2);
-    first.iter().any(|mark| line.starts_with(mark)) || anywhere.iter().any(|it| line.contains(it))
-}
-
-/// How sanitizers, Go's race detector and the JVM report a bug in a program that may go on.
-const REPORT_MARKS: [&str; 3] = [
-    "Sanitizer: ",
-    "WARNING: DATA RACE",
-    "java.lang.AssertionError",
-];
-
-/// Whether the line reports a bug in the program that wrote it.
-pub fn is_failure(line: &str) -> bool {
-    is_panic(line) || REPORT_MARKS.iter().any(|mark| line.contains(mark))
-}
 
 /// The lines of a log; none if it cannot be read.
 pub fn lines(log: &Path) -> impl Iterator<Item = String> + use<> {
@@ -93,14 +82,15 @@ pub fn lines(log: &Path) -> impl Iterator<Item = String> + use<> {
     lines.map(|line| String::from_utf8_lossy(&line).into_owned())
 }
 
-/// Formats the first lines of a panic, if a log has one after its position in `starts`.
-pub fn panic_excerpt(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<String> {
+/// The first lines of a panic, if a log has one after its position in `starts`.
+pub fn panic_lines(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<Vec<String>> {
     logs.iter().zip(starts).find_map(|(log, start)| {
         let written = log.metadata().ok()?.len().saturating_sub(start);
         let text = end_of(log, written.min(PANIC_BYTES));
         let lines = text.lines().skip_while(|line| !is_panic(line));
         let lines = lines.filter(|line| !line.trim().is_empty());
-        Some(quoted(lines.take(SHOWN_LINES))).filter(|lines| !lines.is_empty())
+        Some(Vec::from_iter(lines.take(SHOWN_LINES).map(shortened)))
+            .filter(|lines| !lines.is_empty())
     })
 }
 
@@ -108,15 +98,6 @@ pub fn panic_excerpt(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<String> {
 pub fn written(logs: &[PathBuf; 2]) -> &Path {
     let has_text = |log: &&PathBuf| log.metadata().is_ok_and(|log| log.len() > 0);
     logs.iter().rev().find(has_text).unwrap_or(&logs[1])
-}
-
-fn is_error(line: &str) -> bool {
-    line.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .any(|word| {
-            ERROR_WORDS
-                .iter()
-                .any(|marker| marker.eq_ignore_ascii_case(word))
-        })
 }
 
 /// The last `bytes` of a file as text; empty if the file cannot be read.
@@ -161,9 +142,9 @@ mod tests {
             format!("{earlier}error: no space; avoiding a panic: bye\n"),
         )
         .unwrap();
-        let excerpt = panic_excerpt(&logs, [0, 0]).unwrap();
+        let excerpt = quoted(panic_lines(&logs, [0, 0]).unwrap());
         assert!(excerpt.starts_with("\n    | panic: full\n    | goroutine 1"));
-        assert_eq!(panic_excerpt(&logs, [0, earlier.len() as u64]), None);
+        assert_eq!(panic_lines(&logs, [0, earlier.len() as u64]), None);
     }
 
     #[test]

@@ -15,6 +15,7 @@ use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::runner::client::CpuUse;
+use crate::verdict::logs::failure::FailureOutput;
 
 const EXIT_POLL: Duration = Duration::from_millis(2);
 
@@ -22,6 +23,13 @@ pub struct Member {
     dir: PathBuf,
     state: Mutex<State>,
     pub commands: Arc<RunningCommands>,
+}
+
+/// A process that ended by itself, or reported a bug.
+#[derive(Clone)]
+pub struct Crash {
+    pub message: String,
+    pub output: FailureOutput,
 }
 
 /// A process that ended by itself.
@@ -60,7 +68,7 @@ pub struct State {
     pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
-    pub crashes: Vec<(Instant, String)>,
+    pub crashes: Vec<(Instant, Crash)>,
 }
 
 impl Member {

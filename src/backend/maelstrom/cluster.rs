@@ -109,6 +109,7 @@ impl Deployment for Cluster {
         }
         Ending {
             crashes: Vec::new(),
+            failure_output: Default::default(),
             damage: None,
         }
     }

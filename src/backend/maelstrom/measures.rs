@@ -7,7 +7,7 @@ use faultbench_workloads::maelstrom::{Kind, TARGET};
 
 use super::options::Options;
 use crate::verdict::results::{Messages, Results};
-use crate::verdict::{Cause, Exit, Part, coverage};
+use crate::verdict::{Cause, Exit, Part, Symptom, coverage};
 
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -59,6 +59,9 @@ pub fn apply(results: &mut Results, mut messages: Messages, options: &Options, k
     // On an overloaded machine, latencies and timeouts say nothing about the nodes.
     if !problems.is_empty() && verdict.overload.is_none() {
         verdict.exit_code = verdict.exit().worse(Exit::Liveness).code();
+        results
+            .symptoms
+            .extend(verdict.liveness.ok().then_some(Symptom::RequirementMissed));
         verdict.liveness.add(Cause::RequirementMissed, problems);
     }
     let (liveness, coverage) = (

@@ -110,7 +110,7 @@ fn log(dir: &Path) -> PathBuf {
 
 /// The end of a node's standard error, for appending to an error message. Go and Rust print the
 /// cause of a crash before a long backtrace, so the excerpt starts at that cause if there is one.
-pub fn stderr_excerpt(dir: &Path) -> String {
+pub fn stderr_lines(dir: &Path) -> Vec<String> {
     let mut tail = Vec::new();
     // Without a readable log, the message simply has no excerpt.
     let _ = File::open(log(dir)).and_then(|mut file| {
@@ -124,15 +124,21 @@ pub fn stderr_excerpt(dir: &Path) -> String {
         .lines()
         .filter(|line| !line.trim().is_empty())
         .collect();
-    if lines.is_empty() {
-        return String::new();
-    }
     let first = lines
         .iter()
         .position(|line| is_panic(line))
         .unwrap_or(lines.len().saturating_sub(TAIL_LINES));
     let shown = lines[first..].iter().take(TAIL_LINES);
-    let shown: String = shown
+    shown.map(ToString::to_string).collect()
+}
+
+/// Quotes a node's [`stderr_lines`].
+pub fn stderr_excerpt(dir: &Path, lines: &[String]) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let shown: String = lines
+        .iter()
         .map(|line| format!("\n    | {}", clipped(line, TAIL_LINE_CHARS)))
         .collect();
     format!("{shown}\n    The full log is {}", log(dir).display())

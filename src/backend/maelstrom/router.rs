@@ -26,6 +26,7 @@ use crate::plan::Setting;
 use crate::runner::client::CpuUse;
 use crate::topology::PerNode;
 use crate::topology::node::NodeId;
+use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::run_dir::RunDir;
 
 /// Above this rate, we assume that the nodes are forwarding messages in a loop.
@@ -35,7 +36,10 @@ const MESSAGES_PER_S_MAX: u64 = 200_000;
 #[derive(Debug, Clone)]
 pub enum Abort {
     /// A node crashed or broke the protocol.
-    Node(String),
+    Node {
+        problem: String,
+        output: FailureOutput,
+    },
     /// The run must start over in real time. Holds the reason.
     NeedsRealTime(String),
     Harness(String),
@@ -124,11 +128,17 @@ impl Router {
     /// Ends the run with the error "{sender} {problem}".
     pub fn blame(&mut self, sender: Address, problem: &str) {
         self.abort.get_or_insert_with(|| {
-            let log = match sender {
-                Address::Node(node) => program::stderr_excerpt(&self.nodes[node].dir),
-                _ => String::new(),
+            let mut problem = format!("{sender} {problem}");
+            // Nodes log every message, so their last lines are seldom about the failure.
+            let mut output = FailureOutput {
+                lines: Vec::new(),
+                is_cut_short: true,
             };
-            Abort::Node(format!("{sender} {problem}{log}"))
+            if let Address::Node(node) = sender {
+                output.lines = program::stderr_lines(&self.nodes[node].dir);
+                problem += &program::stderr_excerpt(&self.nodes[node].dir, &output.lines);
+            }
+            Abort::Node { problem, output }
         });
     }
 
@@ -155,11 +165,12 @@ impl Router {
             self.second = (Instant::now(), id);
         } else if id - self.second.1 > MESSAGES_PER_S_MAX {
             self.abort.get_or_insert_with(|| {
-                Abort::Node(format!(
+                let problem = format!(
                     "the nodes sent more than {MESSAGES_PER_S_MAX} messages within a second, such as \
                      {}. Check that they do not forward messages in a loop",
                     quoted(&message.line)
-                ))
+                );
+Abort::Node { problem, output: FailureOutput::default() }
             });
         }
         self.network.send(id, message);

@@ -26,7 +26,10 @@ pub fn run(running: &Running<'_>, options: &Options, dir: &RunDir) -> Result<Ses
     let (mut session, abort) = attempt(running, options, dir)?;
     match abort {
         None => {}
-        Some(Abort::Node(problem)) => session.run.crashes.push(problem),
+        Some(Abort::Node { problem, output }) => {
+            session.run.crashes.push(problem);
+            session.run.failure_output = output;
+        }
         Some(Abort::Harness(problem)) => session.run.harness.push(problem),
         Some(Abort::NeedsRealTime(reason)) => {
             tracing::warn!("starting over in real time: {reason}");

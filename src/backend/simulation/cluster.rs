@@ -26,6 +26,7 @@ use crate::targets::embedded::session::{Session, Way};
 use crate::targets::template::Template;
 use crate::targets::{self, NodeStatus, Target, one_leads};
 use crate::topology::node::NodeId;
+use crate::verdict::logs::failure::FailureOutput;
 
 /// Timeout for a status request. A paused node never responds.
 const STATUS_WITHIN: Duration = Duration::from_millis(300);
@@ -148,8 +149,11 @@ impl Deployment for Cluster {
                 NodeId::numbered(id as usize)
             )
         };
+        let crashes = self.nodes.crashes();
+        let first = crashes.iter().take(1).flat_map(|(_, how)| how.lines());
         Ending {
-            crashes: self.nodes.crashes().into_iter().map(describe).collect(),
+            failure_output: FailureOutput::of(first.map(str::to_owned).collect()),
+            crashes: crashes.into_iter().map(describe).collect(),
             damage: None,
         }
     }

@@ -5,17 +5,15 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::Combination;
-use crate::backend::cluster::log;
 use crate::series::record::Record;
-use crate::text::clip::escaped;
-use crate::text::pattern;
+use crate::verdict::Symptom;
 use crate::verdict::results::Results;
-use crate::verdict::{Cause, Exit};
 
 /// The runs that show one symptom.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// An anomaly, or how a node failed.
+    pub symptom: Symptom,
+    /// The symptom in words.
     pub signature: String,
     /// The run that is easiest to understand comes first.
     pub runs: Vec<Sighting>,
@@ -54,12 +52,15 @@ impl Findings {
     ) -> bool {
         let circumstances = format!("{}, {}", combination.workload, combination.fault);
         let mut is_new = false;
-        for (n, (signature, text)) in symptoms(run, results).into_iter().enumerate() {
-            let known = self.0.iter().position(|it| it.signature == signature);
+        for (n, symptom) in symptoms(run, results).into_iter().enumerate() {
+            let text = describe(&symptom, run, results);
+            let known = self.0.iter().position(|it| it.symptom == symptom);
             let at = known.unwrap_or(self.0.len());
-            let runs = Vec::new();
-            self.0
-                .extend(known.is_none().then_some(Finding { signature, runs }));
+            self.0.extend(known.is_none().then(|| Finding {
+                signature: symptom.to_string(),
+                symptom,
+                runs: Vec::new(),
+            }));
             let runs = &mut self.0[at].runs;
             is_new |= runs
                 .iter()
@@ -95,65 +96,24 @@ impl Findings {
     }
 }
 
-/// The signature and the description of each thing that went wrong, the main one first.
-pub fn symptoms(run: &Record, results: Option<&Results>) -> Vec<(String, String)> {
-    let mut all: Vec<(String, String)> = Vec::new();
-    let findings = results.iter().flat_map(|it| &it.report);
-    let findings = Vec::from_iter(findings.flat_map(|report| &report.findings));
-    for anomaly in run.anomalies.iter().filter(|_| run.exit() == Exit::Safety) {
-        // Each assertion and each test command is a symptom of its own.
-        let known = results.map_or(&[][..], |it| &it.explanations);
-        let named = findings.iter().zip(known).filter_map(|(finding, it)| {
-            let subject = finding.subject().filter(|_| finding.anomaly == anomaly)?;
-            let signature = format!("{anomaly}: {}", escaped(subject));
-            Some((signature, format!("{}: {}", it.title, it.text)))
-        });
-        let before = all.len();
-        all.extend(named);
-        if all.len() > before {
-            continue;
-        }
-        let mut explanations = results.iter().flat_map(|it| &it.explanations);
-        let explanation = explanations.find(|it| it.anomaly == *anomaly);
-        let text = explanation.map_or(run.sentence.clone(), |it| {
-            format!("{}: {}", it.title, it.text)
-        });
-        // These variants differ only in the edges that close a cycle.
-        let name = anomaly
-            .trim_end_matches("-process")
-            .trim_end_matches("-realtime");
-        if all.iter().all(|(known, _)| known != name) {
-            all.push((name.to_owned(), text));
-        }
-    }
-    let liveness = results.map(|it| &it.verdict.liveness);
-    let problem = liveness.map_or(run.problems.first(), |it| it.problems.first());
-    if let Some(problem) = problem.filter(|_| liveness.is_some() || all.is_empty()) {
-        let cause = liveness.map_or(run.cause, |it| it.cause);
-        all.push((failure(cause, problem), problem.clone()));
-    }
-    if all.is_empty() {
-        all.push(("violation".to_owned(), run.sentence.clone()));
-    }
-    all
+/// An older journal knows less of a run than its results do.
+pub(crate) fn symptoms(run: &Record, results: Option<&Results>) -> Vec<Symptom> {
+    results.map_or_else(|| run.symptoms(), |it| it.symptoms.clone())
 }
 
-/// A failed node is known by the log line that says why. `problem` quotes such lines.
-fn failure(cause: Option<Cause>, problem: &str) -> String {
-    let quoted = log::unquoted(problem);
-    let is_fatal = |line: &&&str| line.to_lowercase().contains("fatal");
-    let line = quoted.iter().find(|line| log::is_failure(line));
-    // After the cause, a program often logs that it is giving up, and that it exits.
-    let is_error = |line: &&&str| !line.to_lowercase().contains("info");
-    let cause_line = quoted.iter().rev().filter(is_error).take(3).last();
-    let line = line.or(quoted.iter().rfind(is_fatal)).or(cause_line);
-    match (cause, line) {
-        (Some(Cause::Crashed), Some(line)) => format!("crash: {}", pattern::message(line)),
-        (Some(Cause::SetupFailed), Some(line)) => format!("no start: {}", pattern::message(line)),
-        (Some(Cause::Crashed), None) => "crash".to_owned(),
-        (Some(Cause::Malformed), _) => "malformed reply".to_owned(),
-        _ => "no recovery".to_owned(),
-    }
+/// How one of its symptoms showed in a run.
+pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results>) -> String {
+    let explained = || {
+        let mut findings = results?.report.as_ref()?.findings.iter();
+        let at = findings.position(|it| Symptom::of_finding(it) == *symptom)?;
+        let explanation = results?.explanations.get(at)?;
+        Some(format!("{}: {}", explanation.title, explanation.text))
+    };
+    let problem = run.problems.first().filter(|_| symptom.is_of_liveness());
+    problem
+        .cloned()
+        .or_else(explained)
+        .unwrap_or_else(|| run.sentence.clone())
 }
 
 #[cfg(test)]
@@ -161,6 +121,7 @@ mod tests {
     use super::*;
     use crate::series::campaign::Matrix;
     use crate::series::record::tests::record;
+    use crate::verdict::{Cause, Exit};
 
     fn grouped(runs: Vec<Record>) -> Vec<(String, usize)> {
         let raft = crate::targets::describe("raft").unwrap();
@@ -190,10 +151,7 @@ mod tests {
     #[test]
     fn crashes_are_told_apart_by_their_reason() {
         let crash = |node: &str, why: &str| Record {
-            problems: vec![format!(
-                "{node} exited{}",
-                log::quoted([why, "goroutine 7"].into_iter())
-            )],
+            problems: vec![format!("{node} exited\n    | {why}\n    | goroutine 7")],
             cause: Some(Cause::Crashed),
             ..record(Exit::Liveness, &[])
         };

@@ -1,23 +1,68 @@
 //! Compares the runs of a case with its expected result.
 
+use faultbench_checkers::check::{assertions, suite};
 use serde::{Deserialize, Serialize};
 
 use crate::series::record::Record;
 use crate::targets::version::parts;
 use crate::text::typed::whole;
-use crate::verdict::Exit;
+use crate::verdict::{Exit, Symptom, glossary};
 
 /// The expected result of a case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Expectation {
     /// The expected anomalies; any other anomaly fails the case. If empty, all runs must be valid.
     pub anomalies: Vec<String>,
+    /// Narrows some of the anomalies to particular assertions or test commands.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
     /// How many runs must show an expected anomaly.
     pub shown_min: u64,
     pub minimum: Minimum,
     /// The target version that fixed the anomalies. Runs of this or a later version must be valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fixed_in: Option<String>,
+}
+
+/// What `expect` names, as the fields of an [`Expectation`].
+#[derive(Debug, Default)]
+pub(super) struct Expected {
+    pub anomalies: Vec<String>,
+    pub symptoms: Vec<Symptom>,
+}
+
+impl Expected {
+    /// Each entry is `ANOMALY`, `failed-assertion: MESSAGE` or `failed-command: NAME`.
+    pub fn parse(entries: &[String]) -> Result<Expected, String> {
+        let mut expected = Expected::default();
+        let mut whole = Vec::new();
+        for entry in entries {
+            let mut parts = entry.splitn(2, ':');
+            let name = glossary::anomaly_name(parts.next().unwrap_or_default())?;
+            match parts.next().map(|it| it.strip_prefix(' ').unwrap_or(it)) {
+                None => whole.push(name.clone()),
+                Some(subject) if [assertions::FAILED, suite::FAILED].contains(&&*name) => {
+                    expected
+                        .symptoms
+                        .push(Symptom::anomaly(&name, Some(subject)));
+                }
+                Some(_) => {
+                    return Err(format!(
+                        "`expect` has {entry:?}, but only {} and {} take a name; write {name:?}",
+                        assertions::FAILED,
+                        suite::FAILED
+                    ));
+                }
+            }
+            if !expected.anomalies.contains(&name) {
+                expected.anomalies.push(name);
+            }
+        }
+        expected
+            .symptoms
+            .retain(|it| !whole.iter().any(|name| it.is_named(name)));
+        Ok(expected)
+    }
 }
 
 /// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
@@ -69,8 +114,23 @@ impl Surprise {
             None if run.ok_ops == 0 => "never-served",
             None => "served",
         };
-        Surprise::new(exit, format!("{}: {cause}", exit.word()), problem)
+        let main = run
+            .symptoms()
+            .into_iter()
+            .next()
+            .filter(|_| exit == Exit::Liveness);
+        Surprise::new(
+            exit,
+            with_detail(&format!("{}: {cause}", exit.word()), main.as_ref()),
+            problem,
+        )
     }
+}
+
+/// Extends a kind of result, so that different symptoms are reported separately.
+fn with_detail(kind: &str, symptom: Option<&Symptom>) -> String {
+    let detail = symptom.and_then(Symptom::detail);
+    detail.map_or_else(|| kind.to_owned(), |detail| format!("{kind}: {detail}"))
 }
 
 /// The `expect` value for a case without anomalies.
@@ -79,10 +139,30 @@ pub const VALID: &str = "valid";
 impl Expectation {
     pub fn text(&self) -> String {
         if self.anomalies.is_empty() {
-            VALID.to_owned()
-        } else {
-            self.anomalies.join(" or ")
+            return VALID.to_owned();
         }
+        let whole = self.anomalies.iter().filter(|name| !self.narrows(name));
+        let narrowed = self.symptoms.iter().map(Symptom::to_string);
+        Vec::from_iter(whole.cloned().chain(narrowed)).join(" or ")
+    }
+
+    fn narrows(&self, anomaly: &str) -> bool {
+        self.symptoms.iter().any(|it| it.is_named(anomaly))
+    }
+
+    /// Names the first violation of the run that is not expected.
+    fn unexpected(&self, run: &Record) -> Option<String> {
+        let symptoms = run.symptoms();
+        run.anomalies.iter().find_map(|anomaly| {
+            let mut shown = symptoms.iter().filter(|it| it.is_named(anomaly));
+            let other = shown
+                .find(|it| !self.symptoms.contains(it))
+                .map(Symptom::to_string);
+            match self.anomalies.contains(anomaly) {
+                true => other.filter(|_| self.narrows(anomaly)),
+                false => other.or_else(|| Some(anomaly.clone())),
+            }
+        })
     }
 
     /// Whether this version of the target should no longer show the anomalies.
@@ -92,15 +172,15 @@ impl Expectation {
     }
 
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
-        let known = |anomaly: &&String| self.anomalies.contains(anomaly);
         let exit = run.exit();
         match exit {
             Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
                 let anomaly = run.anomalies.first().map_or(exit.word(), String::as_str);
-                return Some(Surprise::new(exit, anomaly, &run.sentence));
+                let kind = with_detail(anomaly, run.symptoms().first());
+                return Some(Surprise::new(exit, kind, &run.sentence));
             }
             Exit::Safety => {
-                if let Some(other) = run.anomalies.iter().find(|anomaly| !known(anomaly)) {
+                if let Some(other) = self.unexpected(run) {
                     let problem = format!("found {other}, but expected only {}", self.text());
                     return Some(Surprise::new(exit, other, problem));
                 }
@@ -177,8 +257,14 @@ mod tests {
     use crate::series::service::Service;
 
     fn expecting(anomalies: &[&str], shown_min: u64) -> Expectation {
+        let entries = Vec::from_iter(anomalies.iter().map(ToString::to_string));
+        let Expected {
+            anomalies,
+            symptoms,
+        } = Expected::parse(&entries).unwrap();
         Expectation {
-            anomalies: anomalies.iter().map(ToString::to_string).collect(),
+            anomalies,
+            symptoms,
             shown_min,
             fixed_in: None,
             minimum: Minimum {
@@ -238,6 +324,39 @@ mod tests {
         assert_eq!(expectation.missing(&[&lost, &lost, &fine]), None);
         let missing = expectation.missing(&[&lost, &fine, &fine]);
         assert_eq!(code(missing), Some(Exit::Coverage.code()));
+    }
+
+    #[test]
+    fn one_failed_assertion_does_not_stand_in_for_another() {
+        let failing = |messages: &[&str]| {
+            let symptom = |message: &&str| Symptom::anomaly(assertions::FAILED, Some(message));
+            Record {
+                symptoms: messages.iter().map(symptom).collect(),
+                ..record(Exit::Safety, &[assertions::FAILED])
+            }
+        };
+        let one = expecting(&["failed-assertion: log: sorted"], 1);
+        assert_eq!(one.surprise(&failing(&["log: sorted"])), None);
+        let both = failing(&["log: sorted", "one leader"]);
+        assert_eq!(
+            one.surprise(&both).unwrap().problem,
+            "found failed-assertion: one leader, but expected only failed-assertion: log: sorted"
+        );
+        // An older journal does not say which one failed.
+        assert!(one.surprise(&failing(&[])).is_some());
+        let any = expecting(&["failed-assertion", "failed-assertion: other"], 1);
+        assert_eq!(any.surprise(&both), None);
+        assert_eq!(any.surprise(&failing(&[])), None);
+        let problem = Expected::parse(&["lost: 7".to_owned()]).unwrap_err();
+        assert!(problem.ends_with("write \"lost\""), "{problem}");
+    }
+
+    #[test]
+    fn a_name_does_not_accept_another_variant_of_its_cycle() {
+        let expectation = expecting(&["G1c-realtime"], 1);
+        let surprise = |name| expectation.surprise(&record(Exit::Safety, &[name]));
+        assert_eq!(surprise("G1c-realtime"), None);
+        assert!(surprise("G1c").is_some());
     }
 
     #[test]

@@ -20,13 +20,12 @@ use std::collections::HashSet;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::expect::{Expectation, Minimum, VALID};
+use super::expect::{Expectation, Expected, Minimum, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
 use crate::targets::version;
 use crate::text::names::same;
 use crate::text::typed::Whole;
-use crate::verdict::glossary;
 
 /// The options that form a case's default name. They precede all other options, in this order.
 const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
@@ -196,8 +195,10 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         _ if valid == expected.len() => &[],
         _ => return Err("`expect` takes \"valid\" or anomalies, not both".to_owned()),
     };
-    let anomalies = expected.iter().map(|name| glossary::anomaly_name(name));
-    let anomalies: Vec<String> = anomalies.collect::<Result<_, _>>()?;
+    let Expected {
+        anomalies,
+        symptoms,
+    } = Expected::parse(expected)?;
     let at_least = raw.at_least.map(|Whole(seeds)| seeds);
     let shown_min = match (at_least, anomalies.is_empty()) {
         (Some(_), true) => {
@@ -224,6 +225,7 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
     }
     Ok(Expectation {
         anomalies,
+        symptoms,
         shown_min,
         minimum: raw.minimum,
         fixed_in: raw.fixed_in.clone(),

@@ -67,6 +67,7 @@ fn case(target: &str, workload: &str) -> Case {
         expectation: Expectation {
             fixed_in: None,
             anomalies: Vec::new(),
+            symptoms: Vec::new(),
             shown_min: 1,
             minimum: MINIMUM,
         },

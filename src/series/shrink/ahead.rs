@@ -8,7 +8,6 @@ use std::ops::ControlFlow;
 use std::time::Instant;
 
 use super::reruns::{Reruns, StopReason, example};
-use super::violation::Violation;
 use super::{Trial, smallest};
 use crate::backend::RunError;
 use crate::plan::Plan;
@@ -16,6 +15,7 @@ use crate::series::journal::RunId;
 use crate::series::record::Record;
 use crate::series::{Deadline, Job, Next, Ran, Source};
 use crate::verdict::Exit;
+use crate::verdict::Symptom;
 use crate::verdict::explanation::Explanation;
 
 /// The most candidates that are made in advance.
@@ -59,7 +59,7 @@ impl Trial for Ahead<'_, '_> {
         if self.shown.is_empty() {
             let mut candidates = Candidates {
                 plans: self.candidates(),
-                violation: self.reruns.violation,
+                is_wanted: &*self.reruns.is_wanted,
                 until: self.reruns.until,
                 shown: &mut self.shown,
             };
@@ -81,7 +81,7 @@ impl Trial for Ahead<'_, '_> {
 
 struct Candidates<'a> {
     plans: VecDeque<Plan>,
-    violation: &'a Violation,
+    is_wanted: &'a dyn Fn(&Symptom) -> bool,
     until: Instant,
     shown: &'a mut VecDeque<Option<Option<Explanation>>>,
 }
@@ -100,7 +100,7 @@ impl Source for Candidates<'_> {
         let shown = match ran.judged {
             Some(Err(RunError::Refused(_))) => Some(None),
             Some(Ok(judged)) if ran.record.exit() != Exit::Harness => {
-                Some(example(&judged, self.violation))
+                Some(example(&judged, self.is_wanted))
             }
             _ => None,
         };

@@ -2,16 +2,17 @@
 
 use std::fs::{self, File};
 use std::io::BufReader;
+use std::rc::Rc;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::report::{Report, Validity};
 use serde::Serialize;
 
 use super::ahead::Ahead;
+use super::label::Violation;
 use super::recorded::Recorded;
 use super::reruns::{Reproduction, Reruns, StopReason, Watch};
-use super::violation::Violation;
 use super::{Smallest, smallest};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
@@ -19,6 +20,7 @@ use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
 use crate::series::Series;
 use crate::text::names::counted;
+use crate::verdict::Symptom;
 use crate::verdict::analysis::{Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
@@ -45,6 +47,8 @@ pub struct Shrunk {
     pub file: String,
     #[serde(skip)]
     pub plan: Plan,
+    /// What the run and the plan have in common.
+    pub symptom: Symptom,
     pub violation: Violation,
     /// One failing run of the plan, with the answer to each call.
     pub example: Explanation,
@@ -66,13 +70,13 @@ pub enum ShrinkError {
     /// The run does not exist or has no violation.
     #[error("{0}")]
     Unfit(String),
-    #[error("could not reproduce {violation} reliably in {}", counted(*.runs, "run"))]
-    Rare { violation: Violation, runs: usize },
+    #[error("could not reproduce `{symptom}` reliably in {}", counted(*.runs, "run"))]
+    Rare { symptom: Symptom, runs: usize },
     #[error(
-        "the search stopped after {}, before it reproduced {violation}; allow more time with --within",
+        "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --within",
         counted(*.runs, "run")
     )]
-    TooSoon { violation: Violation, runs: usize },
+    TooSoon { symptom: Symptom, runs: usize },
     /// Runs failed for reasons unrelated to the violation.
     #[error("{0}")]
     Broken(String),
@@ -98,9 +102,11 @@ pub fn shrink(
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let series = series(run, &plan, options, jobs)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
-    let violation = violation(run, &report)?;
+    let symptom = symptom(run, &report)?;
     let same = report.findings.iter();
-    let same: Vec<_> = same.filter(|found| violation.is(found)).collect();
+    let same: Vec<_> = same
+        .filter(|found| Symptom::of_finding(found) == symptom)
+        .collect();
     let history = run.read_history().map_err(ShrinkError::Unfit)?;
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
@@ -108,7 +114,7 @@ pub fn shrink(
         // Fall back to the original plan. The run is deterministic, so that plan must fail again.
         starts.push(plan.clone());
     }
-    let found = search(&starts, &violation, started + within, series, watch);
+    let found = search(&starts, &symptom, started + within, series, watch);
     // The next search removes whatever is left.
     let _ = fs::remove_dir_all(run.scratch());
     let found = found?;
@@ -130,7 +136,8 @@ pub fn shrink(
         is_least: found.is_least,
         runs: found.runs,
         seconds: started.elapsed().as_secs_f64(),
-        violation,
+        violation: Violation::of(&report).unwrap_or_else(Violation::not_live),
+        symptom,
     })
 }
 
@@ -175,16 +182,24 @@ fn series(
 }
 
 /// The failure to preserve. A safety violation takes precedence over a liveness failure.
-fn violation(run: &RunDir, report: &Report) -> Result<Violation, ShrinkError> {
-    let results = Results::read(&run.results());
-    let was_live = results.map_or(true, |results| results.verdict.liveness.ok());
-    let not_live = || (!was_live).then(Violation::not_live);
-    Violation::of(report).or_else(not_live).ok_or_else(|| {
-        let (run, validity) = (run.path().display(), report.validity.name());
-        ShrinkError::Unfit(format!(
-            "{run}: the verdict is `{validity}`, so there is no violation to shrink"
-        ))
-    })
+fn symptom(run: &RunDir, report: &Report) -> Result<Symptom, ShrinkError> {
+    let finding = report
+        .findings
+        .first()
+        .filter(|_| report.validity == Validity::Invalid);
+    let not_live = || {
+        let symptoms = Results::read(&run.results()).ok()?.symptoms;
+        symptoms.into_iter().find(Symptom::is_of_liveness)
+    };
+    finding
+        .map(Symptom::of_finding)
+        .or_else(not_live)
+        .ok_or_else(|| {
+            let (run, validity) = (run.path().display(), report.validity.name());
+            ShrinkError::Unfit(format!(
+                "{run}: the verdict is `{validity}`, so there is no violation to shrink"
+            ))
+        })
 }
 
 struct Found {
@@ -198,14 +213,14 @@ struct Found {
 /// Repeats each candidate until the result is clear, then measures the reproduction rate.
 fn search(
     starts: &[Plan],
-    violation: &Violation,
+    symptom: &Symptom,
     until: Instant,
     series: Series,
     watch: &dyn Watch,
 ) -> Result<Found, ShrinkError> {
     let left = until.saturating_duration_since(Instant::now());
     let mut reruns = Reruns {
-        violation,
+        is_wanted: Rc::new(|shown| shown == symptom),
         series,
         watch,
         until: until - left * MEASURING_PERCENT / 100,
@@ -221,11 +236,12 @@ fn search(
     // The result must fail without a fork.
     reruns.series.options.forks = None;
     let Some(Smallest { is_least, .. }) = searched else {
-        let (violation, runs) = (violation.clone(), reruns.runs);
+        let symptom = symptom.clone();
+        let runs = reruns.runs;
         return Err(match reruns.ended.take() {
             Some(StopReason::Broken(problem)) => ShrinkError::Broken(problem),
-            Some(_) => ShrinkError::TooSoon { violation, runs },
-            None => ShrinkError::Rare { violation, runs },
+            Some(_) => ShrinkError::TooSoon { symptom, runs },
+            None => ShrinkError::Rare { symptom, runs },
         });
     };
     let (best, reproduction) = smallest_reliable(&mut reruns, until);

@@ -4,14 +4,15 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::rc::Rc;
 use std::time::Instant;
 
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::registry::Words;
 use serde::Serialize;
 
+use super::label::liveness_failure;
 use super::odds::Odds;
-use super::violation::{Violation, liveness_failure};
 use super::{Trial, example};
 use crate::backend::lifecycle::Judged;
 use crate::backend::{self, RunError};
@@ -19,8 +20,8 @@ use crate::plan::Plan;
 use crate::series::journal::RunId;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
-use crate::verdict::Exit;
 use crate::verdict::explanation::{Context, Explanation};
+use crate::verdict::{Exit, Symptom};
 
 /// Give up after this many consecutive harness failures.
 const BROKEN_MAX: usize = 3;
@@ -62,6 +63,9 @@ pub struct Reproduction {
     pub runs: usize,
     /// All anomalies found in these runs.
     pub anomalies: BTreeSet<String>,
+    /// The symptoms of these anomalies.
+    #[serde(skip)]
+    pub symptoms: BTreeSet<Symptom>,
 }
 
 impl Reproduction {
@@ -71,7 +75,8 @@ impl Reproduction {
 }
 
 pub struct Reruns<'a> {
-    pub violation: &'a Violation,
+    /// Whether a symptom is the one to reproduce.
+    pub is_wanted: Rc<dyn Fn(&Symptom) -> bool + 'a>,
     pub series: Series,
     pub watch: &'a dyn Watch,
     pub until: Instant,
@@ -90,15 +95,18 @@ impl Reruns<'_> {
         is_enough: impl Fn(&Reproduction) -> bool,
     ) -> Reproduction {
         let mut seen = Reproduction::default();
-        let (violation, watch) = (self.violation, self.watch);
+        let is_wanted = Rc::clone(&self.is_wanted);
+        let watch = self.watch;
         watch.measuring(&seen);
         self.run(plan, runs, &mut |run| {
             seen.runs += 1;
-            seen.shown += usize::from(run.and_then(|run| example(run, violation)).is_some());
+            seen.shown += usize::from(run.and_then(|run| example(run, &*is_wanted)).is_some());
             let findings = run
                 .and_then(violated)
                 .into_iter()
                 .flat_map(|report| &report.findings);
+            seen.symptoms
+                .extend(findings.clone().map(Symptom::of_finding));
             seen.anomalies
                 .extend(findings.map(|finding| finding.anomaly.to_owned()));
             watch.measuring(&seen);
@@ -136,11 +144,12 @@ impl Reruns<'_> {
 impl Trial for Reruns<'_> {
     fn still_fails(&mut self, plan: &Plan) -> Option<bool> {
         self.watch.trying(plan, self.runs);
-        let (violation, repeats) = (self.violation, backend::of(&plan.setting).repeats());
+        let is_wanted = Rc::clone(&self.is_wanted);
+        let repeats = backend::of(&plan.setting).repeats();
         let (mut odds, mut first, mut answer) = (Odds::default(), None, None);
         let wanted = if repeats { 1 } else { odds.runs_left() };
         self.run(plan, wanted, &mut |run| {
-            let shown = run.and_then(|run| example(run, violation));
+            let shown = run.and_then(|run| example(run, &*is_wanted));
             odds.note(shown.is_some());
             answer = if repeats { Some(shown.is_some()) } else { odds.answer() };
             first = first.take().or(shown);
@@ -209,23 +218,26 @@ fn violated(run: &Judged) -> Option<&Report> {
     report.filter(|report| report.validity == Validity::Invalid)
 }
 
-/// The run's finding of the violation, with the answer to each call; `None` if it has none.
-pub(super) fn example(run: &Judged, violation: &Violation) -> Option<Explanation> {
+/// The run's finding of a wanted symptom, with the answer to each call; `None` if it has none.
+pub(super) fn example(run: &Judged, is_wanted: &dyn Fn(&Symptom) -> bool) -> Option<Explanation> {
     let results = &run.results;
     let history = || {
         Some(Vec::from_iter(
             run.history_reader().ok()?.map_while(Result::ok),
         ))
     };
-    if *violation == Violation::not_live() {
+    if results
+        .symptoms
+        .iter()
+        .any(|it| it.is_of_liveness() && is_wanted(it))
+    {
         let problems = &results.verdict.liveness.problems;
-        let history = problems.first().and_then(|_| history())?;
+        let history = history()?;
         return Some(example::of(liveness_failure(problems, &history)?, history));
     }
-    let report = results
-        .report
-        .as_ref()
-        .filter(|report| violation.is_in(report))?;
+    let report = violated(run)?;
+    let mut symptoms = report.findings.iter().map(Symptom::of_finding);
+    let at = symptoms.position(|it| is_wanted(&it))?;
     let history = history().unwrap_or_default();
     let findings = match run.dir() {
         Some(_) => results.explanations.clone(),
@@ -238,7 +250,6 @@ pub(super) fn example(run: &Judged, violation: &Violation) -> Option<Explanation
         }
         .explain(&report.findings, history.iter().cloned()),
     };
-    let at = report.findings.iter().position(|it| violation.is(it));
-    let finding = findings.into_iter().nth(at?);
+    let finding = findings.into_iter().nth(at);
     Some(example::of(finding.unwrap_or_default(), history))
 }

@@ -1,9 +1,7 @@
-//! The violation that shrinking must preserve.
-
-use std::fmt;
+//! How the output of `shrink` names a failure. Failures are compared by their symptoms instead.
 
 use faultbench_checkers::Op;
-use faultbench_checkers::check::report::{Finding, Report, Validity};
+use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::history::events::{Phase, Timeline};
 use serde::Serialize;
 
@@ -29,7 +27,7 @@ pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanati
     })
 }
 
-/// Identifies a violation by checker and anomaly. Other failures do not count as reproductions.
+/// The field `violation` of `shrink --json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Violation {
     /// For example, `linearizable`.
@@ -60,22 +58,5 @@ impl Violation {
             anomaly: finding.anomaly.to_owned(),
             subject: finding.subject().map(str::to_owned),
         })
-    }
-
-    /// Whether any finding of the report matches this violation.
-    pub fn is_in(&self, report: &Report) -> bool {
-        report.validity == Validity::Invalid
-            && self.checker == report.checker
-            && report.findings.iter().any(|finding| self.is(finding))
-    }
-
-    pub fn is(&self, finding: &Finding) -> bool {
-        finding.anomaly == self.anomaly && finding.subject() == self.subject.as_deref()
-    }
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.anomaly)
     }
 }

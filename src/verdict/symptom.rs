@@ -1,0 +1,138 @@
+//! Says whether two failures are the same, for gates, shrinking, campaigns and `why`.
+
+pub(crate) mod stored;
+
+use std::fmt;
+
+use faultbench_checkers::check::report::{Finding, Report, Validity};
+use serde::{Deserialize, Serialize};
+
+use super::logs::failure::FailureOutput;
+use super::{Cause, Verdict};
+use crate::text::clip::escaped;
+
+/// One thing that a store did wrong, without what varies between runs: nodes, times and values.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Symptom {
+    Anomaly {
+        /// Without the suffix `-process` or `-realtime`.
+        name: String,
+        /// The assertion or test command that failed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        subject: Option<String>,
+    },
+    Crash {
+        /// The fixed words of the log line that says why.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
+    NoStart {
+        /// The fixed words of the log line that says why.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
+    MalformedReply,
+    NoRecovery,
+    /// Maelstrom nodes missed a required availability, latency or message count.
+    RequirementMissed,
+    /// A violation without a finding, or a kind that a later version added.
+    #[serde(other)]
+    Other,
+}
+
+impl Symptom {
+    pub fn anomaly(name: &str, subject: Option<&str>) -> Symptom {
+        // These variants differ only in the edges that close a cycle.
+        let name = name
+            .trim_end_matches("-process")
+            .trim_end_matches("-realtime");
+        Symptom::Anomaly {
+            name: name.to_owned(),
+            subject: subject.map(escaped),
+        }
+    }
+
+    pub fn of_finding(finding: &Finding) -> Symptom {
+        Symptom::anomaly(finding.anomaly, finding.subject())
+    }
+
+    fn of_liveness(cause: Cause, output: &FailureOutput) -> Symptom {
+        let reason = output.reason();
+        match cause {
+            Cause::Crashed => Symptom::Crash { reason },
+            Cause::SetupFailed => Symptom::NoStart { reason },
+            Cause::Malformed => Symptom::MalformedReply,
+            Cause::RequirementMissed => Symptom::RequirementMissed,
+            _ => Symptom::NoRecovery,
+        }
+    }
+
+    /// The symptoms of a run, the main one first. Of its liveness problems only the first counts,
+    /// because it usually causes the others.
+    pub fn all_of(
+        verdict: &Verdict,
+        report: Option<&Report>,
+        output: &FailureOutput,
+    ) -> Vec<Symptom> {
+        let mut all = of_safety(verdict, report);
+        all.extend(
+            verdict
+                .liveness
+                .cause
+                .map(|it| Symptom::of_liveness(it, output)),
+        );
+        all
+    }
+
+    /// The subject or the reason, which tells it from others of its kind.
+    pub fn detail(&self) -> Option<&str> {
+        match self {
+            Symptom::Anomaly { subject, .. } => subject.as_deref(),
+            Symptom::Crash { reason } | Symptom::NoStart { reason } => reason.as_deref(),
+            _ => None,
+        }
+    }
+
+    pub fn is_of_liveness(&self) -> bool {
+        !matches!(self, Symptom::Anomaly { .. } | Symptom::Other)
+    }
+
+    /// Whether this is an anomaly of that name, whatever its subject.
+    pub fn is_named(&self, anomaly: &str) -> bool {
+        matches!(self, Symptom::Anomaly { name, .. } if name == anomaly)
+    }
+}
+
+fn of_safety(verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {
+    if verdict.safety != Validity::Invalid {
+        return Vec::new();
+    }
+    let findings = report.iter().flat_map(|report| &report.findings);
+    of_violation(findings.map(Symptom::of_finding))
+}
+
+/// Keeps the first of each symptom. A violation has at least one.
+fn of_violation(anomalies: impl Iterator<Item = Symptom>) -> Vec<Symptom> {
+    let mut seen = std::collections::BTreeSet::new();
+    let all = Vec::from_iter(anomalies.filter(|it| seen.insert(it.clone())));
+    if all.is_empty() { vec![Symptom::Other] } else { all }
+}
+
+impl fmt::Display for Symptom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Symptom::Anomaly { name, .. } => name,
+            Symptom::Crash { .. } => "crash",
+            Symptom::NoStart { .. } => "no start",
+            Symptom::MalformedReply => "malformed reply",
+            Symptom::NoRecovery => "no recovery",
+            Symptom::RequirementMissed => "requirement missed",
+            Symptom::Other => "violation",
+        })?;
+        self.detail()
+            .map_or(Ok(()), |detail| write!(f, ": {detail}"))
+    }
+}

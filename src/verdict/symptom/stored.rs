@@ -1,0 +1,65 @@
+//! Works out the symptoms of results and journals that were written without any. Their messages
+//! are all that is left of the nodes' output, so the wording here is that of those versions.
+
+use faultbench_checkers::check::report::Report;
+
+use super::{Symptom, of_safety, of_violation};
+use crate::plan::Setting;
+use crate::verdict::logs::failure::FailureOutput;
+use crate::verdict::{Cause, Verdict};
+
+const EXITED: &str = " exited unexpectedly";
+
+pub fn of_results(setting: &Setting, verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {
+    let mut all = of_safety(verdict, report);
+    let problem = verdict.liveness.problems.first();
+    all.extend(problem.map(|it| of_problem(it, verdict.liveness.cause, Some(setting))));
+    all
+}
+
+pub fn of_anomalies(names: &[String]) -> Vec<Symptom> {
+    of_violation(names.iter().map(|name| Symptom::anomaly(name, None)))
+}
+
+/// The symptom of a liveness problem. The oldest files do not have its cause either.
+pub fn of_problem(problem: &str, cause: Option<Cause>, setting: Option<&Setting>) -> Symptom {
+    let how = problem
+        .split_once(EXITED)
+        .map(|(_, how)| how.trim_start_matches(": "));
+    let lines: Vec<&str> = match how {
+        Some(how) if setting.is_some_and(|it| it.simulated) => how.lines().collect(),
+        _ => problem
+            .lines()
+            .filter_map(|line| line.strip_prefix("    | "))
+            .collect(),
+    };
+    let output = FailureOutput {
+        lines: lines.into_iter().map(str::to_owned).collect(),
+        is_cut_short: how.is_some_and(|how| how.starts_with("signal"))
+            || setting.is_some_and(Setting::is_maelstrom),
+    };
+    let cause = cause.or(how.map(|_| Cause::Crashed));
+    Symptom::of_liveness(cause.unwrap_or(Cause::NotRecovered), &output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_message_has_a_symptom_even_without_its_cause() {
+        for (problem, expected) in [
+            (
+                "n1 exited unexpectedly: exit status: 2\n    | no log",
+                "crash: no log",
+            ),
+            (
+                "n1 exited unexpectedly: signal: 11 (SIGSEGV)\n    | ready",
+                "crash",
+            ),
+            ("n2 did not serve again", "no recovery"),
+        ] {
+            assert_eq!(of_problem(problem, None, None).to_string(), expected);
+        }
+    }
+}
