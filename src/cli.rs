@@ -55,7 +55,7 @@ mod runs;
 #[cfg(can_run)]
 mod selftest;
 #[cfg(can_run)]
-mod series;
+pub(crate) mod series;
 mod serve;
 #[cfg(can_run)]
 mod shrink;
@@ -277,7 +277,7 @@ pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
 
 /// Why a subcommand could not do its work.
 #[derive(Debug)]
-struct Failure {
+pub(crate) struct Failure {
     exit: Exit,
     message: String,
 }

@@ -11,7 +11,12 @@ macro_rules! renamed {
     };
 }
 
+#[cfg(can_run)]
+pub mod pool;
+#[cfg(can_run)]
+pub mod reruns;
 pub mod shrink;
+pub mod testbed;
 
 pub mod root {
     #[cfg(can_run)]
@@ -22,7 +27,6 @@ pub mod root {
     pub use crate::series::compare;
     pub use crate::series::probe;
     pub use crate::text::{log, shell, version};
-    pub use crate::topology::node;
     pub use crate::verdict::{analysis, explanation, glossary, results, run_dir as store};
 
     #[cfg(can_run)]
@@ -47,6 +51,7 @@ pub mod root {
     pub mod simulation {
         pub use crate::backend::lifecycle as judged;
         pub use crate::backend::simulation::*;
+        pub use crate::compat::pool;
     }
 
     pub mod gate {
@@ -67,6 +72,14 @@ pub mod root {
             pub use crate::series::record::*;
             pub use crate::text::shell::{command, quote};
         }
+    }
+
+    pub mod node {
+        pub use crate::topology::node::*;
+
+        /// Prepared a process for Maelstrom nodes. Their plans now name them from `n0` unasked.
+        #[deprecated = "no longer needed; `NodeId(0)` stays `n1`, and `n0` is `NodeId::numbered(0)`"]
+        pub fn number_from_zero() {}
     }
 
     pub mod link {
@@ -99,16 +112,12 @@ pub mod root {
     }
 
     pub mod shrink {
+        #[cfg(can_run)]
+        pub use crate::compat::reruns;
         pub use crate::plan::edit as smaller;
         #[cfg(can_run)]
         pub use crate::report::{shrinking as progress, shrunk as report};
         pub use crate::series::shrink::*;
-
-        #[cfg(can_run)]
-        pub mod reruns {
-            pub use crate::series::shrink::reruns::*;
-            renamed!(Ended => StopReason);
-        }
     }
 
     pub mod trouble {
@@ -129,10 +138,6 @@ pub mod faults {
 
 pub mod choice {
     renamed!(Choice => crate::faults::choice::NodeChoice);
-}
-
-pub mod testbed {
-    renamed!(Manner => crate::faults::testbed::StartMode);
 }
 
 pub mod plan {
@@ -178,6 +183,15 @@ pub mod sandbox {
     renamed!(KeptBy => crate::host::sandbox::ProcessTracking);
 }
 
+#[cfg(can_run)]
+impl crate::host::disk::Health {
+    /// Whether no fault is active.
+    #[deprecated = "use `is_failing`, which ignores the faults that cause no errors"]
+    pub fn is_good(&self) -> bool {
+        self.trouble.lock().is_none()
+    }
+}
+
 pub mod report {
     #[cfg(can_run)]
     pub use crate::report::shrinking as reruns;
@@ -218,6 +232,7 @@ pub mod maelstrom {
     use crate::plan::Plan;
     use crate::text::log::RunLog;
     use crate::verdict::results::Results;
+    use crate::verdict::run_dir::{RunDir, cannot_write};
 
     /// Whether a plan file is for Maelstrom nodes. Their names no longer need preparation.
     pub fn adopt_names(plan: &Path) -> bool {
@@ -239,6 +254,19 @@ pub mod maelstrom {
             ..Options::default()
         };
         super::root::execute::execute(plan.clone(), &options)
+    }
+
+    /// Reruns a shrunk plan, and adds its messages to the page of the `original` run. Also returns
+    /// them as text.
+    #[deprecated = "use `report::html::messages::add_smallest`"]
+    pub fn show_smallest(plan: &Plan, original: &Path) -> Result<String, String> {
+        let original = RunDir::open(original);
+        let store = original.scratch();
+        let limits = crate::Limits::default();
+        let rerun = run(plan, &store, limits, &RunLog::default(), Output::default())?;
+        let text = crate::report::html::messages::add_smallest(&original, &rerun);
+        std::fs::remove_dir_all(&store).map_err(|error| cannot_write(&store, &error))?;
+        text.map_err(|error| error.to_string())
     }
 }
 

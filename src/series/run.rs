@@ -90,7 +90,7 @@ impl Series {
         Series::of(&backends, options, Some(jobs))
     }
 
-    fn of(
+    pub(crate) fn of(
         backends: &[&dyn Backend],
         mut options: Options,
         workers: Option<usize>,

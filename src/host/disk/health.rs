@@ -10,7 +10,7 @@ use crate::faults::disk_fault::DiskFault;
 /// A disk's active fault, if any.
 #[derive(Debug, Default)]
 pub struct Health {
-    trouble: Mutex<Option<DiskFault>>,
+    pub(crate) trouble: Mutex<Option<DiskFault>>,
     met: AtomicU64,
 }
 
