@@ -16,6 +16,7 @@ pub mod outcome;
 pub mod simulation;
 pub mod suites;
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
@@ -130,19 +131,21 @@ pub enum Parallelism {
     Never,
 }
 
-/// Why a plan has no verdict.
+/// Why a plan has no verdict. A failure of the store is a verdict, and never one of these.
 #[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum RunError {
     /// The plan or the options cannot work. Nothing was run.
     #[error("{0}")]
     Refused(String),
+    /// faultbench or its machine failed.
     #[error("{0}")]
     Harness(String),
 }
 
-impl From<String> for RunError {
-    fn from(problem: String) -> RunError {
-        RunError::Harness(problem)
+impl RunError {
+    /// For `map_err`: faultbench failed at `what`, as in "cannot write the journal".
+    pub(crate) fn harness<E: Display>(what: impl Display) -> impl FnOnce(E) -> RunError {
+        move |error| RunError::Harness(format!("{what}: {error}"))
     }
 }
 
@@ -305,5 +308,7 @@ pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunErro
         },
     };
     let entered = sandbox::enter_to_write(sandbox, &options.store);
-    Ok(entered.map(drop).map_err(|error| error.to_string())?)
+    entered
+        .map(drop)
+        .map_err(|error| RunError::Harness(error.to_string()))
 }

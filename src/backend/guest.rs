@@ -102,9 +102,11 @@ impl Backend for GuestKernel {
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
-        let kernel = Kernel::for_run(&mut run.plan)?;
-        let dir = run.dir()?;
-        let (ran, virtual_run) = kernel.drive(run.take_plan(), &dir, run.options, run.stop)?;
+        let kernel = Kernel::for_run(&mut run.plan).map_err(RunError::Harness)?;
+        let dir = run.dir().map_err(RunError::Harness)?;
+        let (ran, virtual_run) = kernel
+            .drive(run.take_plan(), &dir, run.options, run.stop)
+            .map_err(RunError::Harness)?;
         let amend = move |results: &mut Results| {
             results.warnings.extend(kernel.warnings(&virtual_run, &dir));
             results.virtual_time = Some(virtual_run);

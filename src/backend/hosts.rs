@@ -42,22 +42,27 @@ impl Backend for ExistingHosts {
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
-        let dir = run.dir()?;
+        let dir = run.dir().map_err(RunError::Harness)?;
         let (plan, logs, history) = (run.take_plan(), dir.nodes(), dir.history());
-        std::fs::create_dir_all(&logs)
-            .map_err(|error| format!("cannot create {}: {error}", logs.display()))?;
-        let hosts = Arc::new(Hosts::open(&plan, &logs)?);
+        std::fs::create_dir_all(&logs).map_err(RunError::harness(format!(
+            "cannot create {}",
+            logs.display()
+        )))?;
+        let hosts = Arc::new(Hosts::open(&plan, &logs).map_err(RunError::Harness)?);
         tracing::info!(hosts = ?hosts.summary());
         if !plan.faults.is_empty() {
-            hosts.drill()?;
+            hosts.drill().map_err(RunError::Harness)?;
         }
-        let (target_version, runtime) = (hosts.version(), Runtime::new().map_err(no_runtime)?);
+        let target_version = hosts.version();
+        let runtime = Runtime::new()
+            .map_err(no_runtime)
+            .map_err(RunError::Harness)?;
         let driven = drive(&runtime, hosts, plan, Some(&history), run.options, run.stop);
         runtime.shutdown_background();
         Ok(Recorded::from(FinishedRun {
             network: "hosts".to_owned(),
             target_version,
-            ..driven?.0
+            ..driven.map_err(RunError::Harness)?.0
         }))
     }
 }

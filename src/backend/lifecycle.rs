@@ -99,7 +99,7 @@ impl<'a> Running<'a> {
     /// Runs the plan on its backend. The process must have [entered](super::enter) its sandbox.
     pub fn execute(mut self) -> Result<Judged, RunError> {
         let backend = super::check(&self.plan)?;
-        super::images::pin(&mut self.plan.setting)?;
+        super::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
         let recorded = backend.record(&mut self)?;
         self.judge(recorded)
     }
@@ -110,7 +110,7 @@ impl<'a> Running<'a> {
             Some(dir) => {
                 let source = dir.history().display().to_string();
                 let file = File::open(dir.history());
-                let file = file.map_err(|error| format!("cannot read {source}: {error}"))?;
+                let file = file.map_err(RunError::harness(format!("cannot read {source}")))?;
                 let input = Box::new(BufReader::new(file));
                 Recording { input, source }
             }
@@ -130,9 +130,9 @@ impl<'a> Running<'a> {
         if let Some(dir) = &self.dir {
             if results.verdict.exit_code == 0 && !self.options.keep_data {
                 let removed = dir.remove_data();
-                removed.map_err(|error| format!("cannot remove the nodes' data: {error}"))?;
+                removed.map_err(RunError::harness("cannot remove the nodes' data"))?;
             }
-            outcome::save_for(limits.examples, dir, &mut results)?;
+            outcome::save_for(limits.examples, dir, &mut results).map_err(RunError::Harness)?;
         }
         Ok(Judged {
             plan: self.plan,

@@ -76,7 +76,11 @@ impl Backend for Local {
     }
 
     fn sandbox(&self, options: &mut Options) -> Result<Option<ProcessTracking>, RunError> {
-        let fabric = options.fabric.take().map_or_else(best_fabric, Ok)?;
+        let fabric = options
+            .fabric
+            .take()
+            .map_or_else(best_fabric, Ok)
+            .map_err(RunError::Harness)?;
         Ok(Some(match options.fabric.insert(fabric).backend {
             fabric::Backend::Loopback => ProcessTracking::Mark,
             _ => ProcessTracking::Namespaces,
@@ -94,9 +98,15 @@ impl Backend for Local {
                     .to_owned(),
             ));
         }
-        let dir = run.dir()?;
+        if let Some(fabric) = fabric {
+            let supported = fabric.backend.can_have(&run.plan.setting.network);
+            supported.map_err(RunError::Refused)?;
+        }
+        let dir = run.dir().map_err(RunError::Harness)?;
         let plan = run.take_plan();
-        Ok(record(plan, &dir, run.options, run.stop, images::store)?.into())
+        Ok(record(plan, &dir, run.options, run.stop, images::store)
+            .map_err(RunError::Harness)?
+            .into())
     }
 }
 

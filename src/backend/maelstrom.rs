@@ -90,10 +90,13 @@ impl Backend for Maelstrom {
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
-        let options = Options::of(&run.plan.setting)?;
-        let kind = options.exercise(&run.plan.setting)?.kind;
-        let dir = run.dir()?;
-        let session = session::run(run, &options, &dir)?;
+        let options = Options::of(&run.plan.setting).map_err(RunError::Refused)?;
+        let kind = options
+            .exercise(&run.plan.setting)
+            .map_err(RunError::Refused)?
+            .kind;
+        let dir = run.dir().map_err(RunError::Harness)?;
+        let session = session::run(run, &options, &dir).map_err(RunError::Harness)?;
         let amend = move |results: &mut Results| {
             measures::apply(results, session.messages, &options, kind);
             results.warnings.extend(session.warnings);

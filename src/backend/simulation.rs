@@ -97,12 +97,12 @@ impl Backend for Simulation {
                 "a simulation is already deterministic; remove --virtual, or use `faultbench run`";
             return Err(RunError::Refused(problem.to_owned()));
         }
-        let target = crate::targets::describe(&plan.setting.target)?;
+        let target = crate::targets::describe(&plan.setting.target).map_err(RunError::Refused)?;
         target.check_plan(plan).map_err(RunError::Refused)
     }
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
-        let store = store_of(&run.plan.setting.target)?;
+        let store = store_of(&run.plan.setting.target).map_err(RunError::Refused)?;
         let recorded = record(store, run.plan.clone(), run.stop)?;
         let (plan, twice, trace) = (run.plan.clone(), run.options.twice, recorded.trace);
         let stop = run.stop.clone();
@@ -130,11 +130,12 @@ impl Backend for Simulation {
 fn record(store: &StoreKind, plan: Plan, stop: &Stop) -> Result<Recorded, RunError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build();
-    let runtime = runtime.map_err(no_runtime)?;
+    let runtime = runtime.map_err(no_runtime).map_err(RunError::Harness)?;
     let cluster = runtime.block_on(async { Cluster::new(store, &plan) });
     let cluster = Arc::new(cluster.map_err(RunError::Refused)?);
     let nodes = Arc::clone(&cluster);
-    let (run, history) = drive(&runtime, nodes, plan, None, &Options::default(), stop)?;
+    let (run, history) =
+        drive(&runtime, nodes, plan, None, &Options::default(), stop).map_err(RunError::Harness)?;
     Ok(Recorded {
         trace: cluster.trace(&history),
         history,

@@ -9,6 +9,7 @@ use clap::Args;
 use super::options::{PlanOptions, fresh_seed};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
+use crate::backend::RunError;
 use crate::plan::Plan;
 use crate::report::compare::{page, table};
 use crate::report::progress;
@@ -79,7 +80,7 @@ pub fn main(args: &CompareArgs) -> CommandResult {
     let (mut rows, mut exit) = (Vec::new(), Exit::Valid);
     let ending = series.each(jobs, Keep::All, |judged| {
         let results = &judged.results;
-        rows.push(Row::of(results)?);
+        rows.push(Row::of(results).map_err(RunError::Harness)?);
         if let Some(run) = results
             .virtual_time
             .as_ref()

@@ -7,6 +7,7 @@ use clap::Args;
 use super::options::{TargetArgument, TargetOptions, fresh_seed};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
+use crate::backend::RunError;
 use crate::backend::cluster::hosts::Hosts;
 use crate::plan::Plan;
 use crate::report;
@@ -70,7 +71,7 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     let mut all = Vec::new();
     let ending = series.each(plans.into_iter().map(Job::from), Keep::All, |judged| {
         let results = &judged.results;
-        let probed = probe::read(results)?;
+        let probed = probe::read(results).map_err(RunError::Harness)?;
         if !output.json {
             out!("{}", report::probe::text(&probed, &results.verdict));
         }

@@ -9,7 +9,7 @@ use clap::Args;
 use super::series::{FabricArg, SeriesOptions, jobs};
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::backend::Options;
+use crate::backend::{Options, RunError};
 use crate::report::layout::fitted;
 use crate::report::shrinking::Searching;
 use crate::report::{html, shrunk};
@@ -126,7 +126,7 @@ impl Shrinking {
         let mut series = Series::of_workers(&plan, options, 1)?;
         let ran = series.each([plan.into()].into_iter(), Keep::All, |judged| {
             let added = html::messages::add_smallest(&run, &judged.results);
-            text = added.map_err(|error| error.to_string())?;
+            text = added.map_err(|error| RunError::Harness(error.to_string()))?;
             Ok(ControlFlow::Continue(()))
         });
         // The next search removes whatever is left.

@@ -103,8 +103,7 @@ impl Series {
             options.log = log::init(options.verbose);
         }
         let interrupts = signals::interrupts();
-        let interrupts =
-            interrupts.map_err(|error| format!("cannot listen for signals: {error}"))?;
+        let interrupts = interrupts.map_err(RunError::harness("cannot listen for signals"))?;
         Ok(Series::stopped_by(interrupts, options, workers))
     }
 
@@ -161,7 +160,7 @@ impl Series {
         // Runs take the link as they begin, so it may have ended with a run that was removed.
         if let Some(dir) = self.latest.take() {
             let linked = dir.make_latest(&self.options.store);
-            linked.map_err(|error| format!("cannot update the link `latest`: {error}"))?;
+            linked.map_err(RunError::harness("cannot update the link `latest`"))?;
         }
         ending
     }
@@ -234,7 +233,9 @@ impl Series {
             sender.send((number, done)).is_ok()
         };
         let started = thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
-        started.map_err(|error| format!("cannot start a worker: {error}; lower --jobs"))?;
+        started.map_err(|error| {
+            RunError::Harness(format!("cannot start a worker: {error}; lower --jobs"))
+        })?;
         window.push(stopper, None);
         Ok(())
     }
@@ -245,8 +246,10 @@ impl Series {
         let (is_interrupted, mut spare) = (ran.is_interrupted(), None);
         if let Some(Ok(judged)) = &mut ran.judged {
             if is_interrupted || source.keeps(&ran.record) {
-                let dir = judged.save(&self.options.store)?;
-                (self.publish)(&dir, &judged.results)?;
+                let dir = judged
+                    .save(&self.options.store)
+                    .map_err(RunError::Harness)?;
+                (self.publish)(&dir, &judged.results).map_err(RunError::Harness)?;
                 ran.record.dir = Some(judged.results.dir.clone());
                 ran.record.sentence.clone_from(&judged.results.sentence);
                 self.latest = Some(dir);
@@ -259,7 +262,7 @@ impl Series {
             && !is_interrupted
         {
             let written = journal.write(&ran.record);
-            written.map_err(|error| format!("cannot write the journal: {error}"))?;
+            written.map_err(RunError::harness("cannot write the journal"))?;
         }
         let next = source.take(ran);
         spare.map_or(Ok(()), |dir| self.discard(&dir)).and(next)
@@ -268,7 +271,10 @@ impl Series {
     /// Removes a run that was kept.
     pub fn discard(&self, dir: &RunDir) -> Result<(), RunError> {
         let removed = dir.remove(&self.options.store);
-        Ok(removed.map_err(|error| format!("cannot remove {}: {error}", dir.path().display()))?)
+        removed.map_err(RunError::harness(format!(
+            "cannot remove {}",
+            dir.path().display()
+        )))
     }
 }
 

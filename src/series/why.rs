@@ -129,14 +129,17 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         is_precise: search.bisection.has_found_the_moment(),
         load_ns,
         branches: search.bisection.outcomes.iter().map(branches).collect(),
-        evidence: evidence??,
+        evidence: evidence?.map_err(RunError::Harness)?,
         runs: search.runs,
         seconds: started.elapsed().as_secs_f64(),
         failure: failure.to_string(),
     };
     let (file, text) = (run.path().join(WHY), serde_json::to_string_pretty(&why));
     let written = fs::write(&file, text.expect("plain data always serializes") + "\n");
-    written.map_err(|error| format!("cannot write {}: {error}", file.display()))?;
+    written.map_err(RunError::harness(format!(
+        "cannot write {}",
+        file.display()
+    )))?;
     Ok(why)
 }
 
@@ -275,7 +278,8 @@ impl Search<'_> {
             Ok(ControlFlow::Continue(()))
         })?;
         let again = again.filter(|again| !again.results.interrupted);
-        let again = again.ok_or("interrupted before the first branch".to_owned())?;
+        let again = again
+            .ok_or_else(|| RunError::Harness("interrupted before the first branch".to_owned()))?;
         let is_same = of.virtual_time.as_ref().map(|it| &it.history) == Some(&again.digest());
         let path = run.path().display();
         again.dir().filter(|_| is_same).ok_or_else(|| {

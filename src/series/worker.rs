@@ -38,8 +38,9 @@ pub(super) fn execute(
     abandoned: &Stop,
 ) -> Result<Judged, RunError> {
     let is_forked = backend::check(&plan)?.forks() && options.forks.is_some();
-    backend::images::pin(&mut plan.setting)?;
-    let dir = outcome::begin(&options.store, &plan, SystemTime::now())?;
+    backend::images::pin(&mut plan.setting).map_err(RunError::Refused)?;
+    let dir =
+        outcome::begin(&options.store, &plan, SystemTime::now()).map_err(RunError::Harness)?;
     let judged = if is_forked {
         let options = Options {
             abandoned: Some(abandoned.clone()),
@@ -67,10 +68,14 @@ fn in_process_of_its_own(
 ) -> Result<Judged, RunError> {
     plan.ops = Vec::new();
     let said = supervise(dir, options, stop, abandoned);
-    said.map_err(|error| format!("the worker for {}: {error}", dir.path().display()))??;
+    said.map_err(RunError::harness(format!(
+        "the worker for {}",
+        dir.path().display()
+    )))??;
     Ok(Judged {
         plan,
-        results: Results::read(&dir.results()).map_err(|error| error.to_string())?,
+        results: Results::read(&dir.results())
+            .map_err(|error| RunError::Harness(error.to_string()))?,
         history: Vec::new(),
         trace: 0,
     })
@@ -120,7 +125,7 @@ pub fn main(dir: &Path, options: &str) -> serde_json::Result<Exit> {
 
 fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
     // If the parent is already dead, standard input is closed, which ends the run too.
-    prctl::set_pdeathsig(Signal::SIGKILL).map_err(|error| error.to_string())?;
+    prctl::set_pdeathsig(Signal::SIGKILL).map_err(|error| RunError::Harness(error.to_string()))?;
     let plan = Plan::load(&dir.plan()).map_err(RunError::Refused)?;
     options.store = dir.path().to_owned();
     options.maps_id_range = plan.setting.ids == Some(Ids::Range);
@@ -134,7 +139,7 @@ fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
             stopper.request();
         })
     });
-    listening.map_err(|error| format!("cannot listen for signals: {error}"))?;
+    listening.map_err(RunError::harness("cannot listen for signals"))?;
     Running::new(plan, Some(dir), &options, &stop)
         .execute()
         .map(drop)

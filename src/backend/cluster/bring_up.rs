@@ -75,7 +75,7 @@ impl Cluster {
         {
             self.check_no_exits()?;
             deadline
-                .wait("the nodes did not agree on a leader", why.into())
+                .wait("the nodes did not agree on a leader", NotReady::yet(why))
                 .await?;
         }
         self.all()
@@ -111,7 +111,7 @@ impl Cluster {
             };
             self.check_no_exits()?;
             deadline
-                .wait("the store was not ready for clients", why.into())
+                .wait("the store was not ready for clients", NotReady::yet(why))
                 .await?;
         }
     }
@@ -127,7 +127,7 @@ impl Cluster {
                     .max(PROBE_TIMEOUT)
             };
             while let Err(why) = self.is_healthy(node, left()).await {
-                deadline.wait(&what, why.into()).await?;
+                deadline.wait(&what, NotReady::yet(why)).await?;
             }
         }
         Ok(())

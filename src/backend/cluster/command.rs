@@ -44,8 +44,9 @@ pub struct NotReady {
     pub hopeless: bool,
 }
 
-impl From<String> for NotReady {
-    fn from(why: String) -> NotReady {
+impl NotReady {
+    /// A failure that may pass, and counts against the store if it lasts.
+    pub fn yet(why: String) -> NotReady {
         NotReady {
             why,
             hopeless: false,
@@ -192,7 +193,7 @@ impl NodeTask {
             let is_wanted = generation() == first && !self.is_abandoned.load(Ordering::Relaxed);
             match process.try_exit_status() {
                 Ok(None) if is_wanted && start.elapsed() <= self.within => std::thread::sleep(poll),
-                ended => return ended.map_err(|error| error.to_string().into()),
+                ended => return ended.map_err(|error| NotReady::yet(error.to_string())),
             }
         }
     }
@@ -295,7 +296,12 @@ impl NodeTask {
 
     /// Calls [`Self::run`] on a blocking thread.
     pub async fn run_async(self) -> Result<(), NotReady> {
-        self.in_background(|task| task.run()).await?
+        self.in_background(|task| task.run())
+            .await
+            .map_err(|why| NotReady {
+                why,
+                hopeless: true,
+            })?
     }
 
     /// Calls `run` on a blocking thread. Dropping the future kills the command.

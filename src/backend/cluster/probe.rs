@@ -30,7 +30,7 @@ impl Cluster {
         attempt.await.unwrap_or_else(|_| {
             let late = format!("no answer within {within:.1?}");
             *within *= 2;
-            Err(late.into())
+            Err(NotReady::yet(late))
         })
     }
 
@@ -57,15 +57,15 @@ impl Cluster {
                 let connected = tokio::net::TcpStream::connect(&address).await;
                 connected
                     .map(drop)
-                    .map_err(|error| format!("{address}: {error}").into())
+                    .map_err(|error| NotReady::yet(format!("{address}: {error}")))
             }
             Probe::Http(url) => {
                 let url = self.target.render(url, &place);
                 let answer = self.get(node, &url).await;
-                answer.map_err(|error| format!("{url}: {error}").into())
+                answer.map_err(|error| NotReady::yet(format!("{url}: {error}")))
             }
             Probe::Command(argv) => {
-                let mut task = self.task(node, argv)?;
+                let mut task = self.task(node, argv).map_err(NotReady::yet)?;
                 task.within = Duration::MAX;
                 task.run_async().await
             }
@@ -81,7 +81,7 @@ impl Cluster {
                 });
                 found
                     .then_some(())
-                    .ok_or_else(|| format!("the log does not contain {text:?}").into())
+                    .ok_or_else(|| NotReady::yet(format!("the log does not contain {text:?}")))
             }
         }
     }

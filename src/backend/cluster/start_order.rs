@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use super::Cluster;
 use super::bring_up::Deadline;
+use super::command::NotReady;
 use super::nodes::READY_POLL;
 use crate::targets::description::Start;
 use crate::targets::description::role::Stage;
@@ -92,7 +93,7 @@ impl Cluster {
             if deadline.has_passed() {
                 let what = format!("{} did not finish", self.name(node, process));
                 let why = "it is still running".to_owned();
-                return deadline.wait(&what, why.into()).await;
+                return deadline.wait(&what, NotReady::yet(why)).await;
             }
             tokio::time::sleep(READY_POLL).await;
         }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::Cluster;
 use super::bring_up::Deadline;
 use super::command::NodeTask;
+use super::command::NotReady;
 use crate::runner::client::TestRun;
 use crate::targets::description::Probe;
 use crate::targets::template::Template;
@@ -55,7 +56,7 @@ impl Cluster {
             self.check_no_exits()?;
             let how = r#"call it through an SDK, or append {"antithesis_setup": {"status": "complete"}} to $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
             let what = "no service called setup_complete";
-            deadline.wait(what, how.to_owned().into()).await?;
+            deadline.wait(what, NotReady::yet(how.to_owned())).await?;
         }
         Ok(())
     }

@@ -50,14 +50,14 @@ impl Visit<'_> {
     /// Commands write to this process's standard output and error.
     pub fn carry_out(mut self, options: &Options, stop: &Stop) -> Result<Seen, RunError> {
         backend::check(&self.plan)?;
-        backend::images::pin(&mut self.plan.setting)?;
-        let kernel = Kernel::for_run(&mut self.plan)?;
+        backend::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
+        let kernel = Kernel::for_run(&mut self.plan).map_err(RunError::Harness)?;
         let dir = tempfile::Builder::new()
             .prefix("faultbench-replay")
             .tempdir();
-        let dir = dir.map_err(|error| format!("cannot create a temporary directory: {error}"))?;
+        let dir = dir.map_err(RunError::harness("cannot create a temporary directory"))?;
         let visited = self.visit(&kernel, &RunDir::open(dir.path()), options, stop);
-        visited.map_err(|error| format!("the replay in virtual time failed: {error}"))?
+        visited.map_err(RunError::harness("the replay in virtual time failed"))?
     }
 
     fn visit(

@@ -420,7 +420,9 @@ impl Source for Search<'_> {
             _ => 1.0,
         };
         *self.spent.entry(strategy).or_default() += cost * factor;
-        let job = Job::drawn(attempt.id.clone(), move |seed| Ok(spec?.plan(seed)?));
+        let job = Job::drawn(attempt.id.clone(), move |seed| {
+            Ok(spec.map_err(RunError::Refused)?.plan(seed)?)
+        });
         self.running.push(attempt);
         Some(job)
     }
@@ -452,7 +454,7 @@ impl Source for Search<'_> {
             self.separate(attempt.at, &rounds, results);
         }
         let campaign = &mut *self.of.campaign;
-        (self.of.watch)(campaign, &run)?;
+        (self.of.watch)(campaign, &run).map_err(RunError::Harness)?;
         if self.of.until_fails && !campaign.findings.0.is_empty() {
             return Ok(ControlFlow::Break(()));
         }

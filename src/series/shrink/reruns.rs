@@ -194,7 +194,9 @@ impl Source for Repeats<'_, '_> {
         let judged = match ran.judged {
             Some(Err(RunError::Refused(_))) => None,
             Some(Ok(judged)) if ran.record.exit() != Exit::Harness => Some(judged),
-            _ if self.broken + 1 == BROKEN_MAX => return Err(ran.record.problem().into()),
+            _ if self.broken + 1 == BROKEN_MAX => {
+                return Err(RunError::Harness(ran.record.problem()));
+            }
             _ => {
                 self.broken += 1;
                 return Ok(ControlFlow::Continue(()));
