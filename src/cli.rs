@@ -79,7 +79,7 @@ use crate::verdict::Exit;
 use crate::{
     backend::{RunError, guest},
     plan::Plan,
-    series::{signals, worker},
+    series::{signals, spec::RunSpec, worker},
 };
 
 /// Property-based fault injection for distributed stores.
@@ -270,9 +270,10 @@ fn dispatch(command: Command) -> CommandResult {
 /// The plan that `faultbench sim` generates for these arguments and this seed.
 #[cfg(can_run)]
 pub fn simulated_plan(args: &[&str], seed: u64) -> Result<Plan, String> {
-    let source = options::PlanSource::parse(args);
-    let plan = source.and_then(|source| Ok(sim::spec(&source)?.plan(seed)?));
-    plan.map_err(|failure| failure.message)
+    let spec = RunSpec::parse(args).map_err(|error| error.to_string())?;
+    sim::spec(spec)
+        .plan(seed)
+        .map_err(|error| error.to_string())
 }
 
 /// Why a subcommand could not do its work.
@@ -300,6 +301,12 @@ impl Failure {
 
 impl From<crate::plan::PlanError> for Failure {
     fn from(error: crate::plan::PlanError) -> Failure {
+        Failure::usage(error)
+    }
+}
+
+impl From<crate::series::spec::OptionError> for Failure {
+    fn from(error: crate::series::spec::OptionError) -> Failure {
         Failure::usage(error)
     }
 }
@@ -339,3 +346,7 @@ fn print(bytes: &[u8]) {
     let mut out = std::io::stdout().lock();
     let _ = out.write_all(bytes).and_then(|()| out.flush());
 }
+
+#[cfg(can_run)]
+#[cfg(test)]
+mod tests;

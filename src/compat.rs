@@ -136,6 +136,15 @@ pub mod faults {
     }
 }
 
+impl crate::series::gate::file::Case {
+    /// An option's value, or `None` if the case uses the default.
+    #[deprecated = "use the field `spec`"]
+    pub fn option(&self, name: &str) -> Option<&str> {
+        let flag = format!("--{name}=");
+        self.args.iter().find_map(|arg| arg.strip_prefix(&flag))
+    }
+}
+
 pub mod choice {
     renamed!(Choice => crate::faults::choice::NodeChoice);
 }

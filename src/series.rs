@@ -17,7 +17,6 @@ pub mod shrink;
 pub mod signals;
 #[cfg(can_run)]
 mod source;
-#[cfg(feature = "run")]
 pub mod spec;
 #[cfg(can_run)]
 pub mod why;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::options::{PlanOptions, fresh_seed};
+use super::options::{Offer, RunOptions, fresh_seed};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::backend::RunError;
@@ -16,6 +16,7 @@ use crate::report::progress;
 use crate::series::compare::Row;
 use crate::series::spec::RunSpec;
 use crate::series::{Job, Keep};
+use crate::targets::typed;
 use crate::verdict::Exit;
 
 /// Compare the consistency and cost of several stores under the same workload and faults
@@ -36,11 +37,15 @@ Exit codes: 0 all stores were compared, 4 interrupted, 254 usage error, 255 the 
 A consistency violation does not affect the exit code.")]
 pub struct CompareArgs {
     /// The stores to compare: names from `faultbench list targets`, or paths of target files
-    #[arg(required = true, value_name = "NAME|FILE", conflicts_with = "target")]
+    #[arg(required_unless_present = "target", value_name = "NAME|FILE", value_parser = typed)]
     targets: Vec<String>,
 
+    /// The same as the argument NAME|FILE; may be repeated
+    #[arg(long, short, visible_alias = "compose", value_name = "NAME|FILE", value_parser = typed)]
+    target: Vec<String>,
+
     #[command(flatten)]
-    options: PlanOptions,
+    options: RunOptions<CompareArgs>,
 
     /// Seed for all random choices [default: random]
     #[arg(long)]
@@ -54,13 +59,19 @@ pub struct CompareArgs {
     output: OutputOptions,
 }
 
+impl Offer for CompareArgs {
+    fn offers(option: &str) -> bool {
+        !["target", "plan"].contains(&option)
+    }
+}
+
 pub fn main(args: &CompareArgs) -> CommandResult {
     let (options, output) = (
         args.output.options(progress::for_stderr),
         &args.output.series,
     );
     let seed = args.seed.unwrap_or_else(fresh_seed);
-    let mut spec = args.options.spec();
+    let mut spec = args.options.spec()?;
     // Which faults work depends only on the backend, and every backend can run the default target.
     spec.excluded = RunSpec {
         workload: None,
@@ -68,7 +79,8 @@ pub fn main(args: &CompareArgs) -> CommandResult {
     }
     .fitted(options.fabric.as_ref())
     .excluded;
-    let plans = spec.plans_to_compare(&args.targets, seed)?;
+    let targets = [&args.targets[..], &args.target].concat();
+    let plans = spec.plans_to_compare(&targets, seed)?;
     let title = title(&plans[0], seed);
     let mut series = output.start(&plans, options)?;
     let jobs = plans.into_iter().map(|plan| {

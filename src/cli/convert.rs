@@ -20,8 +20,9 @@ use crate::verdict::Exit;
 
 /// Convert a history to another format
 ///
-/// Operations are streamed, so memory use stays low for histories of any length. Conversion fails
-/// if the output format cannot represent an operation.
+/// Jepsen's events are streamed, so memory use stays low for any number of them. Records in other
+/// layouts, and events that are merged by time, are held in memory. Conversion fails if the output
+/// format cannot represent an operation.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

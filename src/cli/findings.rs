@@ -106,13 +106,12 @@ fn write(page: &Path, measured: Vec<Measured>, all: &[Case]) -> Result<(), Failu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::matrix;
 
     #[test]
     fn every_case_has_valid_run_options() {
         for case in findings::all() {
-            if let Err(failure) = matrix::check(&case) {
-                panic!("{}: {}", case.name, failure.message);
+            if let Err(error) = case.outline() {
+                panic!("{}: {error}", case.name);
             }
         }
     }

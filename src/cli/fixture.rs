@@ -40,8 +40,8 @@ Examples:
 Exit codes: 0 on success; 254 if the run does not exist, the run has no violation, or the fixture
 already exists.")]
 pub struct AddArgs {
-    /// A run's directory, or `latest`
-    #[arg(value_name = "RUN")]
+    /// A run's directory
+    #[arg(value_name = "RUN", default_value = "latest")]
     run: PathBuf,
 
     /// Name of the fixture [default: TARGET-BUG, or TARGET-WORKLOAD]

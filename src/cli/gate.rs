@@ -105,8 +105,8 @@ fn read(path: &Path) -> Result<(Gate, String), Failure> {
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
     let gate = file::parse(&text).map_err(|error| wrong(error.to_string()))?;
     for case in &gate.cases {
-        matrix::check(case)
-            .map_err(|failure| wrong(format!("case {}: {}", case.name, failure.message)))?;
+        case.outline()
+            .map_err(|error| wrong(format!("case {}: {error}", case.name)))?;
     }
     Ok((gate, text))
 }

@@ -52,6 +52,15 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
 ];
 
+/// The options that a command shares with others but has no use for. Its help leaves them out. They
+/// are still parsed, so that a refusal can say what to do instead.
+const UNUSABLE: [(&str, &str); 4] = [
+    ("sim", "virtual kernel-seed binary upgrade-to image ids"),
+    ("probe", "twice upgrade-to"),
+    ("selftest", "twice"),
+    ("findings", "twice"),
+];
+
 /// A command with fewer options lists them without headings.
 const GROUPED_OPTIONS_MIN: usize = 16;
 
@@ -77,11 +86,22 @@ pub fn grouped(command: Command) -> Command {
          {{options}}{{after-help}}"
     );
     command.help_template(template).mut_subcommands(|one| {
+        let one = without_unusable(one);
         let runs_plans = one
             .get_arguments()
             .any(|arg| arg.get_long() == Some("jobs"));
         let is_long = one.get_arguments().count() >= GROUPED_OPTIONS_MIN;
         if runs_plans && is_long { one.mut_args(with_heading) } else { one }
+    })
+}
+
+fn without_unusable(command: Command) -> Command {
+    let row = UNUSABLE
+        .iter()
+        .find(|(name, _)| *name == command.get_name());
+    let unusable = row.into_iter().flat_map(|(_, options)| options.split(' '));
+    unusable.fold(command, |command, id| {
+        command.mut_arg(id, |arg| arg.hide(true))
     })
 }
 

@@ -7,7 +7,6 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use faultbench_workloads::maelstrom::{Kind, WORKLOADS};
 
-use super::options::parse_concurrency;
 use super::runs::{SeedOptions, Shown};
 use super::series::SeriesOptions;
 use super::{CommandResult, typed};
@@ -18,6 +17,7 @@ use crate::plan::schedule::FaultTiming;
 use crate::plan::{PLAN_VERSION, Plan, Setting, Timing};
 use crate::report::progress;
 use crate::series::spec::Concurrency;
+use crate::series::spec::options::parse_concurrency;
 use crate::text::duration;
 use crate::verdict::Exit;
 

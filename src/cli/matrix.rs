@@ -1,21 +1,15 @@
 //! Runs and reports a test matrix. Shared by `gate`, `selftest` and `findings`.
 
-use std::collections::HashMap;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 
-use super::options::PlanSource;
 use super::series::OutputOptions;
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure};
-use crate::backend::{self, Options};
-use crate::plan::Plan;
 use crate::report::progress;
-use crate::series::Job;
 use crate::series::gate::conduct::GateRun;
 use crate::series::gate::file::Case;
 use crate::series::gate::journal::{Folder, Reader};
@@ -89,34 +83,6 @@ pub struct ProgressPrinter<'a> {
     quiet: bool,
 }
 
-/// Validates a case's `run` options and returns the outline of its first plan.
-pub fn check(case: &Case) -> Result<Plan, Failure> {
-    let plan = PlanSource::parse(&case.args)?
-        .spec()?
-        .outline(case.seeds.first())?;
-    backend::check_faults(&plan)?;
-    Ok(plan)
-}
-
-/// Parses the cases' options, and returns a function that makes the run of a case with one seed.
-pub fn jobs(
-    cases: &[Case],
-    options: &Options,
-) -> Result<impl Fn(&Case, u64) -> Job + use<>, Failure> {
-    let mut specs = HashMap::new();
-    for case in cases {
-        let spec = PlanSource::parse(&case.args)?.spec()?;
-        specs.insert(
-            case.args.clone(),
-            Arc::new(spec.fitted(options.fabric.as_ref())),
-        );
-    }
-    Ok(move |case: &Case, seed| {
-        let spec = Arc::clone(&specs[&case.args]);
-        Job::drawn(case.run_id(seed), move |seed| Ok(spec.plan(seed)?))
-    })
-}
-
 fn list(cases: &[Case]) {
     for case in cases {
         let expected = case.expectation.text();
@@ -150,7 +116,7 @@ impl MatrixOptions {
             self.output.options(progress::bar_on_terminal),
             &self.output.series,
         );
-        let mine = match self.shard {
+        let mut mine = match self.shard {
             Some(shard) => shard.of(cases.to_vec()),
             None => cases.to_vec(),
         };
@@ -158,8 +124,13 @@ impl MatrixOptions {
             list(&mine);
             return Ok(None);
         }
-        let outlines = mine.iter().map(check).collect::<Result<Vec<_>, _>>()?;
-        let job = jobs(&mine, &options)?;
+        let outlines = mine
+            .iter()
+            .map(Case::outline)
+            .collect::<Result<Vec<_>, _>>()?;
+        for case in &mut mine {
+            case.spec = case.spec.clone().fitted(options.fabric.as_ref());
+        }
         let mut series = output.start(&outlines, options)?;
         let folder = Folder::of(&output.store, name);
         let broken = |error| broken(&folder, error);
@@ -172,11 +143,11 @@ impl MatrixOptions {
         let mut printer = ProgressPrinter::new(words, &mine, output.quiet);
         let shrinking = Shrinking::after(&series, output);
         let gate = GateRun {
-            job: &job,
+            job: &Case::job,
             shrink: &mut |run, within| {
                 // A failure to shrink does not change the run's result.
-                if let Err(failure) = shrinking.find(run, within) {
-                    errln!("faultbench: {}", failure.message);
+                if let Err(error) = shrinking.find(run, within) {
+                    errln!("faultbench: {error}");
                 }
             },
             watch: &mut |ended| printer.print(&ended),

@@ -4,7 +4,7 @@ use std::io::{self, BufWriter};
 
 use clap::Args;
 
-use super::options::{PlanOptions, fresh_seed};
+use super::options::{Offer, RunOptions, fresh_seed};
 use super::{CommandResult, Failure};
 use crate::plan::Plan;
 use crate::series::spec::RunSpec;
@@ -20,16 +20,22 @@ Examples:
   faultbench replay plan.json")]
 pub struct PlanArgs {
     #[command(flatten)]
-    options: PlanOptions,
+    options: RunOptions<PlanArgs>,
 
     /// Seed for all random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
 }
 
+impl Offer for PlanArgs {
+    fn offers(option: &str) -> bool {
+        option != "plan"
+    }
+}
+
 pub fn main(args: &PlanArgs) -> CommandResult {
     let seed = args.seed.unwrap_or_else(fresh_seed);
-    let plan = plan(args.options.spec(), seed)?;
+    let plan = plan(args.options.spec()?, seed)?;
     match plan.write(BufWriter::new(io::stdout().lock())) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Failure::harness(format!("cannot write the plan: {error}")))

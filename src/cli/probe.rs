@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use clap::Args;
 
-use super::options::{TargetArgument, TargetOptions, fresh_seed};
+use super::options::{Offer, RunOptions, fresh_seed};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::backend::RunError;
@@ -12,15 +12,19 @@ use crate::backend::cluster::hosts::Hosts;
 use crate::plan::Plan;
 use crate::report;
 use crate::runner::Silent;
+use crate::series::spec::RunSpec;
 use crate::series::{Job, Keep, probe};
 use crate::targets;
 use crate::verdict::Exit;
+
+const WORKLOAD_HELP: &str = "Probe only this workload [default: all that the target supports]";
 
 /// Send one operation of each kind, without faults, and show the responses
 ///
 /// Each workload that the target supports gets a fresh cluster, and a single client sends the
 /// operations in order. Run this first when you write your own target file.
 #[derive(Args)]
+#[command(mut_arg("workload", |arg| arg.help(WORKLOAD_HELP)))]
 #[command(after_help = "\
 Examples:
   faultbench probe ./mystore.toml
@@ -32,17 +36,32 @@ Exit codes: 0 all responses were correct, 1 responses contradict each other, 3 t
 serve, 4 no operation succeeded, 254 usage error, 255 the client does not work.")]
 pub struct ProbeArgs {
     #[command(flatten)]
-    target: TargetArgument,
-
-    /// Probe only this workload [default: all that the target supports]
-    #[arg(long, short, value_parser = super::typed::workload())]
-    workload: Option<String>,
-
-    #[command(flatten)]
-    run: TargetOptions,
+    run: RunOptions<ProbeArgs>,
 
     #[command(flatten)]
     output: OutputOptions,
+}
+
+impl Offer for ProbeArgs {
+    const NEEDS_TARGET: bool = true;
+
+    fn offers(option: &str) -> bool {
+        [
+            "workload",
+            "target",
+            "with",
+            "reads",
+            "binary",
+            "upgrade-to",
+            "image",
+            "ids",
+            "bug",
+            "nodes",
+            "op-timeout",
+            "recovery-deadline",
+        ]
+        .contains(&option)
+    }
 }
 
 pub fn main(args: &ProbeArgs) -> CommandResult {
@@ -50,12 +69,12 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         args.output.options(|| Box::new(Silent)),
         &args.output.series,
     );
-    let description = targets::describe(args.target.name()).map_err(Failure::usage)?;
+    let spec = args.run.spec()?;
+    let description = targets::describe(spec.target()).map_err(Failure::usage)?;
     if !output.json {
         out!("{}", report::probe::roles(&description));
     }
-    let spec = args.run.spec(args.target.name(), args.workload.clone());
-    let plans = plans(args, spec.description()?.workloads)?;
+    let plans = plans(&spec, spec.description()?.workloads)?;
     let mut series = output.start(&plans, options)?;
     if let Some(plan) = plans
         .first()
@@ -89,16 +108,17 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     Ok(ending.exit(worst))
 }
 
-fn plans(args: &ProbeArgs, supported: Vec<String>) -> Result<Vec<Plan>, Failure> {
-    let workloads = match &args.workload {
+fn plans(given: &RunSpec, supported: Vec<String>) -> Result<Vec<Plan>, Failure> {
+    let workloads = match &given.workload {
         Some(workload) => vec![workload.clone()],
         None => supported,
     };
     let plan = |workload: String| {
-        let setting = args
-            .run
-            .spec(args.target.name(), Some(workload))
-            .setting(fresh_seed())?;
+        let spec = RunSpec {
+            workload: Some(workload),
+            ..given.clone()
+        };
+        let setting = spec.setting(fresh_seed())?;
         probe::plan(setting).map_err(Failure::usage)
     };
     workloads.into_iter().map(plan).collect()

@@ -6,7 +6,7 @@ use clap::{Args, value_parser};
 
 use super::keep::KeepOption;
 use super::look::LookOptions;
-use super::options::VirtualOptions;
+use super::options::{Offer, RunOptions};
 use super::runs::{Runs, Shown, Until};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
@@ -14,7 +14,6 @@ use crate::plan::Plan;
 use crate::report::progress;
 use crate::series::Job;
 use crate::series::journal::RunId;
-use crate::series::spec::RunSpec;
 use crate::verdict::run_dir::RunDir;
 
 /// Repeat an earlier run with the same schedule of operations and faults
@@ -30,8 +29,8 @@ Examples:
   faultbench replay plan.json
   faultbench replay latest --at 12.3s --exec 'n2: ls -l' --signal n2:QUIT")]
 pub struct ReplayArgs {
-    /// A run's directory, `latest`, or a plan file
-    #[arg(value_name = "RUN")]
+    /// A run's directory, or a plan file
+    #[arg(value_name = "RUN", default_value = "latest")]
     run: PathBuf,
 
     /// Run the plan this many times
@@ -40,7 +39,7 @@ pub struct ReplayArgs {
     runs: u64,
 
     #[command(flatten)]
-    virtual_time: VirtualOptions,
+    backend: RunOptions<ReplayArgs>,
 
     #[command(flatten)]
     output: OutputOptions,
@@ -52,16 +51,19 @@ pub struct ReplayArgs {
     look: LookOptions,
 }
 
+impl Offer for ReplayArgs {
+    fn offers(option: &str) -> bool {
+        ["virtual", "kernel-seed"].contains(&option)
+    }
+}
+
 pub fn main(args: ReplayArgs) -> CommandResult {
     let mut options = args.output.options(progress::for_stderr);
     options.keeper = args.keep.keeper();
     let named = RunDir::named(&args.run, &args.output.series.store);
     let run = Some(named).filter(|run| !args.run.is_file() && run.path().is_dir());
     let path = run.as_ref().map_or(args.run, RunDir::plan);
-    let backend = RunSpec {
-        virtual_time: args.virtual_time.asked(),
-        ..RunSpec::default()
-    };
+    let backend = args.backend.spec()?;
     let plan = backend.moved(Plan::load(&path).map_err(Failure::usage)?);
     let original = run.filter(|_| backend.virtual_time.is_none());
     if let Some(looked) = args.look.carry_out(&plan, original.as_ref(), &options) {

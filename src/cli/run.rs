@@ -4,7 +4,7 @@ use clap::Args;
 
 use super::CommandResult;
 use super::keep::KeepOption;
-use super::options::PlanSource;
+use super::options::{Offer, RunOptions};
 use super::runs::{SeedOptions, Shown};
 use super::series::OutputOptions;
 use crate::report::progress;
@@ -26,7 +26,7 @@ Examples:
 {}", Exit::help()))]
 pub struct RunArgs {
     #[command(flatten)]
-    source: PlanSource,
+    source: RunOptions<RunArgs>,
 
     #[command(flatten)]
     seeds: SeedOptions,
@@ -36,6 +36,12 @@ pub struct RunArgs {
 
     #[command(flatten)]
     keep: KeepOption,
+}
+
+impl Offer for RunArgs {
+    fn offers(_: &str) -> bool {
+        true
+    }
 }
 
 pub fn main(args: &RunArgs) -> CommandResult {

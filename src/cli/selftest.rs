@@ -31,9 +31,12 @@ undecided if its coverage was too low. `faultbench list bugs` shows the command 
 Exit codes: 0 all bugs caught and no false alarms; 1 a false alarm, or a bug caused an unexpected
 anomaly; 4 a missed bug, low coverage, or an interruption; otherwise as for `run`.")]
 pub struct SelftestArgs {
+    /// The same as --target
+    #[arg(value_name = "NAME", value_parser = stores(), conflicts_with = "target")]
+    target_argument: Option<String>,
+
     /// Test only this store
-    #[arg(long, short, value_name = "NAME",
-          value_parser = PossibleValuesParser::new(STORES.iter().map(|store| store.name)))]
+    #[arg(long, short, value_name = "NAME", value_parser = stores())]
     target: Option<String>,
 
     /// Test only this bug, and skip the runs without bugs
@@ -46,6 +49,10 @@ pub struct SelftestArgs {
 
     #[command(flatten)]
     matrix: MatrixOptions,
+}
+
+fn stores() -> PossibleValuesParser {
+    PossibleValuesParser::new(STORES.iter().map(|store| store.name))
 }
 
 pub fn main(args: &SelftestArgs) -> CommandResult {
@@ -62,13 +69,11 @@ impl SelftestArgs {
         if self.bug.is_none() {
             cases.extend(selftest::right());
         }
-        let is_asked =
-            |asked: &Option<String>, has: Option<&str>| asked.is_none() || asked.as_deref() == has;
-        cases.retain(|case| {
-            is_asked(&self.target, case.option("target")) && is_asked(&self.bug, case.option("bug"))
-        });
+        let target = self.target.as_ref().or(self.target_argument.as_ref());
+        cases.retain(|case| target.is_none_or(|it| it == case.spec.target()));
+        cases.retain(|case| self.bug.is_none() || self.bug == case.spec.bug);
         if let (Some(bug), []) = (&self.bug, &cases[..]) {
-            let of = self.target.as_ref().map(|target| format!(" of {target}"));
+            let of = target.map(|target| format!(" of {target}"));
             let of = of.unwrap_or_default();
             return Err(Failure::usage(format!(
                 "there is no bug {bug:?}{of}; see `faultbench list bugs`"
@@ -84,13 +89,12 @@ impl SelftestArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::matrix;
 
     #[test]
     fn every_case_has_valid_run_options() {
         for case in selftest::bugs().into_iter().chain(selftest::right()) {
-            if let Err(failure) = matrix::check(&case) {
-                panic!("{}: {}", case.name, failure.message);
+            if let Err(error) = case.outline() {
+                panic!("{}: {error}", case.name);
             }
         }
     }

@@ -30,7 +30,7 @@ use crate::verdict::run_dir::RunDir;
 #[command(after_help = "\
 Examples:
   faultbench shrink latest
-  faultbench shrink store/raft-set/20260101T120000Z-7 --within 10m
+  faultbench shrink store/raft-set/20260101T120000Z-7 --time-limit 10m
   faultbench replay store/raft-set/20260101T120000Z-7/smallest.json
   faultbench run --workload set --bug ack-before-commit --nemesis partition:leader --shrink
 
@@ -40,14 +40,14 @@ Exit codes:
   254  the run does not exist or has no violation
   255  the harness failed")]
 pub struct ShrinkArgs {
-    /// A run's directory, or `latest`
-    #[arg(value_name = "RUN")]
+    /// A run's directory
+    #[arg(value_name = "RUN", default_value = "latest")]
     run: PathBuf,
 
     /// Time limit for the search
-    #[arg(long, default_value = "3m", value_name = "TIME",
+    #[arg(long, alias = "within", default_value = "3m", value_name = "TIME",
           value_parser = crate::text::duration::parse)]
-    within: Duration,
+    time_limit: Duration,
 
     #[command(flatten)]
     store: StoreDir,
@@ -80,7 +80,7 @@ pub fn main(args: &ShrinkArgs) -> CommandResult {
         json: args.json,
         quiet: args.quiet,
     };
-    how.shrink(run.path(), args.within)
+    how.shrink(run.path(), args.time_limit)
 }
 
 pub struct Shrinking {
@@ -106,9 +106,13 @@ impl Shrinking {
         let shrunk = self.find(run, within)?;
         super::print_either(&shrunk, self.json, |shrunk| fitted(&shrunk::text(shrunk)));
         if shrunk.plan.setting.is_maelstrom() {
-            let messages = self.messages(&shrunk)?;
-            if !self.json {
-                out!("{messages}");
+            // The smallest plan is saved, so a failure here does not change the result.
+            match self.messages(&shrunk) {
+                Ok(_) if self.json => {}
+                Ok(messages) => out!("{messages}"),
+                Err(Failure { message, .. }) => {
+                    errln!("faultbench: cannot show the smallest plan's messages: {message}");
+                }
             }
         }
         Ok(Exit::Valid)
@@ -135,10 +139,10 @@ impl Shrinking {
     }
 
     /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
-    pub fn find(&self, run: &Path, within: Duration) -> Result<Shrunk, Failure> {
+    pub fn find(&self, run: &Path, within: Duration) -> Result<Shrunk, ShrinkError> {
         let missing = |error| {
             let run = run.display();
-            Failure::usage(format!(
+            ShrinkError::Unfit(format!(
                 "{run}: {error}; give the directory of a run, or latest"
             ))
         };
@@ -147,19 +151,25 @@ impl Shrinking {
         let searching = Searching::begin(self.quiet);
         let shrunk = of_run::shrink(&run, within, &self.options, self.jobs, &searching);
         drop(searching);
-        let shrunk = shrunk.map_err(|error| Failure {
-            exit: match error {
-                ShrinkError::Unfit(_) => Exit::Usage,
-                ShrinkError::Rare { .. } | ShrinkError::TooSoon { .. } => Exit::Unknown,
-                ShrinkError::Broken(_) => Exit::Harness,
-            },
-            message: error.to_string(),
-        })?;
+        let shrunk = shrunk?;
         let page = run.page();
         if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {
             let page = page.display();
             errln!("faultbench: cannot update {page} with the smallest plan: {error}");
         }
         Ok(shrunk)
+    }
+}
+
+impl From<ShrinkError> for Failure {
+    fn from(error: ShrinkError) -> Failure {
+        Failure {
+            exit: match error {
+                ShrinkError::Unfit(_) => Exit::Usage,
+                ShrinkError::Rare { .. } | ShrinkError::TooSoon { .. } => Exit::Unknown,
+                ShrinkError::Broken(_) => Exit::Harness,
+            },
+            message: error.to_string(),
+        }
     }
 }

@@ -3,18 +3,21 @@
 use clap::Args;
 
 use super::CommandResult;
-use super::options::PlanSource;
+use super::options::{Offer, RunOptions};
 use super::runs::{SeedOptions, Shown};
 use super::series::SeriesOptions;
 use crate::report::progress;
 use crate::series::spec::RunSpec;
 use crate::verdict::Exit;
 
+const TARGET_HELP: &str = "An embedded store; see `faultbench list targets` [default: raft]";
+
 /// Run an embedded store in a fast, deterministic simulation
 ///
 /// Nodes, network, disks and clocks all run inside this process, on simulated time. The options,
 /// checkers and report page are the same as for `faultbench run`. Failing runs are saved.
 #[derive(Args)]
+#[command(mut_arg("target", |arg| arg.help(TARGET_HELP).visible_alias(None).alias("compose")))]
 #[command(after_help = format!("\
 Examples:
   faultbench sim --workload set --nemesis partition,kill --seeds 1..1000
@@ -24,7 +27,7 @@ Examples:
 {}", Exit::help()))]
 pub struct SimArgs {
     #[command(flatten)]
-    source: PlanSource,
+    source: RunOptions<SimArgs>,
 
     #[command(flatten)]
     seeds: SeedOptions,
@@ -37,18 +40,25 @@ pub struct SimArgs {
     output: SeriesOptions,
 }
 
-pub fn main(args: &SimArgs) -> CommandResult {
-    let options = args.output.options(args.twice, progress::bar_on_terminal);
-    args.seeds
-        .run_spec(spec(&args.source)?, options, &args.output, Shown::Failures)
+impl Offer for SimArgs {
+    fn offers(_: &str) -> bool {
+        true
+    }
 }
 
-pub fn spec(source: &PlanSource) -> Result<RunSpec, super::Failure> {
-    let spec = RunSpec {
-        simulated: true,
-        ..source.spec()?
-    };
-    Ok(spec.fitted(None))
+pub fn main(args: &SimArgs) -> CommandResult {
+    let options = args.output.options(args.twice, progress::bar_on_terminal);
+    args.seeds.run_spec(
+        spec(args.source.spec()?),
+        options,
+        &args.output,
+        Shown::Failures,
+    )
+}
+
+pub fn spec(mut given: RunSpec) -> RunSpec {
+    given.simulated = true;
+    given.fitted(None)
 }
 
 #[cfg(test)]
@@ -94,7 +104,7 @@ mod tests {
     }
 
     fn simulated(case: &Case, seed: u64) -> Judged {
-        let spec = spec(&PlanSource::parse(&case.args).unwrap()).unwrap();
+        let spec = spec(case.spec.clone());
         run(spec.plan(seed).unwrap(), Twice::IfFailing)
     }
 
@@ -113,7 +123,7 @@ mod tests {
                 judged.save(tempfile::tempdir().unwrap().path()).unwrap();
                 let results = judged.results;
                 for cause in results.explanations.iter().flat_map(|it| &it.cause) {
-                    let bug = case.option("bug").unwrap();
+                    let bug = case.spec.bug.as_deref().unwrap();
                     let is_right = |(of, words): &(&str, &str)| *of == bug && cause.contains(words);
                     assert!(CAUSES.iter().any(is_right), "{}: {cause}", case.name);
                 }

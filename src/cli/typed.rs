@@ -1,12 +1,12 @@
 //! Normalizes the spelling of names in arguments, and removes stray spaces and commas from lists.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 
-use clap::builder::{PossibleValue, TypedValueParser};
+use clap::builder::TypedValueParser;
 use clap::{Arg, Command};
-use faultbench_checkers::consistency::{MODELS, Model, ModelKind};
 
-use crate::text::names;
+pub use crate::series::spec::options::consistency;
+use crate::series::spec::options::{self, OpenList};
 use crate::verdict::analysis::model_program;
 
 /// Rewrites option values to their canonical spelling. Unrecognized values are left unchanged.
@@ -42,67 +42,15 @@ pub fn tidied(command: &Command, args: Vec<OsString>) -> Vec<OsString> {
     args.into_iter().map(tidy).collect()
 }
 
-/// Offers built-in names in help and completions, but lets `parse` accept other values too.
-#[derive(Clone)]
-pub struct OpenList {
-    names: Vec<&'static str>,
-    parse: fn(&str) -> Result<String, String>,
-}
-
-impl TypedValueParser for OpenList {
-    type Value = String;
-
-    fn parse_ref(
-        &self,
-        command: &Command,
-        arg: Option<&Arg>,
-        value: &OsStr,
-    ) -> Result<String, clap::Error> {
-        self.parse.parse_ref(command, arg, value)
-    }
-
-    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(self.names.iter().map(PossibleValue::new)))
-    }
-}
-
-pub fn model() -> OpenList {
-    let names = faultbench_checkers::registry::MODELS
-        .iter()
-        .map(|model| model.name)
-        .collect();
+pub fn model() -> impl TypedValueParser<Value = String> {
     OpenList {
-        names,
+        names: options::models(),
         parse: model_program::resolve,
     }
 }
 
-/// Accepts any workload name, because a target file can define its own workloads.
-#[cfg(feature = "run")]
-pub fn workload() -> OpenList {
-    let names = faultbench_workloads::WORKLOADS
-        .iter()
-        .map(|workload| workload.name)
-        .collect();
-    OpenList {
-        names,
-        parse: |name| Ok(name.to_owned()),
-    }
-}
-
-/// Looks up a consistency model by name or alias.
-pub fn consistency(typed: &str) -> Result<Model, String> {
-    let names = |row: &'static ModelKind| row.aliases.iter().copied().chain([row.name]);
-    let mut models = MODELS.iter();
-    let found = models.find(|row| names::find(typed, names(row)).is_some());
-    found.map(|row| row.model).ok_or_else(|| {
-        let known = MODELS.iter().map(|row| row.name);
-        names::missing("consistency model", typed, known)
-    })
-}
-
 /// Like [`consistency`], but returns the model's canonical name.
-#[cfg(feature = "run")]
+#[cfg(can_run)]
 pub fn consistency_name(typed: &str) -> Result<String, String> {
     consistency(typed).map(|model| model.name().to_owned())
 }
@@ -113,14 +61,8 @@ fn long<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
 }
 
 fn value(arg: &Arg, typed: &str) -> String {
-    let known = arg.get_possible_values();
-    let meant =
-        |typed| names::find(typed, known.iter().map(|value| value.get_name())).unwrap_or(typed);
-    if arg.get_value_delimiter() != Some(',') {
-        return meant(typed).to_owned();
-    }
-    let list: Vec<&str> = names::list(typed).map(meant).collect();
-    if list.is_empty() { typed.to_owned() } else { list.join(",") }
+    let is_list = arg.get_value_delimiter() == Some(',');
+    options::tidied(typed, &arg.get_possible_values(), is_list)
 }
 
 #[cfg(test)]
@@ -141,8 +83,8 @@ mod tests {
         };
         for (typed, tidied) in [
             (
-                "fb|run|--workload|List_Append|--nemesis|partition, kill,|--overlap",
-                "fb|run|--workload|list-append|--nemesis|partition,kill|--overlap",
+                "fb|run|--workload|List_Append|--overlap",
+                "fb|run|--workload|list-append|--overlap",
             ),
             (
                 "fb|check|-m|Bank|--assume=One_Order, linearizable-writes|Bank",

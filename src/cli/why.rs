@@ -49,8 +49,9 @@ pub struct WhyArgs {
     runs: u16,
 
     /// Time limit for the search
-    #[arg(long, default_value = "15m", value_name = "TIME", value_parser = duration::parse)]
-    within: Duration,
+    #[arg(long, alias = "within", default_value = "15m", value_name = "TIME",
+          value_parser = duration::parse)]
+    time_limit: Duration,
 
     #[command(flatten)]
     store: StoreDir,
@@ -80,7 +81,7 @@ pub fn main(args: &WhyArgs) -> CommandResult {
     let budget = Budget {
         runs: args.runs.into(),
         within: args
-            .within
+            .time_limit
             .min(Duration::from_millis(crate::plan::TIME_MS_MAX)),
         precision: args.precision,
         jobs: args.jobs,

@@ -35,111 +35,138 @@ enum Victims {
 
 /// All choices. A link fault targets the links between the chosen nodes and the other nodes.
 pub const CHOICES: &[NodeChoice] = &[
-    NodeChoice {
-        name: "one",
-        about: "one random node",
-        nodes_min: 1,
-        victims: Victims::Some(|_| 1),
-    },
-    NodeChoice {
-        name: "minority",
-        about: "the largest minority of nodes, chosen at random",
-        nodes_min: 3,
-        victims: Victims::Some(Topology::minority),
-    },
-    NodeChoice {
-        name: "halves",
-        about: "half of the nodes, rounded down",
-        nodes_min: 2,
-        victims: Victims::Some(|topology| topology.size() / 2),
-    },
-    NodeChoice {
-        name: "majority",
-        about: "the smallest majority of nodes, chosen at random",
-        nodes_min: 2,
-        victims: Victims::Some(Topology::majority),
-    },
-    NodeChoice {
-        name: "all",
-        about: "every node",
-        nodes_min: 1,
-        victims: Victims::Some(Topology::size),
-    },
-    NodeChoice {
-        name: "leader",
-        about: "the current leader",
-        nodes_min: 1,
-        victims: Victims::Role(NodeSelector::Leader),
-    },
-    NodeChoice {
-        name: "followers",
-        about: "all nodes except the current leader",
-        nodes_min: 2,
-        victims: Victims::Role(NodeSelector::Followers),
-    },
-    NodeChoice {
-        name: MAJORITY_SIDE,
-        about: "the larger side of a partition, once that side has a leader; use with --overlap",
-        nodes_min: 3,
-        victims: Victims::Role(NodeSelector::MajoritySide),
-    },
-    NodeChoice {
-        name: LAGGING,
-        about: "the nodes that a partition cuts off from the majority; use with --overlap",
-        nodes_min: 3,
-        victims: Victims::State(NodeSelector::Lagging),
-    },
-    NodeChoice {
-        name: "recovered",
-        about: "the node that came back from a fault last",
-        nodes_min: 1,
-        victims: Victims::State(NodeSelector::Recovered),
-    },
-    NodeChoice {
-        name: "spared",
-        about: "the node that the fewest faults have hit",
-        nodes_min: 1,
-        victims: Victims::State(NodeSelector::Spared),
-    },
-    NodeChoice {
-        name: "same",
-        about: "in a schedule, the node at which the event after `when` happened",
-        nodes_min: 1,
-        victims: Victims::State(NodeSelector::Same),
-    },
-    NodeChoice {
-        name: "majority-ring",
-        about: "links chosen so that each node reaches a different majority",
-        nodes_min: 4,
-        victims: Victims::Shape(|nodes, rng| NodeSelector::MajorityRing(shuffled(nodes, rng))),
-    },
-    NodeChoice {
-        name: "bridge",
-        about: "links between two groups of nodes; one bridge node still reaches both groups",
-        nodes_min: 3,
-        victims: Victims::Shape(|nodes, rng| {
-            let mut left = shuffled(nodes, rng);
-            let bridge = left.remove(0);
-            let right = sorted(left.split_off(left.len() / 2));
-            let sides = [sorted(left), right];
-            NodeSelector::Bridge { bridge, sides }
-        }),
-    },
-    NodeChoice {
-        name: "one-way",
-        about: "links from one group of nodes to the rest; the reverse direction is unaffected",
-        nodes_min: 2,
-        victims: Victims::Shape(|nodes, rng| {
-            let mut from = shuffled(nodes, rng);
-            let to = from.split_off(rng.random_range(1..nodes.len()));
-            let (from, to) = (sorted(from), sorted(to));
-            NodeSelector::OneWay { from, to }
-        }),
-    },
+    ONE,
+    MINORITY,
+    HALVES,
+    MAJORITY,
+    ALL,
+    LEADER,
+    FOLLOWERS,
+    MAJORITY_SIDE,
+    LAGGING,
+    RECOVERED,
+    SPARED,
+    SAME,
+    MAJORITY_RING,
+    BRIDGE,
+    ONE_WAY,
 ];
 
-const MAJORITY_SIDE: &str = "majority-side";
-const LAGGING: &str = "lagging";
+pub const ONE: NodeChoice = NodeChoice {
+    name: "one",
+    about: "one random node",
+    nodes_min: 1,
+    victims: Victims::Some(|_| 1),
+};
+
+pub const MINORITY: NodeChoice = NodeChoice {
+    name: "minority",
+    about: "the largest minority of nodes, chosen at random",
+    nodes_min: 3,
+    victims: Victims::Some(Topology::minority),
+};
+
+pub const HALVES: NodeChoice = NodeChoice {
+    name: "halves",
+    about: "half of the nodes, rounded down",
+    nodes_min: 2,
+    victims: Victims::Some(|topology| topology.size() / 2),
+};
+
+pub const MAJORITY: NodeChoice = NodeChoice {
+    name: "majority",
+    about: "the smallest majority of nodes, chosen at random",
+    nodes_min: 2,
+    victims: Victims::Some(Topology::majority),
+};
+
+pub const ALL: NodeChoice = NodeChoice {
+    name: "all",
+    about: "every node",
+    nodes_min: 1,
+    victims: Victims::Some(Topology::size),
+};
+
+pub const LEADER: NodeChoice = NodeChoice {
+    name: "leader",
+    about: "the current leader",
+    nodes_min: 1,
+    victims: Victims::Role(NodeSelector::Leader),
+};
+
+pub const FOLLOWERS: NodeChoice = NodeChoice {
+    name: "followers",
+    about: "all nodes except the current leader",
+    nodes_min: 2,
+    victims: Victims::Role(NodeSelector::Followers),
+};
+
+pub const MAJORITY_SIDE: NodeChoice = NodeChoice {
+    name: "majority-side",
+    about: "the larger side of a partition, once that side has a leader; use with --overlap",
+    nodes_min: 3,
+    victims: Victims::Role(NodeSelector::MajoritySide),
+};
+
+pub const LAGGING: NodeChoice = NodeChoice {
+    name: "lagging",
+    about: "the nodes that a partition cuts off from the majority; use with --overlap",
+    nodes_min: 3,
+    victims: Victims::State(NodeSelector::Lagging),
+};
+
+pub const RECOVERED: NodeChoice = NodeChoice {
+    name: "recovered",
+    about: "the node that came back from a fault last",
+    nodes_min: 1,
+    victims: Victims::State(NodeSelector::Recovered),
+};
+
+pub const SPARED: NodeChoice = NodeChoice {
+    name: "spared",
+    about: "the node that the fewest faults have hit",
+    nodes_min: 1,
+    victims: Victims::State(NodeSelector::Spared),
+};
+
+pub const SAME: NodeChoice = NodeChoice {
+    name: "same",
+    about: "in a schedule, the node at which the event after `when` happened",
+    nodes_min: 1,
+    victims: Victims::State(NodeSelector::Same),
+};
+
+pub const MAJORITY_RING: NodeChoice = NodeChoice {
+    name: "majority-ring",
+    about: "links chosen so that each node reaches a different majority",
+    nodes_min: 4,
+    victims: Victims::Shape(|nodes, rng| NodeSelector::MajorityRing(shuffled(nodes, rng))),
+};
+
+pub const BRIDGE: NodeChoice = NodeChoice {
+    name: "bridge",
+    about: "links between two groups of nodes; one bridge node still reaches both groups",
+    nodes_min: 3,
+    victims: Victims::Shape(|nodes, rng| {
+        let mut left = shuffled(nodes, rng);
+        let bridge = left.remove(0);
+        let right = sorted(left.split_off(left.len() / 2));
+        let sides = [sorted(left), right];
+        NodeSelector::Bridge { bridge, sides }
+    }),
+};
+
+pub const ONE_WAY: NodeChoice = NodeChoice {
+    name: "one-way",
+    about: "links from one group of nodes to the rest; the reverse direction is unaffected",
+    nodes_min: 2,
+    victims: Victims::Shape(|nodes, rng| {
+        let mut from = shuffled(nodes, rng);
+        let to = from.split_off(rng.random_range(1..nodes.len()));
+        let (from, to) = (sorted(from), sorted(to));
+        NodeSelector::OneWay { from, to }
+    }),
+};
 
 pub fn choice_named(name: &str) -> Option<&'static NodeChoice> {
     CHOICES.iter().find(|choice| same(name, choice.name))
@@ -172,7 +199,7 @@ impl NodeChoice {
 
     /// Whether this choice requires an active partition.
     pub fn needs_partition(&self) -> bool {
-        [MAJORITY_SIDE, LAGGING].contains(&self.name)
+        [MAJORITY_SIDE.name, LAGGING.name].contains(&self.name)
     }
 
     /// Chooses nodes or links. Returns `None` if the active faults leave no valid choice.

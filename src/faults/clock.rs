@@ -21,20 +21,22 @@ use crate::text::duration;
 use crate::text::names::counted;
 use crate::topology::node::NodeId;
 
+pub const JUMP: Mode = Mode {
+    name: "jump",
+    about: "the clock jumps forward or back by 1 ms to 1 day",
+    strength: Strength::Drawn {
+        example: "-30s",
+        draw: |rng| Arc::new(ClockFault::Jump(signed(rng, MS, DAY))),
+        parse: |text| Ok(Arc::new(ClockFault::Jump(duration::parse_signed(text)?))),
+    },
+};
+
 pub const FAMILY: Family = Family {
     name: "clock",
     about: "skew wall clocks, then reset them",
     strikes: Scope::Nodes,
     modes: &[
-        Mode {
-            name: "jump",
-            about: "the clock jumps forward or back by 1 ms to 1 day",
-            strength: Strength::Drawn {
-                example: "-30s",
-                draw: |rng| Arc::new(ClockFault::Jump(signed(rng, MS, DAY))),
-                parse: |text| Ok(Arc::new(ClockFault::Jump(duration::parse_signed(text)?))),
-            },
-        },
+        JUMP,
         Mode {
             name: "drift",
             about: "the clock runs fast or slow by a factor of up to 2",

@@ -38,6 +38,12 @@ pub enum Unresolved {
     Invalid(String),
 }
 
+impl From<&'static NodeChoice> for Places {
+    fn from(choice: &'static NodeChoice) -> Places {
+        Places::Choice(choice, None)
+    }
+}
+
 impl Places {
     pub fn parse(text: &str, scope: Scope) -> Places {
         let (word, role) = match text.split_once('@') {
@@ -54,6 +60,11 @@ impl Places {
             node.map_or(name.trim().to_owned(), |node| node.to_string()) + &piece[name.len()..]
         };
         Places::Named(text.split_inclusive(['+', '>', '/']).map(spelled).collect())
+    }
+
+    /// Whether these are the links between two groups, as in `app/db`.
+    pub fn has_two_sides(&self) -> bool {
+        matches!(self, Places::Named(names) if names.contains('/'))
     }
 
     pub fn aim(&self, scope: Scope, topology: &Topology) -> Result<Aim, Unresolved> {

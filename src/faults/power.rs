@@ -13,16 +13,18 @@ use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
 
+pub const CLEAN: Mode = Mode {
+    name: "clean",
+    about: "all unsynced writes are lost",
+    strength: Strength::Only(|| cut(&FAMILY, "clean", None)),
+};
+
 pub const FAMILY: Family = Family {
     name: "power",
     about: "kill nodes and discard their unsynced writes, then restart them",
     strikes: Scope::Nodes,
     modes: &[
-        Mode {
-            name: "clean",
-            about: "all unsynced writes are lost",
-            strength: Strength::Only(|| cut(&FAMILY, "clean", None)),
-        },
+        CLEAN,
         Mode {
             name: "torn",
             about: "unsynced writes partly survive: some sectors, and part of the appended data",

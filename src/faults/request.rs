@@ -62,7 +62,8 @@ impl Request {
         })
     }
 
-    fn of(family: &'static Family) -> Request {
+    /// A request that leaves the mode, the strength and the places open.
+    pub fn of(family: &'static Family) -> Request {
         Request {
             family,
             mode: None,
@@ -70,6 +71,37 @@ impl Request {
             on: None,
             duration: None,
         }
+    }
+
+    /// `mode` must be one of the family's.
+    #[must_use]
+    pub fn in_mode(mut self, mode: &'static Mode) -> Request {
+        debug_assert!(self.family.modes.iter().any(|it| it.name == mode.name));
+        self.mode = Some(mode);
+        self
+    }
+
+    /// Sets the value after `=`, whose syntax depends on the family.
+    pub fn with_strength(mut self, strength: &str) -> Result<Request, String> {
+        self.action = Some(self.read(strength)?);
+        Ok(self)
+    }
+
+    #[must_use]
+    pub fn on(mut self, places: impl Into<Places>) -> Request {
+        self.on = Some(places.into());
+        self
+    }
+
+    /// Whether the request names nothing but its family.
+    pub fn is_open(&self) -> bool {
+        self.mode.is_none() && self.action.is_none() && self.on.is_none()
+    }
+
+    /// The request for any fault of this one's family.
+    #[must_use]
+    pub fn opened(&self) -> Request {
+        Request::of(self.family)
     }
 
     pub fn family(&self) -> &'static str {
@@ -264,7 +296,7 @@ impl Request {
             ..Request::of(family)
         };
         if let Some(strength) = strength {
-            request.action = Some(request.read(strength)?);
+            request = request.with_strength(strength)?;
         }
         for selector in words.chain(on).filter(|selector| !selector.is_empty()) {
             if request.on.is_some() {

@@ -116,6 +116,18 @@ pub struct Fired {
 pub type Armed<'a> = BoxFuture<'a, Fired>;
 
 impl Trigger {
+    /// Fires at once, at the first such event during the load.
+    pub fn new(event: Event, for_ms: u64) -> Trigger {
+        Trigger {
+            event,
+            of: Vec::new(),
+            nth: 1,
+            hold_ms: 0,
+            for_ms,
+            at_start_up: false,
+        }
+    }
+
     /// Fails if the trigger could never fire.
     pub fn check(&self) -> Result<(), String> {
         if self.nth == 0 {

@@ -1,4 +1,4 @@
-//! A schedule of faults written by hand.
+//! A schedule of faults that a user or a campaign has written.
 //!
 //! ```text
 //! partition:halves 5s every 10s; clock:jump=30s on leader at 12s; kill:minority at 20s for 3s
@@ -10,6 +10,7 @@
 
 mod entry;
 
+use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -18,20 +19,38 @@ use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
 use crate::seed::Seed;
 use crate::topology::Topology;
-use entry::Entry;
+pub use entry::Entry;
 
 /// Guards against mistakes such as `every 1ms`.
 const FAULTS_MAX: usize = 10_000;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Script {
-    entries: Vec<Entry>,
+    pub entries: Vec<Entry>,
 }
 
 impl Script {
     pub fn requests(&self) -> Vec<Request> {
         let entries = self.entries.iter();
         entries.map(|entry| entry.request.clone()).collect()
+    }
+
+    /// Speeds up a schedule for a load of `planned_ms`, if the load is in fact shorter.
+    #[must_use]
+    pub fn squeezed(mut self, planned_ms: u64, load_ms: u64) -> Script {
+        let scaled = |ms: u128| (ms * u128::from(load_ms) / u128::from(planned_ms)) as u64;
+        for entry in self.entries.iter_mut().filter(|_| load_ms < planned_ms) {
+            let times = [&mut entry.at, &mut entry.lasts]
+                .into_iter()
+                .chain(&mut entry.every);
+            for time in times.filter(|time| **time != Duration::MAX) {
+                *time = Duration::from_millis(scaled(time.as_millis()));
+            }
+            if let Some(trigger) = &mut entry.when {
+                trigger.for_ms = scaled(trigger.for_ms.into());
+            }
+        }
+        self
     }
 
     /// Expands the schedule into faults, using `seed` to choose nodes. Fails if a fault does not
@@ -99,6 +118,12 @@ impl Entry {
         let times = std::iter::successors(Some(self.at), |at| at.checked_add(every));
         let within = times.take_while(|at| *at < load);
         within.take(FAULTS_MAX + 1).collect()
+    }
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.entries.iter().map(Entry::to_string)).join("; "))
     }
 }
 

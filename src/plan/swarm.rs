@@ -15,7 +15,7 @@ const FAMILIES_MAX: usize = 5;
 pub fn draw(custom: &[Request], excluded: &[&str], seed: Seed) -> Vec<Request> {
     let mut rng = seed.stream("swarm", 0);
     let bearable = FAMILIES.iter().filter(|family| family.bearable);
-    let built_in = bearable.map(|family| family.name.parse().expect("families are requests"));
+    let built_in = bearable.map(|family| Request::of(family));
     let mut able: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
     able.retain(|request| !excluded.contains(&request.family()));
     able.shuffle(&mut rng);

@@ -29,7 +29,7 @@ pub fn page(measurements: &Measurements, cases: &[Case]) -> String {
     let mut systems: BTreeMap<&str, Vec<Test<'_>>> = BTreeMap::new();
     for measured in &measurements.0 {
         if let Some(case) = cases.iter().find(|case| case.name == measured.case) {
-            let system = case.option("target").unwrap_or_default();
+            let system = case.spec.target();
             systems.entry(system).or_default().push((measured, case));
         }
     }

@@ -235,7 +235,7 @@ mod tests {
     fn suggested_gate_case_parses() {
         let case = gate_case(&shrunk()).join("\n");
         let cases = crate::series::gate::file::parse(&case).unwrap().cases;
-        assert_eq!(cases[0].option("plan"), Some("store/run/smallest.json"));
+        assert_eq!(cases[0].spec.file, Some("store/run/smallest.json".into()));
         assert_eq!(
             cases[0].expectation.text(),
             "lost or stale or failed-assertion: a \"b\""

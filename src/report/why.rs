@@ -136,7 +136,9 @@ fn sentence(why: &Why) -> String {
             true => {
                 " The interval is wide, because some branches failed in another way or had no verdict."
             }
-            false => " The search ended early; raise --runs or --within to narrow the interval.",
+            false => {
+                " The search ended early; raise --runs or --time-limit to narrow the interval."
+            }
         };
     }
     text

@@ -2,14 +2,17 @@
 //!
 //! Its runs come from three strategies: [single faults](Matrix), random mixes (`swarm`), and
 //! [crash points](CrashPoints). `space` holds what they can choose from, and `search` divides the
-//! time among them. Every run is an ordinary `faultbench run` with a schedule.
+//! time among them. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
 mod crash_points;
 mod exercised;
 pub(crate) mod findings;
 mod matrix;
+mod planning;
+mod resume;
 mod search;
+mod shrinking;
 mod space;
 mod swarm;
 
@@ -18,17 +21,21 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::campaign_findings::*;
-use crate::series::gate::expect::{Expectation, Minimum};
+use crate::series::Ending;
 use crate::series::gate::file::Case;
-use crate::series::gate::seeds::Seeds;
 use crate::series::record::Record;
+use crate::series::spec::{RunSpec, Schedule};
+use crate::text::names;
 use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use exercised::Exercised;
 pub use findings::{Finding, Findings};
 pub use matrix::Matrix;
+pub use planning::{Selection, usual_jobs};
+pub use resume::Earlier;
 pub use search::Exploration;
+pub use shrinking::{Shrinker, Turn};
 pub use space::Space;
 
 /// Where a combination comes from.
@@ -81,25 +88,12 @@ pub struct Campaign {
     pub skips_single_faults: bool,
 }
 
-fn case(name: String, args: Vec<String>, seeds: &[u64]) -> Case {
-    Case {
-        name,
-        args,
-        seeds: Seeds::These(seeds.to_vec()),
-        expectation: Expectation {
-            anomalies: Vec::new(),
-            symptoms: Vec::new(),
-            shown_min: 0,
-            minimum: Minimum::default(),
-            fixed_in: None,
-        },
-        is_part: false,
-        about: String::new(),
-    }
+fn no_case() -> Case {
+    Case::new(String::new(), RunSpec::default(), &[0])
 }
 
-fn no_case() -> Case {
-    case(String::new(), Vec::new(), &[0])
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Whether the run passed or has a finding.
@@ -108,6 +102,16 @@ pub fn is_decided(run: &Record) -> bool {
 }
 
 impl Combination {
+    fn has_family(&self, family: &str) -> bool {
+        let Some(Schedule::Entries(script)) = &self.case.spec.schedule else {
+            return false;
+        };
+        script
+            .entries
+            .iter()
+            .any(|it| it.request.family() == family)
+    }
+
     /// Whether the search made this combination for one run.
     pub fn is_drawn(&self) -> bool {
         matches!(self.strategy, Strategy::Swarm | Strategy::CrashPoints)
@@ -170,13 +174,30 @@ impl Campaign {
         Vec::from_iter(named.chain(strategies).chain(faults).chain(assertions))
     }
 
+    /// Notes what is missing after the search has ended.
+    pub fn conclude(&mut self, ending: Ending) {
+        if ending == Ending::Interrupted {
+            self.is_interrupted = true;
+            let note = "Stopped: interrupted. Continue with --resume.";
+            self.notes.insert(note.to_owned());
+        }
+        if let Some(untested) = names::joined(&self.untested()) {
+            let advice = match ending {
+                Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
+                _ => "",
+            };
+            self.notes
+                .insert(format!("Not tested: {untested}.{advice}"));
+        }
+    }
+
     /// The runs that served no call even in a second try, although others of their size did.
     fn failed_starts(&self) -> impl Iterator<Item = &Record> {
         let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
         let served = self.counted().filter(move |it| has_served(it));
-        let sizes = BTreeSet::from_iter(served.map(|it| it.case.option("nodes")));
+        let sizes = BTreeSet::from_iter(served.map(|it| it.case.spec.nodes));
         let failed = self.counted().filter(move |it| {
-            it.runs.len() > 1 && !has_served(it) && sizes.contains(&it.case.option("nodes"))
+            it.runs.len() > 1 && !has_served(it) && sizes.contains(&it.case.spec.nodes)
         });
         failed.flat_map(|it| &it.runs)
     }
@@ -214,8 +235,7 @@ mod tests {
 
     /// A campaign in which each of the first combinations has runs with these verdicts.
     fn campaign(exits: &[&[Exit]]) -> Campaign {
-        let target = crate::targets::describe("raft").unwrap();
-        let mut combinations = Matrix::of(&target, &[]).combinations(&[], &[1]);
+        let mut combinations = Space::of_built_in("raft").singles(&[1]);
         for (combination, exits) in combinations.iter_mut().zip(exits) {
             combination.runs = exits.iter().map(|exit| record(*exit, &[])).collect();
         }
@@ -274,7 +294,7 @@ mod tests {
         }
         assert_eq!(campaign.exit(), Unknown);
         // A store may be unable to serve with some number of nodes.
-        campaign.combinations[3].case.args.push("--nodes=1".into());
+        campaign.combinations[3].case.spec.nodes = Some(1);
         assert_eq!(campaign.exit(), Valid);
     }
 

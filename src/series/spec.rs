@@ -1,42 +1,27 @@
 //! What to run, as typed options. A [`RunSpec`] and a seed make a plan.
 
+mod command;
+pub mod options;
+#[cfg(feature = "run")]
+mod planning;
+#[cfg(feature = "run")]
 mod timing;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use faultbench_checkers::check::suite::NAME as ANY_SUITE;
-use faultbench_workloads::workload_named;
-use rand::Rng;
-use rand::seq::IndexedRandom;
-
 use crate::faults::link::conditions::Conditions;
-use crate::faults::request::Request;
-use crate::plan::images::{Ids, PlannedImage};
-use crate::plan::schedule::FaultTiming;
+use crate::plan::images::Ids;
 use crate::plan::script::Script;
-use crate::plan::virtual_time::{DEFAULT_RATE_PER_S, VirtualTime};
-use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, swarm};
-use crate::seed::Seed;
-use crate::targets::{
-    self,
-    description::{ClientKind, Description},
-};
-use crate::text::names::{self, same};
-
-/// The nemesis that requests a random mix of faults.
-const ALL: &str = "all";
-const OP_TIMEOUT: Duration = Duration::from_secs(1);
-/// A health check may start a slow program.
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
-const SUITE_TIMEOUT: Duration = Duration::from_secs(60);
-const CLIENTS_PER_NODE: usize = 2;
-const SUITE_CLIENTS: usize = 4;
-const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
+use crate::plan::virtual_time::VirtualTime;
+pub use command::{Given, OptionError};
+#[cfg(can_run)]
+pub(super) use planning::claimed;
 
 /// The options of `faultbench run`, whose help describes them. Each defaults to what it does there.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct RunSpec {
     pub target: Option<String>,
     pub workload: Option<String>,
@@ -53,8 +38,8 @@ pub struct RunSpec {
     pub model: Option<String>,
     pub consistency: Vec<String>,
     pub nemesis: Vec<String>,
-    pub schedule: Option<String>,
-    pub network: Conditions,
+    pub schedule: Option<Schedule>,
+    pub network: Option<Conditions>,
     pub overlap: bool,
     pub allow_skips: bool,
     pub fault_duration: Option<Duration>,
@@ -70,11 +55,18 @@ pub struct RunSpec {
     pub notices: Option<Duration>,
     /// The fault families to leave out of a random mix.
     pub excluded: Vec<&'static str>,
-    /// The arguments that reports show as the way to repeat the run.
-    pub asked: Vec<String>,
+    /// The options as they were spelled, which reports show as the way to repeat the run.
+    pub asked: Vec<Given>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, PartialEq)]
+pub enum Schedule {
+    /// The user's words. They may name the target's own faults and roles, so they are read with it.
+    Text(String),
+    Entries(Script),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Concurrency {
     Clients(usize),
     PerNode(usize),
@@ -89,265 +81,74 @@ impl Concurrency {
     }
 }
 
-/// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
-type Draw = fn(Setting, &Timing) -> Result<Plan, PlanError>;
+impl fmt::Display for Concurrency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Concurrency::Clients(clients) => write!(f, "{clients}"),
+            Concurrency::PerNode(clients) => write!(f, "{clients}n"),
+        }
+    }
+}
+
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Schedule::Text(text) => text.fmt(f),
+            Schedule::Entries(script) => script.fmt(f),
+        }
+    }
+}
 
 impl RunSpec {
-    pub fn plan(&self, seed: u64) -> Result<Plan, PlanError> {
-        self.drawn(seed, Plan::draw)
-    }
-
-    /// Like [`RunSpec::plan`], but skips generating the operations.
-    pub fn outline(&self, seed: u64) -> Result<Plan, PlanError> {
-        self.drawn(seed, Plan::outline)
-    }
-
-    /// Leaves the faults that the backend cannot inject on this host out of a random mix. The
-    /// process must still have a single thread.
-    #[cfg(can_run)]
-    pub fn fitted(mut self, fabric: Option<&crate::host::fabric::FabricChoice>) -> RunSpec {
-        if self.is_swarm() {
-            let setting = self.setting(0);
-            let backend = setting.as_ref().map(crate::backend::of);
-            self.excluded = backend.map_or(Vec::new(), |backend| backend.left_out_of_mixes(fabric));
-        }
-        self
-    }
-
-    fn target(&self) -> &str {
+    pub fn target(&self) -> &str {
         self.target.as_deref().unwrap_or("raft")
     }
 
-    /// The target, with the suites in its containers. Fetches the images if it must look for those.
-    pub fn description(&self) -> Result<Description, PlanError> {
-        let description = targets::describe(self.target()).map_err(PlanError::Options)?;
-        #[cfg(can_run)]
-        if description.may_have_suites_for(self.workload.as_deref()) && !self.simulated {
-            let setting = self.setting_of(&description, &description.workloads[0], 0)?;
-            let suites = crate::backend::suites::in_containers(&setting);
-            let mut description = description;
-            description.add_suites(suites.map_err(PlanError::Options)?);
-            return Ok(description);
+    /// Takes from `base` whatever these options leave open. The result is [`Self::spelled`].
+    #[must_use]
+    pub fn over(self, base: RunSpec) -> RunSpec {
+        fn or<T>(first: Vec<T>, second: Vec<T>) -> Vec<T> {
+            if first.is_empty() { second } else { first }
         }
-        Ok(description)
-    }
-
-    /// The base setting for this target: one client, no faults, a time limit of `TIME_MS_MAX`.
-    pub fn setting(&self, seed: u64) -> Result<Setting, PlanError> {
-        let description = self.description()?;
-        let suite = description
-            .suites
-            .choose(&mut Seed(seed).stream("template", 0));
-        let suite = suite.map(|suite| suite.name());
-        let workload = match (self.workload.as_deref(), &description.workloads[..], &suite) {
-            (Some(ANY_SUITE), _, Some(suite)) => suite,
-            (Some(named), ..) => named,
-            (None, [only], _) => only,
-            (None, all, Some(suite)) if all.len() == description.suites.len() => suite,
-            (None, ..) => "bank",
-        };
-        self.setting_of(&description, workload, seed)
-    }
-
-    fn setting_of(
-        &self,
-        description: &Description,
-        workload: &str,
-        seed: u64,
-    ) -> Result<Setting, PlanError> {
-        let target = self.target();
-        let recovery_deadline = self.recovery_deadline.or(description.recovery_deadline);
-        let known = || description.workloads.iter().map(String::as_str);
-        let workload = names::find(workload, known()).ok_or_else(|| {
-            let missing = names::missing("workload", workload, known());
-            PlanError::Workload(format!("target {}: {missing}", description.name))
-        })?;
-        let custom = description.workload.get(workload);
-        let suite = description.suites.iter().find(|it| it.name() == workload);
-        let op_timeout = match suite {
-            Some(_) => SUITE_TIMEOUT,
-            None if description.client == ClientKind::Health => HEALTH_TIMEOUT,
-            None => OP_TIMEOUT,
-        };
-        let mut rng = Seed(seed).stream("commands", 0);
-        let pick = |count: usize| rng.random_range(0..count as u64) as usize;
-        Ok(Setting {
-            version: PLAN_VERSION,
-            seed,
-            target: absolute(target)?,
-            bug: self.bug.clone(),
-            options: self.options.clone(),
-            binaries: self.binaries.clone(),
-            upgrades: self.upgrades.clone(),
-            images: PlannedImage::of_archives(&self.images),
-            ids: self.ids,
-            nodes: self.nodes.unwrap_or(description.nodes.default),
-            roles: description.roles(),
-            leaderless: description.is_leaderless(),
-            workload: workload.to_owned(),
-            consistency: description
-                .promised(workload)
-                .map_or_else(|| claimed(workload), <[String]>::to_vec),
-            promised: None,
-            custom_workload: custom.cloned(),
-            suite: suite.map(|suite| suite.clone().for_one_run(pick)),
-            model: custom.and_then(|custom| custom.model.clone()),
-            network: Conditions::default(),
-            nemesis: Vec::new(),
-            mixed: false,
-            simulated: self.simulated,
-            virtual_time: self.virtual_time.clone(),
-            concurrency: 1,
-            rate_per_s: 1,
-            time_limit_ms: TIME_MS_MAX,
-            op_timeout_ms: millis(self.op_timeout.unwrap_or(op_timeout)),
-            recovery_deadline_ms: millis(recovery_deadline.unwrap_or(RECOVERY_DEADLINE)),
+        let seeded = self
+            .virtual_time
+            .clone()
+            .filter(|it| it.kernel_seed.is_some());
+        let merged = RunSpec {
+            target: self.target.or(base.target),
+            workload: self.workload.or(base.workload),
+            ids: self.ids.or(base.ids),
+            bug: self.bug.or(base.bug),
+            nodes: self.nodes.or(base.nodes),
+            op_timeout: self.op_timeout.or(base.op_timeout),
+            recovery_deadline: self.recovery_deadline.or(base.recovery_deadline),
+            model: self.model.or(base.model),
+            schedule: self.schedule.or(base.schedule),
+            network: self.network.or(base.network),
+            fault_duration: self.fault_duration.or(base.fault_duration),
+            fault_gap: self.fault_gap.or(base.fault_gap),
+            time_limit: self.time_limit.or(base.time_limit),
+            concurrency: self.concurrency.or(base.concurrency),
+            rate: self.rate.or(base.rate),
+            file: self.file.or(base.file),
+            notices: self.notices.or(base.notices),
+            options: base.options.into_iter().chain(self.options).collect(),
+            binaries: base.binaries.into_iter().chain(self.binaries).collect(),
+            upgrades: base.upgrades.into_iter().chain(self.upgrades).collect(),
+            images: base.images.into_iter().chain(self.images).collect(),
+            consistency: or(self.consistency, base.consistency),
+            nemesis: or(self.nemesis, base.nemesis),
+            excluded: or(self.excluded, base.excluded),
+            overlap: self.overlap || base.overlap,
+            allow_skips: self.allow_skips || base.allow_skips,
+            simulated: self.simulated || base.simulated,
+            virtual_time: seeded.or(base.virtual_time).or(self.virtual_time),
             asked: Vec::new(),
-            origin: None,
-        })
-    }
-
-    /// Whether `nemesis` includes `all`. With `all`, faults overlap so that more fit in a run.
-    fn is_swarm(&self) -> bool {
-        self.nemesis.iter().any(|entry| same(entry, ALL))
-    }
-
-    /// Parses `nemesis` or `schedule`, which may name the target's own faults.
-    fn faults(
-        &self,
-        target: &Description,
-        seed: Seed,
-    ) -> Result<(Vec<Request>, Option<Script>), String> {
-        let (mut custom, topology) = (target.custom_faults()?, target.topology(0));
-        if let Some(schedule) = &self.schedule {
-            let script = Script::parse_in(schedule, &custom, &topology)
-                .map_err(|problem| format!("--schedule: {problem}"))?;
-            return Ok((script.requests(), Some(script)));
-        }
-        if self.fault_duration.is_some() {
-            custom
-                .iter_mut()
-                .for_each(|request| request.duration = None);
-        }
-        let excluded = if target.has_hosts() { &target.forbidden() } else { &self.excluded };
-        let mut in_all = custom.clone();
-        in_all.retain(|request| {
-            target
-                .fault
-                .get(request.family())
-                .is_some_and(|it| it.in_all)
-        });
-        let mut requests = Vec::new();
-        for entry in &self.nemesis {
-            if same(entry, ALL) {
-                requests.extend(swarm::draw(&in_all, excluded, seed));
-            } else {
-                let request = Request::parse_in(entry, &custom, &topology);
-                requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
-            }
-        }
-        Ok((requests, None))
-    }
-
-    /// The models to check. Rejects a run without any, because such a run would always pass.
-    fn models(&self, base: &Setting, target: &Description) -> Result<Vec<String>, PlanError> {
-        if !self.consistency.is_empty() || self.model.is_some() {
-            return Ok(self.consistency.clone());
-        }
-        if target.promised(&base.workload) == Some(&[]) {
-            return Err(PlanError::Consistency(format!(
-                "target {} promises no consistency model for workload {}; choose a model to \
-                 check, such as `--consistency read-your-writes`",
-                target.name, base.workload
-            )));
-        }
-        Ok(base.consistency.clone())
-    }
-
-    /// Moves a stored plan to the backend that this spec asks for, if any.
-    pub fn moved(&self, mut plan: Plan) -> Plan {
-        let setting = &mut plan.setting;
-        if let Some(asked) = &self.virtual_time {
-            let virtual_time = setting.virtual_time.get_or_insert_default();
-            virtual_time.kernel_seed = asked.kernel_seed.or(virtual_time.kernel_seed);
-            setting.simulated = false;
-            // The original options would not reproduce this plan.
-            setting.asked.clear();
-        }
-        setting.simulated |= self.simulated;
-        plan
-    }
-
-    fn drawn(&self, seed: u64, draw: Draw) -> Result<Plan, PlanError> {
-        if let Some(file) = &self.file {
-            let mut plan = Plan::load(file).map_err(PlanError::Options)?;
-            plan.setting.seed = seed;
-            plan.setting.asked.clear();
-            return Ok(self.moved(plan));
-        }
-        let base = self.setting(seed)?;
-        let target = targets::describe(&base.target).map_err(PlanError::Options)?;
-        let servers = base.topology().servers().count();
-        let mut suitable = base.workload()?.rate_per_s_on(servers);
-        if self.virtual_time.is_some() {
-            suitable = suitable.min(DEFAULT_RATE_PER_S);
-        }
-        let (nemesis, script) = self
-            .faults(&target, Seed(seed))
-            .map_err(PlanError::Nemesis)?;
-        let overlap = self.overlap || self.is_swarm();
-        let mixed = self.is_swarm() && self.nemesis.len() == 1;
-        let in_turn = if overlap { 1 } else { nemesis.len() };
-        let times = self.times(self.notices.or(target.notices), in_turn);
-        let concurrency = self.concurrency.unwrap_or(match base.suite {
-            Some(_) => Concurrency::Clients(SUITE_CLIENTS),
-            None => Concurrency::PerNode(CLIENTS_PER_NODE),
-        });
-        let setting = Setting {
-            consistency: self.models(&base, &target)?,
-            model: self.model.clone().or(base.model.clone()),
-            network: self.network,
-            mixed: mixed || self.allow_skips && !nemesis.is_empty(),
-            nemesis,
-            concurrency: concurrency.clients(servers),
-            rate_per_s: self.rate.unwrap_or(suitable),
-            time_limit_ms: millis(times.load),
-            asked: self.asked.clone(),
-            ..base
         };
-        let rhythm = FaultTiming {
-            fault: times.fault,
-            calm: times.calm,
-            overlap,
-            mixed,
-        };
-        let plan = draw(
-            setting,
-            &script.map_or(Timing::Drawn(rhythm), Timing::Written),
-        )?;
-        targets::build(&plan.setting).map_err(PlanError::Options)?;
-        Ok(plan)
+        merged.spelled()
     }
 }
 
-/// A workload's default consistency models.
-pub(super) fn claimed(workload: &str) -> Vec<String> {
-    let claim = workload_named(workload).map(|kind| (kind.build)().claim());
-    let models = claim.map(|claim| claim.consistency).unwrap_or_default();
-    models.iter().map(ToString::to_string).collect()
-}
-
-/// Makes a target file's path absolute, so that the plan can be run from any directory.
-fn absolute(target: &str) -> Result<String, PlanError> {
-    if targets::is_built_in(target) {
-        return Ok(target.to_owned());
-    }
-    let path =
-        std::path::absolute(target).map_err(|error| PlanError::Options(error.to_string()))?;
-    Ok(path.display().to_string())
-}
-
-/// Returns `u64::MAX` on overflow. Plan validation rejects that value later.
-fn millis(time: Duration) -> u64 {
-    time.as_millis().try_into().unwrap_or(u64::MAX)
-}
+#[cfg(feature = "run")]
+#[cfg(test)]
+mod tests;

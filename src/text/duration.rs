@@ -40,6 +40,15 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration
     parse(&text).map(Some).map_err(D::Error::custom)
 }
 
+/// Formats a duration as one word that [`parse`] reads back exactly: `90s`, `1500ms`.
+pub fn exact(time: Duration) -> String {
+    match (time.subsec_nanos(), u64::try_from(time.as_millis())) {
+        (0, _) => format!("{}s", time.as_secs()),
+        (ns, Ok(ms)) if ns % 1_000_000 == 0 => format!("{ms}ms"),
+        (ns, _) => format!("{}s{ns}ns", time.as_secs()),
+    }
+}
+
 /// Parses an optionally signed duration into nanoseconds. The limit is 292 years.
 pub fn parse_signed(text: &str) -> Result<i64, String> {
     let (sign, size) = match text.strip_prefix('-') {

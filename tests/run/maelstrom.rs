@@ -293,6 +293,9 @@ fn lost_broadcast_is_drawn_and_shrunk() -> Outcome {
     assert!(around.contains("dropped: partition"));
     let again = lab.faultbench(&["replay", "store/latest/smallest.json"]);
     assert_eq!(again.code, Some(1), "{again}");
+    fs::remove_file(lab.latest().join("report.html")).unwrap();
+    let without_page = lab.faultbench(&["shrink"]);
+    assert_eq!(without_page.code, Some(0), "{without_page}");
     Ok(())
 }
 

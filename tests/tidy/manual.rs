@@ -179,8 +179,8 @@ fn bugs() -> String {
     let row = |case: &Case| {
         assert!(!case.about.is_empty(), "{} needs `about`", case.name);
         let cells = [
-            code(case.option("target")),
-            code(case.option("bug")),
+            code(&case.spec.target),
+            code(&case.spec.bug),
             code(&case.expectation.anomalies),
         ];
         cells.join(" | ")
@@ -189,7 +189,7 @@ fn bugs() -> String {
     cases.sort_by_key(|case| {
         TARGETS
             .iter()
-            .position(|kind| case.option("target") == Some(kind.name))
+            .position(|kind| case.spec.target() == kind.name)
     });
     let header = "target | bug | anomalies";
     table(header, cases.iter().map(row))

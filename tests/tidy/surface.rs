@@ -56,7 +56,7 @@ fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
     {
         let name = format!("{above} {}", command.get_name());
         found.insert(format!("command{name}"));
-        for arg in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
+        for arg in command.get_arguments() {
             let Some(long) = arg.get_long() else { continue };
             let longs = arg.get_all_aliases().into_iter().flatten().chain([long]);
             found.extend(longs.map(|long| format!("option{name} --{long}")));

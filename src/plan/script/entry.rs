@@ -1,5 +1,6 @@
-//! Parses one entry of a schedule.
+//! One entry of a schedule, and its text.
 
+use std::fmt;
 use std::iter::Peekable;
 use std::time::Duration;
 use std::vec;
@@ -63,25 +64,104 @@ pub fn split(text: &str, is_separator: fn(char) -> bool) -> Result<Vec<&str>, St
     })
 }
 
-impl Entry {
-    pub fn parse(text: &str, custom: &[Request], topology: &Topology) -> Result<Entry, String> {
-        let words = split(text, |c| c == ',' || c.is_whitespace())?;
-        let mut words = words.into_iter().peekable();
-        let mut request = words.next().unwrap_or_default().to_owned();
-        if words.next_if(|word| same(word, "on")).is_some() {
-            let whom = words
-                .next()
-                .ok_or_else(|| format!("{text:?} needs nodes after `on`"))?;
-            request += &format!(":{whom}");
-        }
-        let mut clauses = Clauses::default();
-        while let Some(word) = words.next() {
-            if !clauses.read(word, &mut words, text, topology)? {
-                return Err(format!(
-                    "{text:?} sets its start, period, duration or event twice"
-                ));
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.request)?;
+        self.when.iter().try_for_each(|it| write!(f, " {it}"))?;
+        let is_in_load = !self.is_at_start_up();
+        let has_window =
+            is_in_load && self.when.is_some() && self.lasts != self.every.unwrap_or(Duration::MAX);
+        let triggered = self
+            .when
+            .as_ref()
+            .map(|it| Duration::from_millis(it.for_ms));
+        let clauses = [
+            ("at", is_in_load.then_some(self.at)),
+            ("every", self.every),
+            ("within", has_window.then_some(self.lasts)),
+            ("for", triggered.or(Some(self.lasts))),
+        ];
+        for (word, time) in clauses {
+            if let Some(time) = time {
+                write!(f, " {word} {}", duration::exact(time))?;
             }
         }
+        Ok(())
+    }
+}
+
+impl Entry {
+    /// One fault of the request's usual duration, as the load starts.
+    pub fn new(request: Request) -> Entry {
+        Entry {
+            lasts: request.duration.unwrap_or(DEFAULT_DURATION),
+            request,
+            at: Duration::ZERO,
+            every: None,
+            when: None,
+        }
+    }
+
+    /// One fault whose trigger stays armed until the load ends, or throughout the start-up.
+    pub fn triggered(request: Request, trigger: Trigger) -> Entry {
+        Entry {
+            lasts: if trigger.at_start_up { Duration::ZERO } else { Duration::MAX },
+            when: Some(trigger),
+            ..Entry::new(request)
+        }
+    }
+
+    #[must_use]
+    pub fn at_ms(mut self, ms: u64) -> Entry {
+        self.at = Duration::from_millis(ms);
+        self
+    }
+
+    #[must_use]
+    pub fn every_ms(mut self, ms: u64) -> Entry {
+        self.every = Some(Duration::from_millis(ms));
+        self
+    }
+
+    /// Sets how long the fault lasts, with or without a trigger.
+    #[must_use]
+    pub fn for_ms(mut self, ms: u64) -> Entry {
+        match &mut self.when {
+            Some(trigger) => trigger.for_ms = ms,
+            None => self.lasts = Duration::from_millis(ms),
+        }
+        self
+    }
+
+    /// Sets how long the trigger is armed.
+    #[must_use]
+    pub fn within_ms(mut self, ms: u64) -> Entry {
+        debug_assert!(self.when.is_some());
+        self.lasts = Duration::from_millis(ms);
+        self
+    }
+
+    pub fn is_at_start_up(&self) -> bool {
+        self.when.as_ref().is_some_and(|it| it.at_start_up)
+    }
+
+    /// Parses an entry whose start and duration the caller is going to set.
+    pub fn parse_untimed(
+        text: &str,
+        custom: &[Request],
+        topology: &Topology,
+    ) -> Result<Entry, String> {
+        let (_, clauses) = Clauses::of(text, topology)?;
+        if clauses.at.or(clauses.lasts).is_some() || clauses.at_start_up {
+            return Err(format!(
+                "{text:?} cannot set its own times; remove `at` and `for`"
+            ));
+        }
+        Entry::parse(text, custom, topology)
+    }
+
+    pub fn parse(text: &str, custom: &[Request], topology: &Topology) -> Result<Entry, String> {
+        let (request, clauses) = Clauses::of(text, topology)?;
         let request = Request::parse_in(&request, custom, topology)?;
         let lasts = clauses
             .lasts
@@ -105,6 +185,28 @@ impl Entry {
 }
 
 impl Clauses {
+    /// Splits an entry into its fault, in `--nemesis` syntax, and the rest.
+    fn of(text: &str, topology: &Topology) -> Result<(String, Clauses), String> {
+        let words = split(text, |c| c == ',' || c.is_whitespace())?;
+        let mut words = words.into_iter().peekable();
+        let mut request = words.next().unwrap_or_default().to_owned();
+        if words.next_if(|word| same(word, "on")).is_some() {
+            let whom = words
+                .next()
+                .ok_or_else(|| format!("{text:?} needs nodes after `on`"))?;
+            request += &format!(":{whom}");
+        }
+        let mut clauses = Clauses::default();
+        while let Some(word) = words.next() {
+            if !clauses.read(word, &mut words, text, topology)? {
+                return Err(format!(
+                    "{text:?} sets its start, period, duration or event twice"
+                ));
+            }
+        }
+        Ok((request, clauses))
+    }
+
     /// Reads the clause that begins with `word`. Returns false if it repeats an earlier one.
     fn read(
         &mut self,

@@ -17,7 +17,9 @@ use serde::Serialize;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space, weight};
 use super::{Combination, is_decided};
+use crate::faults::request::Request;
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, START_UP, Side};
+use crate::faults::{KILL, POWER, POWER_CLEAN};
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::Record;
 use crate::verdict::results::Results;
@@ -417,7 +419,12 @@ fn sizes(space: &Space) -> Vec<usize> {
 fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
     let mut all = Vec::from_iter(space.matrix.workloads.iter().map(String::as_str));
     if space.target.maintenance.contains_key(during) {
-        all.retain(|workload| space.maintenance(workload).contains(&during));
+        all.retain(|workload| {
+            space
+                .maintenance(workload)
+                .iter()
+                .any(|it| it.family() == during)
+        });
     }
     if all
         .iter()
@@ -439,13 +446,11 @@ fn load(space: &Space, during: &str, rng: &mut ChaCha8Rng) -> Load {
 }
 
 /// A promise such as `power:minority` says nothing about a node that is alone.
-fn power_cuts(space: &Space, alone: bool) -> Vec<&'static str> {
+fn power_cuts(space: &Space, alone: bool) -> Vec<Request> {
     let all = space.survived().into_iter();
-    let all = all.filter(|request| !alone || request.to_string() == request.family());
-    let families = all.map(|request| request.family());
-    families
-        .filter(|family| family.ends_with("power"))
-        .collect()
+    let all = all.filter(|request| !alone || request.is_open());
+    let cuts = all.filter(|request| request.family().ends_with("power"));
+    cuts.map(|request| request.opened()).collect()
 }
 
 fn crash(point: &CrashPoint, space: &Space, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
@@ -457,12 +462,12 @@ fn crash(point: &CrashPoint, space: &Space, rate: u32, rng: &mut ChaCha8Rng) -> 
     let count = nearest.map_or(1, scaled).max(1);
     let fault = power_cuts(space, point.alone)
         .choose(rng)
-        .copied()
+        .cloned()
         .filter(|_| point.power);
     Crash {
         fault: match fault {
-            Some("power") if point.is_new() => "power:clean",
-            other => other.unwrap_or("kill"),
+            Some(cut) if cut.is_of(&POWER) && point.is_new() => cut.in_mode(&POWER_CLEAN),
+            other => other.unwrap_or(Request::of(&KILL)),
         },
         event: point.event.clone(),
         nth: match point.is_new() {

@@ -119,13 +119,12 @@ pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::series::campaign::Matrix;
+    use crate::series::campaign::Space;
     use crate::series::record::tests::record;
     use crate::verdict::{Cause, Exit};
 
     fn grouped(runs: Vec<Record>) -> Vec<(String, usize)> {
-        let raft = crate::targets::describe("raft").unwrap();
-        let combinations = Matrix::of(&raft, &[]).combinations(&[], &[1]);
+        let combinations = Space::of_built_in("raft").singles(&[1]);
         let mut findings = Findings::default();
         for (seed, run) in (0..).zip(runs) {
             findings.add(&combinations[0], (&Record { seed, ..run }, None), 0.0);

@@ -2,12 +2,14 @@
 //! combinations that most often reveal a bug.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::fmt;
 
-use faultbench_workloads::{suite, workload_named};
-
-use super::{Combination, Strategy, case};
-use crate::plan::HEALTH;
+use super::Strategy;
+use crate::faults::choice::{ALL, LEADER, ONE};
+use crate::faults::places::Places;
+use crate::faults::request::Request;
+use crate::faults::{DELAY, KILL, PARTITION, PAUSE};
+use crate::plan::script::Entry;
 use crate::targets::description::{Choices, Description};
 use crate::topology::{Role, Topology};
 
@@ -22,31 +24,62 @@ pub(super) const FIRST_WORKLOADS: [&str; 7] = [
     "bank",
 ];
 
-/// The request rate. It is low enough that a cluster and its client programs can share a few cores.
-const RATE_PER_S: u32 = 40;
-/// Each health check may start a program.
-pub(super) const HEALTH_RATE_PER_S: u32 = 8;
-
 /// The delay on the links between two roles.
 const SLOW_LINK: &str = "150ms";
 
 /// The controls come after the combinations of this rank.
 const CONTROL_RANK: usize = 2;
 
+/// A value that the campaign has chosen for a target option.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OptionValue {
+    pub name: String,
+    pub value: String,
+}
+
+impl OptionValue {
+    pub fn new(name: &str, value: &str) -> OptionValue {
+        OptionValue {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for OptionValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.value)
+    }
+}
+
+#[derive(Clone)]
+pub struct SingleFault {
+    /// What the user or the target file calls it.
+    pub name: String,
+    /// Lacks its times.
+    pub entry: Entry,
+}
+
+/// One cell of the matrix.
+pub(super) struct Cell<'a> {
+    pub strategy: Strategy,
+    pub setting: Option<OptionValue>,
+    pub workload: &'a str,
+    pub fault: &'a SingleFault,
+}
+
 /// The combinations to test. Each list starts with its most promising entry.
 pub struct Matrix {
-    /// Each entry overrides one target option, as `NAME=VALUE`. `None` keeps the defaults.
-    pub settings: Vec<Option<String>>,
+    /// Each entry overrides one target option. `None` keeps the defaults.
+    pub settings: Vec<Option<OptionValue>>,
     pub workloads: Vec<String>,
     /// Each runs once, as a control.
     pub weak_workloads: Vec<String>,
-    pub faults: Vec<String>,
-    pub rate_per_s: Option<u32>,
+    pub faults: Vec<SingleFault>,
     /// The fault for weak settings. By default, the first of `faults`.
-    pub control_fault: Option<String>,
+    pub control_fault: Option<SingleFault>,
     /// The options that the user has left open.
     pub(super) options: BTreeMap<String, Choices>,
-    notices: Duration,
     has_roles: bool,
 }
 
@@ -58,7 +91,7 @@ impl Matrix {
         let mut settings = vec![None];
         for (name, option) in &options {
             let others = option.safe().into_iter().skip(1);
-            settings.extend(others.map(|choice| Some(format!("{name}={choice}"))));
+            settings.extend(others.map(|choice| Some(OptionValue::new(name, choice))));
         }
         let mut workloads = target.workloads.clone();
         workloads.retain(|name| !target.weak_workloads.contains(name));
@@ -68,63 +101,43 @@ impl Matrix {
                 .position(|first| first == name)
                 .unwrap_or(usize::MAX)
         });
-        let victim = if target.is_leaderless() { "one" } else { "leader" };
-        let mut faults = ["partition", "pause", "kill"]
-            .map(|family| format!("{family}:{victim}"))
-            .to_vec();
-        if !target.role.is_empty() {
-            faults = at_roles(&target.topology(0));
-        }
-        faults.push("kill:all".to_owned());
-        faults.extend(target.fault.keys().cloned());
         Matrix {
             settings,
             workloads,
             weak_workloads: target.weak_workloads.clone(),
-            faults,
-            rate_per_s: None,
+            faults: single_faults(target),
             control_fault: None,
             options,
             has_roles: !target.role.is_empty(),
-            notices: target.notices.unwrap_or_default(),
         }
     }
 
-    /// The `--with` arguments for the `chosen` settings. Any other option with a weak default gets
+    /// The target options for the `chosen` settings. Any other option with a weak default gets
     /// its first safe value.
-    pub(super) fn with(&self, workload: &str, chosen: &[String]) -> Vec<String> {
-        let is_chosen = |name: &str| chosen.iter().any(|it| option_of(it) == name);
+    pub(super) fn with(&self, workload: &str, chosen: &[OptionValue]) -> BTreeMap<String, String> {
+        let is_chosen = |name: &str| chosen.iter().any(|it| it.name == name);
         let open = self.options.iter();
         let open = open.filter(|(name, option)| option.affects(workload) && !is_chosen(name));
         let safer = open.filter_map(|(name, option)| {
             let first = option.safe().into_iter().next();
             first
                 .filter(|it| **it != option.default)
-                .map(|it| format!("{name}={it}"))
+                .map(|it| OptionValue::new(name, it))
         });
         let all = chosen.iter().cloned().chain(safer);
-        all.map(|setting| format!("--with={setting}")).collect()
+        all.map(|it| (it.name, it.value)).collect()
     }
 
-    /// All combinations, most promising first. `common` holds the arguments that all runs share.
-    pub fn combinations(&self, common: &[String], seeds: &[u64]) -> Vec<Combination> {
-        let combination = |strategy, setting: &Option<String>, workload: &str, fault: &str| {
-            let with = self.with(workload, setting.as_slice());
-            let args = [common, &with, &self.args(workload, fault)].concat();
-            let label = setting.as_deref().unwrap_or("defaults");
-            let seeds = if strategy == Strategy::Control { &seeds[..1] } else { seeds };
-            Combination {
-                strategy,
-                setting: setting.clone(),
-                workload: workload.to_owned(),
-                fault: fault.to_owned(),
-                during: None,
-                case: case(format!("{label}, {workload}, {fault}"), args, seeds),
-                runs: Vec::new(),
-            }
+    /// All cells, most promising first.
+    pub(super) fn cells(&self) -> Vec<Cell<'_>> {
+        let cell = |strategy, setting, workload, fault| Cell {
+            strategy,
+            setting,
+            workload,
+            fault,
         };
-        let affects = |setting: &str, workload: &str| {
-            let option = self.options.get(option_of(setting));
+        let affects = |setting: &OptionValue, workload: &str| {
+            let option = self.options.get(&setting.name);
             option.is_none_or(|option| option.affects(workload))
         };
         let mut ranked = Vec::new();
@@ -135,7 +148,7 @@ impl Matrix {
                     if setting.iter().all(|setting| affects(setting, workload)) {
                         ranked.push((
                             rank,
-                            combination(Strategy::Single, setting, workload, fault),
+                            cell(Strategy::Single, setting.clone(), workload.as_str(), fault),
                         ));
                     }
                 }
@@ -147,23 +160,22 @@ impl Matrix {
                 option
                     .weak
                     .iter()
-                    .map(move |it| (Some(format!("{name}={it}")), workload)),
+                    .map(move |it| (Some(OptionValue::new(name, it)), workload)),
             )
         });
         let weak = weak_settings
             .flatten()
             .chain(self.weak_workloads.iter().map(|it| (None, it)));
         if let Some(fault) = self.control_fault.as_ref().or(self.faults.first()) {
-            let control = |(setting, workload): (_, &String)| {
-                combination(Strategy::Control, &setting, workload, fault)
-            };
-            ranked.extend((CONTROL_RANK..).zip(weak.map(control)));
+            for (rank, (setting, workload)) in (CONTROL_RANK..).zip(weak) {
+                ranked.push((
+                    rank,
+                    cell(Strategy::Control, setting, workload.as_str(), fault),
+                ));
+            }
         }
         ranked.sort_by_key(|(rank, _)| *rank);
-        ranked
-            .into_iter()
-            .map(|(_, combination)| combination)
-            .collect()
+        ranked.into_iter().map(|(_, cell)| cell).collect()
     }
 
     /// Lower ranks run first. New workloads and settings come sooner than new faults. With roles it
@@ -174,61 +186,62 @@ impl Matrix {
             false => 2 * fault + workload + usize::from(has_setting),
         }
     }
+}
 
-    /// Each run has one fault, which lasts long enough for the target to detect it. The load
-    /// continues afterwards, because many bugs appear when a node rejoins.
-    fn args(&self, workload: &str, fault: &str) -> [String; 4] {
-        let notices_s = self.notices.as_millis().div_ceil(1000);
-        let (before_s, after_s) = (2, notices_s.clamp(2, 12));
-        let fault_s = notices_s + notices_s.clamp(3, 6);
-        let own = match workload {
-            HEALTH => HEALTH_RATE_PER_S,
-            _ if suite::is_suite(workload) => suite::RATE_PER_S,
-            _ => RATE_PER_S,
-        };
-        let usual = workload_named(workload).map_or(own, |kind| (kind.build)().rate_per_s());
-        [
-            format!("--workload={workload}"),
-            format!("--schedule={fault} at {before_s}s for {fault_s}s"),
-            format!("--time-limit={}s", before_s + fault_s + after_s),
-            format!(
-                "--rate={}",
-                self.rate_per_s.unwrap_or(usual.min(RATE_PER_S))
-            ),
-        ]
-    }
+fn single_faults(target: &Description) -> Vec<SingleFault> {
+    let victim = if target.is_leaderless() { &ONE } else { &LEADER };
+    let mut usual = match target.role.is_empty() {
+        true => [&PARTITION, &PAUSE, &KILL]
+            .map(|it| Request::of(it).on(victim))
+            .into(),
+        false => at_roles(&target.topology(0)),
+    };
+    usual.push(Request::of(&KILL).on(&ALL));
+    let fault = |name, request| SingleFault {
+        name,
+        entry: Entry::new(request),
+    };
+    let usual = usual.into_iter().map(|it| fault(it.to_string(), it));
+    let own = own_faults(target).filter(|it| target.fault.contains_key(it.family()));
+    usual
+        .chain(own.map(|it| fault(it.family().to_owned(), it)))
+        .collect()
+}
+
+/// The faults and the maintenance of the target file. If one is invalid, so is every plan.
+pub(super) fn own_faults(target: &Description) -> impl Iterator<Item = Request> {
+    target.custom_faults().into_iter().flatten()
 }
 
 /// The single faults of a target with roles: on the links between them, and on each of them.
-fn at_roles(topology: &Topology) -> Vec<String> {
+fn at_roles(topology: &Topology) -> Vec<Request> {
     let roles = topology.roles().iter().filter(|role| role.is_exposed());
     let victim = |role: &Role| {
-        format!(
-            "{}@{}",
-            if role.has_leader { "leader" } else { "one" },
-            role.name
-        )
+        let choice = if role.has_leader { &LEADER } else { &ONE };
+        Places::Choice(choice, Some(role.name.clone()))
     };
     let victims = Vec::from_iter(roles.map(victim));
-    let borders = topology.borders();
-    let between = borders.iter().filter(|border| border.contains('/'));
-    let mut faults = Vec::from_iter(borders.iter().map(|it| format!("partition:{it}")));
+    let borders = topology.borders().into_iter().map(Places::Named);
+    let mut faults = Vec::from_iter(borders.clone().map(|it| Request::of(&PARTITION).on(it)));
     // An answer that comes late makes the caller try again.
-    faults.extend(between.map(|it| format!("delay={SLOW_LINK}:{it}")));
-    for family in ["partition", "kill", "pause"] {
-        faults.extend(victims.iter().map(|it| format!("{family}:{it}")));
+    let delay = Request::of(&DELAY)
+        .with_strength(SLOW_LINK)
+        .expect("it is a valid delay");
+    faults.extend(
+        borders
+            .filter(Places::has_two_sides)
+            .map(|it| delay.clone().on(it)),
+    );
+    for family in [&PARTITION, &KILL, &PAUSE] {
+        faults.extend(victims.iter().map(|it| Request::of(family).on(it.clone())));
     }
     faults
-}
-
-/// The `NAME` of `NAME=VALUE`.
-fn option_of(setting: &str) -> &str {
-    setting.split('=').next().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::series::campaign::Space;
 
     #[test]
     fn each_role_and_each_link_between_roles_gets_faults() {
@@ -240,7 +253,7 @@ mod tests {
             "pause:one@volume",
             "kill:one@filer",
         ] {
-            assert!(faults.iter().any(|it| it == fault), "{fault}: {faults:?}");
+            assert!(faults.iter().any(|it| it.name == fault), "{fault}");
         }
     }
 
@@ -248,14 +261,13 @@ mod tests {
     fn all_custom_faults_are_included() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
         let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &[]).faults;
-        assert!(faults.contains(&"stray-write".to_owned()), "{faults:?}");
+        assert!(faults.iter().any(|it| it.name == "stray-write"));
     }
 
     #[test]
     fn weak_settings_run_only_as_controls() {
-        let etcd = crate::targets::describe("etcd").unwrap();
-        let (controls, others): (Vec<_>, Vec<_>) = Matrix::of(&etcd, &[])
-            .combinations(&[], &[1, 2])
+        let (controls, others): (Vec<_>, Vec<_>) = Space::of_built_in("etcd")
+            .singles(&[1, 2])
             .into_iter()
             .partition(|it| it.strategy == Strategy::Control);
         let controls = controls
@@ -266,8 +278,13 @@ mod tests {
             "reads=serializable, set, partition:leader: 1"
         ]));
         for it in others {
-            let expected = (it.workload == "lock").then_some("fencing=on");
-            assert_eq!(it.case.option("with"), expected, "{}", it.case.name);
+            let expected = (it.workload == "lock").then(|| ("fencing".into(), "on".into()));
+            assert_eq!(
+                it.case.spec.options,
+                BTreeMap::from_iter(expected),
+                "{}",
+                it.case.name
+            );
         }
     }
 }

@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use rand::Rng;
 
 use super::crash_points::Rounds;
-use super::space::{Draft, Space, weight};
+use super::space::{Draft, REPEAT_FACTOR, Space, weight};
 use super::swarm::{Avoided, Swarm};
-use super::{Campaign, Combination, Strategy, is_decided};
+use super::{Campaign, Earlier, Strategy, is_decided};
 use crate::backend::RunError;
 use crate::host::machine::Headroom;
 use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
 use crate::seed::Seed;
-use crate::series::journal::{Records, RunId};
+use crate::series::gate::file::Case;
 use crate::series::record::Record;
 use crate::series::spec::RunSpec;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
@@ -45,9 +45,6 @@ const FAILED_STARTS_MAX: usize = 3;
 /// A campaign stops after this many harness failures in a row, as when the disk is full.
 const BROKEN_RUNS_MAX: usize = 10;
 
-/// A run without a verdict is repeated once, with this much more load or time to start.
-const REPEAT_FACTOR: u32 = 4;
-
 /// Runs a campaign while time remains.
 pub struct Exploration<'a> {
     pub campaign: &'a mut Campaign,
@@ -59,10 +56,8 @@ pub struct Exploration<'a> {
     pub passes: Option<usize>,
     /// Whether to stop at the first finding.
     pub until_fails: bool,
-    /// Parses the arguments of `faultbench run`.
-    pub spec: &'a dyn Fn(&[String]) -> Result<RunSpec, String>,
     /// Called after each run.
-    pub watch: &'a mut dyn FnMut(&Campaign, &Record) -> Result<(), String>,
+    pub watch: &'a mut dyn FnMut(&Campaign, &Record) -> Result<(), RunError>,
     /// If set, a run joins those in progress only while the machine has room for it.
     pub headroom: Option<Headroom>,
     pub started: Instant,
@@ -75,7 +70,8 @@ pub struct Exploration<'a> {
 struct Attempt {
     /// The position of its combination.
     at: usize,
-    id: RunId,
+    case: Case,
+    seed: u64,
     is_repeat: bool,
     is_exclusive: bool,
     rounds: Option<Rounds>,
@@ -100,14 +96,8 @@ struct Search<'a> {
 }
 
 impl<'a> Exploration<'a> {
-    /// Continues after the `earlier` single faults in which the target served, and after the
-    /// `drawn` combinations of an earlier campaign.
-    pub fn carry_out(
-        self,
-        series: &mut Series,
-        earlier: &Records,
-        drawn: Vec<Combination>,
-    ) -> Result<Ending, RunError> {
+    /// Continues after the `earlier` runs that had the same options.
+    pub fn carry_out(self, series: &mut Series, earlier: Earlier) -> Result<Ending, RunError> {
         let (seeds, count) = (self.seeds, self.campaign.combinations.len());
         let singles = seeds
             .iter()
@@ -123,7 +113,7 @@ impl<'a> Exploration<'a> {
             failed_starts: BTreeMap::new(),
             broken_in_a_row: 0,
         };
-        search.resume(earlier, drawn);
+        search.resume(earlier);
         let ending = series.run(&mut search);
         let combinations = &mut search.of.campaign.combinations;
         combinations.retain(|it| !it.is_drawn() || !it.runs.is_empty());
@@ -132,36 +122,9 @@ impl<'a> Exploration<'a> {
 }
 
 impl Search<'_> {
-    fn resume(&mut self, earlier: &Records, drawn: Vec<Combination>) {
+    fn resume(&mut self, earlier: Earlier) {
         let space = self.of.space;
-        let is_usable = |run: &Record| {
-            let has_served = run.ok_ops > 0 || run.is_finding();
-            run.harness.is_empty() && has_served && run.args.starts_with(&space.common)
-        };
-        let combinations = &mut self.of.campaign.combinations;
-        let mut runs = Vec::new();
-        for (at, single) in combinations.iter().enumerate() {
-            runs.extend(
-                earlier
-                    .of(&single.case)
-                    .into_iter()
-                    .map(|run| (at, run.clone())),
-            );
-        }
-        for mut combination in drawn {
-            let is_wanted = self.of.strategies.contains(&combination.strategy)
-                && space.matrix.workloads.contains(&combination.workload);
-            if combination.is_drawn() && is_wanted && combination.runs.iter().any(is_usable) {
-                runs.extend(
-                    combination
-                        .runs
-                        .drain(..)
-                        .map(|run| (combinations.len(), run)),
-                );
-                combinations.push(combination);
-            }
-        }
-        for (at, run) in runs.into_iter().filter(|(_, run)| is_usable(run)) {
+        for (at, run) in earlier.adopt(self.of.campaign, space, self.of.strategies) {
             let dir = run.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
             let results = dir
                 .as_ref()
@@ -277,7 +240,8 @@ impl Search<'_> {
     fn attempt(&self, at: usize, seed: u64, rounds: Option<Rounds>) -> Attempt {
         Attempt {
             at,
-            id: self.of.campaign.combinations[at].case.run_id(seed),
+            case: self.of.campaign.combinations[at].case.clone(),
+            seed,
             is_repeat: false,
             is_exclusive: false,
             part_of: None,
@@ -291,41 +255,25 @@ impl Search<'_> {
             return;
         };
         let is_late = results.is_some_and(|it| it.times_ms.ready.is_none()) && !run.is_finding();
-        let (flag, value) = match (run.exit(), run.cause) {
-            (Exit::Liveness | Exit::Unknown, _) if is_late => {
-                let deadline = setting.recovery_deadline_ms * u64::from(REPEAT_FACTOR);
-                ("--recovery-deadline", format!("{deadline}ms"))
+        let mut spec = self.of.campaign.combinations[at].case.spec.clone();
+        // What the user has chosen stays as it is.
+        let given = &self.of.space.given;
+        match (run.exit(), run.cause) {
+            (Exit::Liveness | Exit::Unknown, _) if is_late && given.recovery_deadline.is_none() => {
+                spec.recovery_deadline = Some(setting.recovery_deadline() * REPEAT_FACTOR);
             }
             (
                 Exit::Coverage,
                 Some(Cause::TooFewReads | Cause::FunctionNeverSucceeded | Cause::OneSideNotCalled),
-            ) => (
-                "--rate",
-                setting.rate_per_s.saturating_mul(REPEAT_FACTOR).to_string(),
-            ),
+            ) if given.rate.is_none() => {
+                spec.rate = Some(setting.rate_per_s.saturating_mul(REPEAT_FACTOR));
+            }
             _ => return,
-        };
-        // What the user has chosen stays as it is.
-        let space = self.of.space;
-        if space.is_given(flag) || flag == "--rate" && space.matrix.rate_per_s.is_some() {
-            return;
         }
-        let mut args = run.args.clone();
-        args.retain(|arg| arg.split('=').next() != Some(flag));
-        args.push(format!("{flag}={value}"));
-        let (case, seed) = (run.case.clone(), run.seed);
         self.due.push_back(Attempt {
-            at,
-            id: RunId {
-                case,
-                args,
-                plan: None,
-                seed,
-            },
+            case: Case::new(run.case.clone(), spec, &[run.seed]),
             is_repeat: true,
-            is_exclusive: false,
-            part_of: None,
-            rounds: None,
+            ..self.attempt(at, run.seed, None)
         });
     }
 
@@ -404,32 +352,25 @@ impl Source for Search<'_> {
             .and_then(|at| self.due.remove(at))
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
-        let spec = (self.of.spec)(&attempt.id.args);
-        let cost = spec.as_ref().map_or(0.0, cost);
         let strategy = match self.of.campaign.combinations[attempt.at].strategy {
             Strategy::Control => Strategy::Single,
             other => other,
         };
         let factor = match strategy {
             Strategy::CrashPoints => self.of.campaign.crash_points.staleness(),
-            Strategy::Single
-                if attempt.at < FIRST_SINGLES && attempt.id.seed == self.of.seeds[0] =>
-            {
+            Strategy::Single if attempt.at < FIRST_SINGLES && attempt.seed == self.of.seeds[0] => {
                 0.0
             }
             _ => 1.0,
         };
-        *self.spent.entry(strategy).or_default() += cost * factor;
-        let job = Job::drawn(attempt.id.clone(), move |seed| {
-            Ok(spec.map_err(RunError::Refused)?.plan(seed)?)
-        });
+        *self.spent.entry(strategy).or_default() += cost(&attempt.case.spec) * factor;
+        let job = attempt.case.job(attempt.seed);
         self.running.push(attempt);
         Some(job)
     }
 
     fn take(&mut self, ran: Ran) -> Next {
-        let is_its =
-            |it: &Attempt| (&it.id.case, it.id.seed) == (&ran.record.case, ran.record.seed);
+        let is_its = |it: &Attempt| (&it.case.name, it.seed) == (&ran.record.case, ran.record.seed);
         let at = self.running.iter().position(is_its);
         let attempt = self.running.remove(at.expect("each run was started"));
         if ran.is_interrupted() {
@@ -454,7 +395,7 @@ impl Source for Search<'_> {
             self.separate(attempt.at, &rounds, results);
         }
         let campaign = &mut *self.of.campaign;
-        (self.of.watch)(campaign, &run).map_err(RunError::Harness)?;
+        (self.of.watch)(campaign, &run)?;
         if self.of.until_fails && !campaign.findings.0.is_empty() {
             return Ok(ControlFlow::Break(()));
         }

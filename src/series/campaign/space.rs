@@ -1,19 +1,24 @@
-//! What the drawn runs of a campaign can vary, and how a choice becomes the arguments of a run.
+//! What the runs of a campaign can vary, and how a choice becomes a [`RunSpec`].
 
 use std::time::Duration;
 
-use faultbench_workloads::suite::is_suite;
+use faultbench_workloads::{Pace, Paces};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::matrix::HEALTH_RATE_PER_S;
-use super::{Combination, Matrix, Strategy, case};
+use super::matrix::{Cell, OptionValue, own_faults};
+use super::{Combination, Matrix, Strategy};
 use crate::faults::FAMILIES;
 use crate::faults::choice::choice_named;
+use crate::faults::link::conditions::Conditions;
+use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::trigger::START_UP;
-use crate::series::spec::RunSpec;
+use crate::plan::TIME_MS_MAX;
+use crate::plan::script::Script;
+use crate::plan::virtual_time::VirtualTime;
+use crate::series::gate::file::Case;
+use crate::series::spec::{Concurrency, RunSpec, Schedule};
 use crate::targets::description::{Choices, ClientKind, Description};
 use crate::text::names::same;
 use crate::topology::node::NodeId;
@@ -29,12 +34,17 @@ const VIRTUAL_RATE_PER_S_MAX: u32 = 200;
 
 const USUAL_RATE_PER_S: u32 = 60;
 
+/// The rate under a single fault. A cluster and its client programs can then share a few cores.
+const SINGLE_RATE_PER_S: u32 = 40;
+
+/// A run without a verdict is repeated once, with this much more load or time to start.
+pub const REPEAT_FACTOR: u32 = 4;
+
 pub struct Space {
     pub target: Description,
     /// Has the options that may vary, and the workloads that can run.
     pub matrix: Matrix,
-    /// The arguments of every run, and what they mean.
-    pub common: Vec<String>,
+    /// The options of every run. They override a strategy's choices.
     pub given: RunSpec,
     /// The fault families that cannot be injected here.
     pub excluded: Vec<&'static str>,
@@ -56,14 +66,13 @@ pub enum Load {
 #[derive(Debug, Clone)]
 pub struct Draft {
     pub strategy: Strategy,
-    /// Each as `NAME=VALUE`.
-    pub settings: Vec<String>,
+    pub settings: Vec<OptionValue>,
     pub workload: String,
     pub nodes: usize,
     pub load: Load,
-    pub network: Option<&'static str>,
-    /// The entries of `--schedule`, and a short name for them.
-    pub schedule: Vec<String>,
+    pub network: Option<Conditions>,
+    pub schedule: Script,
+    /// A short name for the schedule.
     pub fault: String,
     pub during: Option<String>,
     pub length_ms: u64,
@@ -79,9 +88,20 @@ pub fn weight(rate_per_s: u32) -> f64 {
 }
 
 impl Space {
-    pub fn is_given(&self, flag: &str) -> bool {
-        let mut given = self.given.asked.iter();
-        given.any(|arg| arg.split('=').next() == Some(flag))
+    pub fn new(target: Description, given: RunSpec) -> Space {
+        let fixed = Vec::from_iter(given.options.keys().map(String::as_str));
+        Space {
+            matrix: Matrix::of(&target, &fixed),
+            target,
+            given,
+            excluded: Vec::new(),
+        }
+    }
+
+    /// The length of a run's load: the user's, or else the one that a strategy wants.
+    pub fn length_ms(&self, wanted_ms: u64) -> u64 {
+        let given_ms = |limit: Duration| limit.as_millis().min(TIME_MS_MAX.into()) as u64;
+        self.given.time_limit.map_or(wanted_ms, given_ms)
     }
 
     pub fn allows(&self, family: &str) -> bool {
@@ -90,11 +110,11 @@ impl Space {
     }
 
     /// How a schedule names the node: by its number if its name is also a mode or a selector.
-    pub fn place(&self, node: NodeId) -> String {
+    pub fn place(&self, node: NodeId) -> Places {
         let name = self.target.name_of(node);
         let mut modes = FAMILIES.iter().flat_map(|family| family.modes);
         let is_taken = choice_named(&name).is_some() || modes.any(|mode| same(&name, mode.name));
-        if is_taken { node.to_string() } else { name }
+        Places::Named(if is_taken { node.to_string() } else { name })
     }
 
     /// The data-losing faults that the target promises to survive, if they can be injected.
@@ -104,13 +124,18 @@ impl Space {
         all
     }
 
-    /// The names of the maintenance for a workload.
-    pub fn maintenance(&self, workload: &str) -> Vec<&str> {
-        let all = self.target.maintenance.iter().filter(|(name, work)| {
-            let suits = work.workloads.is_empty() || work.workloads.iter().any(|it| it == workload);
-            suits && self.allows(name)
-        });
-        all.map(|(name, _)| name.as_str()).collect()
+    /// The maintenance for a workload.
+    pub fn maintenance(&self, workload: &str) -> Vec<Request> {
+        let suits = |request: &Request| {
+            let workloads = &self.target.maintenance[request.family()].workloads;
+            workloads.is_empty() || workloads.iter().any(|it| it == workload)
+        };
+        self.all_maintenance().filter(suits).collect()
+    }
+
+    pub fn all_maintenance(&self) -> impl Iterator<Item = Request> {
+        let is_allowed = |name| self.target.maintenance.contains_key(name) && self.allows(name);
+        own_faults(&self.target).filter(move |it| is_allowed(it.family()))
     }
 
     /// The cluster sizes, the usual one first.
@@ -127,7 +152,12 @@ impl Space {
     }
 
     /// A stress value for each option that has some, with this probability.
-    pub fn stress(&self, workload: &str, probability: f64, rng: &mut ChaCha8Rng) -> Vec<String> {
+    pub fn stress(
+        &self,
+        workload: &str,
+        probability: f64,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<OptionValue> {
         let options = self
             .matrix
             .options
@@ -139,93 +169,166 @@ impl Space {
             let value =
                 if is_strongest { option.stress.first() } else { option.stress.choose(rng) }?;
             rng.random_bool(probability)
-                .then(|| format!("{name}={value}"))
+                .then(|| OptionValue::new(name, value))
         });
         stressed.collect()
     }
 
     /// The first stress value of each option that has some.
-    pub fn full_stress(&self, workload: &str) -> Vec<String> {
+    pub fn full_stress(&self, workload: &str) -> Vec<OptionValue> {
         let options = self
             .matrix
             .options
             .iter()
             .filter(|(_, it)| it.affects(workload));
         let first = |(name, option): (&String, &Choices)| {
-            Some(format!("{name}={}", option.stress.first()?))
+            Some(OptionValue::new(name, option.stress.first()?))
         };
         options.filter_map(first).collect()
     }
 
     /// The time after which the other nodes have noticed a fault and acted on it.
     pub fn felt_ms(&self) -> u64 {
-        let notices = self.target.notices.unwrap_or(Duration::from_secs(1));
-        notices.as_millis() as u64 * 6 / 5 + 300
+        self.given.failover_ms(&self.target)
     }
 
+    /// The rate of calls at which crash points are counted. The client's rate takes precedence.
     pub fn rate(&self, load: Load) -> u32 {
-        self.rate_of(load, self.matrix.workloads.iter().all(|it| is_suite(it)))
+        let all = self.matrix.workloads.iter().map(|it| self.paces(it, 1));
+        let paces = all.reduce(Option::and).flatten();
+        self.given
+            .rate
+            .unwrap_or(self.pace(load, 1, paces).rate_per_s)
     }
 
-    fn rate_of(&self, load: Load, is_of_suites: bool) -> u32 {
-        let given = self.matrix.rate_per_s.or(self.given.rate);
-        let most = if self.given.virtual_time.is_some() {
-            VIRTUAL_RATE_PER_S_MAX
-        } else {
-            u32::MAX
-        };
-        given.unwrap_or(self.pace(load, 1, is_of_suites).0.min(most))
+    fn paces(&self, workload: &str, nodes: usize) -> Option<Paces> {
+        self.target.workload_named(workload).ok()?.paces(nodes)
     }
 
-    /// The calls per second and the number of clients.
-    fn pace(&self, load: Load, nodes: usize, is_of_suites: bool) -> (u32, usize) {
+    /// One of a workload's `own` paces, or else the one that suits the target's client.
+    fn pace(&self, load: Load, nodes: usize, own: Option<Paces>) -> Pace {
         // Each client program is a process.
         let is_program = matches!(self.target.client, ClientKind::Command(_));
-        match (load, is_program) {
-            _ if is_of_suites => match load {
-                Load::Idle | Load::Light => (2, 2),
-                Load::Usual => (4, 4),
-                Load::Heavy | Load::Saturating => (16, 8),
-            },
-            _ if self.target.client == ClientKind::Health => (HEALTH_RATE_PER_S, nodes),
-            (Load::Idle, _) => (4, nodes),
-            (Load::Light, _) => (12, nodes),
-            (Load::Usual, true) => (40, 2 * nodes),
-            (Load::Usual, false) => (USUAL_RATE_PER_S, 2 * nodes),
-            (Load::Heavy, true) => (150, 2 * nodes),
-            (Load::Heavy, false) => (500, 12.max(4 * nodes)),
-            (Load::Saturating, true) => (1000, 8.max(3 * nodes)),
-            (Load::Saturating, false) => (3000, 24.max(12 * nodes)),
+        let pace = |rate_per_s, clients| Pace {
+            rate_per_s,
+            clients,
+        };
+        let mut pace = match (load, own) {
+            (Load::Idle | Load::Light, Some(own)) => own.light,
+            (Load::Usual, Some(own)) => own.usual,
+            (Load::Heavy | Load::Saturating, Some(own)) => own.heavy,
+            (Load::Idle, None) => pace(4, nodes),
+            (Load::Light, None) => pace(12, nodes),
+            (Load::Usual, None) if is_program => pace(40, 2 * nodes),
+            (Load::Usual, None) => pace(USUAL_RATE_PER_S, 2 * nodes),
+            (Load::Heavy, None) if is_program => pace(150, 2 * nodes),
+            (Load::Heavy, None) => pace(500, 12.max(4 * nodes)),
+            (Load::Saturating, None) if is_program => pace(1000, 8.max(3 * nodes)),
+            (Load::Saturating, None) => pace(3000, 24.max(12 * nodes)),
+        };
+        if self.given.virtual_time.is_some() {
+            pace.rate_per_s = pace.rate_per_s.min(VIRTUAL_RATE_PER_S_MAX);
+        }
+        pace
+    }
+
+    /// What every strategy chooses. The schedule is made to fit the user's time limit.
+    fn chosen(
+        &self,
+        workload: &str,
+        settings: &[OptionValue],
+        schedule: Script,
+        length_ms: u64,
+    ) -> RunSpec {
+        let schedule = schedule.squeezed(length_ms, self.length_ms(length_ms));
+        RunSpec {
+            workload: Some(workload.to_owned()),
+            options: self.matrix.with(workload, settings),
+            schedule: (!schedule.entries.is_empty()).then_some(Schedule::Entries(schedule)),
+            time_limit: Some(Duration::from_millis(length_ms)),
+            ..RunSpec::default()
+        }
+    }
+
+    /// The single faults and the controls, most promising first.
+    pub fn singles(&self, seeds: &[u64]) -> Vec<Combination> {
+        let cells = self.matrix.cells();
+        cells.iter().map(|cell| self.single(cell, seeds)).collect()
+    }
+
+    /// The fault lasts long enough for the target to detect it. The load continues afterwards,
+    /// because many bugs appear when a node rejoins.
+    pub(super) fn single(&self, cell: &Cell<'_>, seeds: &[u64]) -> Combination {
+        const BEFORE_MS: u64 = 2_000;
+        let notices_ms = self
+            .given
+            .notices_of(&self.target)
+            .as_millis()
+            .min(TIME_MS_MAX.into());
+        let notices_ms = (notices_ms as u64).next_multiple_of(1_000);
+        let fault_ms = notices_ms + notices_ms.clamp(3_000, 6_000);
+        let length_ms = BEFORE_MS + fault_ms + notices_ms.clamp(2_000, 12_000);
+        let entries = vec![cell.fault.entry.clone().at_ms(BEFORE_MS).for_ms(fault_ms)];
+        let is_custom = self.target.workload.contains_key(cell.workload);
+        let built_in = self
+            .target
+            .workload_named(cell.workload)
+            .ok()
+            .filter(|_| !is_custom);
+        let rate = built_in.map_or(SINGLE_RATE_PER_S, |it| it.rate_per_s());
+        let chosen = RunSpec {
+            rate: Some(rate.min(SINGLE_RATE_PER_S)),
+            ..self.chosen(
+                cell.workload,
+                cell.setting.as_slice(),
+                Script { entries },
+                length_ms,
+            )
+        };
+        let setting = cell.setting.as_ref().map(OptionValue::to_string);
+        let label = setting.as_deref().unwrap_or("defaults");
+        let name = format!("{label}, {}, {}", cell.workload, cell.fault.name);
+        let seeds = if cell.strategy == Strategy::Control { &seeds[..1] } else { seeds };
+        Combination {
+            strategy: cell.strategy,
+            setting,
+            workload: cell.workload.to_owned(),
+            fault: cell.fault.name.clone(),
+            during: None,
+            case: Case::new(name, self.given.clone().over(chosen), seeds),
+            runs: Vec::new(),
         }
     }
 
     /// The combination that runs a draft once. `number` tells it from the others.
     pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
-        let is_of_suite = is_suite(&draft.workload);
-        let (_, clients) = self.pace(draft.load, draft.nodes, is_of_suite);
-        let has_faults = !draft.schedule.is_empty();
+        let pace = self.pace(
+            draft.load,
+            draft.nodes,
+            self.paces(&draft.workload, draft.nodes),
+        );
         // Each start that a fault hits should be another one.
-        let can_share = !draft.schedule.iter().any(|it| it.ends_with(START_UP));
-        let is_shared = self.given.virtual_time.is_some() && can_share;
-        let chosen = [
-            is_shared.then(|| format!("--kernel-seed={}", number / RUNS_PER_KERNEL_SEED)),
-            Some(format!("--workload={}", draft.workload)),
-            Some(format!("--nodes={}", draft.nodes)),
-            Some(format!("--rate={}", self.rate_of(draft.load, is_of_suite))),
-            Some(format!("--concurrency={clients}")),
-            Some(format!("--time-limit={}ms", draft.length_ms)),
-            draft.network.map(|network| format!("--network={network}")),
-            has_faults.then(|| format!("--schedule={}", draft.schedule.join("; "))),
-            has_faults.then(|| "--allow-skips".to_owned()),
-        ];
-        let mut args = [
-            &self.common[..],
-            &self.matrix.with(&draft.workload, &draft.settings),
-        ]
-        .concat();
-        let is_open = |arg: &String| !self.is_given(arg.split('=').next().unwrap_or_default());
-        args.extend(chosen.into_iter().flatten().filter(is_open));
-        let setting = Some(draft.settings.join(" ")).filter(|it| !it.is_empty());
+        let can_share = !draft.schedule.entries.iter().any(|it| it.is_at_start_up());
+        let shared = VirtualTime {
+            kernel_seed: can_share.then_some((number / RUNS_PER_KERNEL_SEED) as u64),
+            ..VirtualTime::default()
+        };
+        let chosen = RunSpec {
+            virtual_time: self.given.virtual_time.as_ref().map(|_| shared),
+            nodes: Some(draft.nodes),
+            rate: Some(pace.rate_per_s),
+            concurrency: Some(Concurrency::Clients(pace.clients)),
+            network: draft.network,
+            allow_skips: !draft.schedule.entries.is_empty(),
+            ..self.chosen(
+                &draft.workload,
+                &draft.settings,
+                draft.schedule.clone(),
+                draft.length_ms,
+            )
+        };
+        let settings = Vec::from_iter(draft.settings.iter().map(OptionValue::to_string));
+        let setting = Some(settings.join(" ")).filter(|it| !it.is_empty());
         let (workload, fault) = (draft.workload.clone(), draft.fault.clone());
         let nodes = crate::text::names::counted(draft.nodes, "node");
         let name = format!("#{number} {nodes}, {workload}, {fault}");
@@ -235,7 +338,7 @@ impl Space {
             workload,
             fault,
             during: draft.during.clone(),
-            case: case(name, args, &[seed]),
+            case: Case::new(name, self.given.clone().over(chosen), &[seed]),
             runs: Vec::new(),
         }
     }
@@ -244,30 +347,26 @@ impl Space {
 #[cfg(test)]
 impl Space {
     pub fn of_built_in(name: &str) -> Space {
-        let target = crate::targets::describe(name).unwrap();
-        Space {
-            matrix: Matrix::of(&target, &[]),
-            target,
-            common: Vec::new(),
-            given: RunSpec::default(),
-            excluded: Vec::new(),
-        }
+        let given = RunSpec {
+            target: Some(name.to_owned()),
+            ..RunSpec::default()
+        };
+        Space::new(given.description().unwrap(), given)
     }
 }
 
 #[cfg(test)]
 impl Draft {
-    /// Panics unless the draft makes a valid plan.
+    /// Panics unless the draft makes a valid plan, and its command makes the same one.
     pub fn outline(&self, space: &Space, seed: u64) -> crate::plan::Plan {
-        let spec = RunSpec {
-            target: Some(space.target.name.clone()),
-            workload: Some(self.workload.clone()),
-            nodes: Some(self.nodes),
-            schedule: Some(self.schedule.join(";")).filter(|it| !it.is_empty()),
-            time_limit: Some(Duration::from_millis(self.length_ms)),
-            ..RunSpec::default()
-        };
-        spec.outline(seed)
-            .unwrap_or_else(|error| panic!("{error}: {self:?}"))
+        let case = space.combination(self, 1, seed).case;
+        let plan = case
+            .outline()
+            .unwrap_or_else(|error| panic!("{error}: {:?}", case.args));
+        assert_eq!(
+            RunSpec::parse(&case.args).unwrap().outline(seed).unwrap(),
+            plan
+        );
+        plan
     }
 }

@@ -9,10 +9,12 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::matrix::FIRST_WORKLOADS;
+use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, Space};
-use super::{Campaign, Strategy};
+use super::{Campaign, Combination, Strategy};
 use crate::faults::FAMILIES;
+use crate::faults::link::conditions::{Conditions, Delay, Distribution};
+use crate::plan::script::Script;
 use crate::seed::Seed;
 use schedule::Schedule;
 
@@ -73,8 +75,9 @@ impl Swarm {
             self.preferred.insert(kind.clone(), preference);
         }
         for family in FAMILIES.iter().map(|family| family.name) {
-            let has_it = |fault: &str| fault.split(['+', ':', '=']).any(|word| word == family);
-            let preference = campaign.preference(|it| has_it(&it.fault));
+            let has_it =
+                |it: &Combination| it.strategy != Strategy::CrashPoints && it.has_family(family);
+            let preference = campaign.preference(has_it);
             self.preferred_families.insert(family, preference);
         }
     }
@@ -101,10 +104,10 @@ impl Swarm {
                 Shape::Rush | Shape::Lag => Load::Saturating,
             },
             network: None,
-            schedule: Vec::new(),
+            schedule: Script::default(),
             fault: String::new(),
             during: None,
-            length_ms: if shape == Shape::Rush { RUSH_MS } else { UPKEEP_MS },
+            length_ms: space.length_ms(if shape == Shape::Rush { RUSH_MS } else { UPKEEP_MS }),
             // Some races need calls that really run at the same time. One such run is affordable.
             is_exclusive: shape == Shape::Rush && self.drawn.len() == 1 && is_first,
         };
@@ -112,7 +115,6 @@ impl Swarm {
             space,
             draft: &mut draft,
             seed,
-            families: BTreeSet::new(),
             preferred: &self.preferred_families,
         };
         match shape {
@@ -124,10 +126,11 @@ impl Swarm {
         if shape != Shape::Lag && !(shape == Shape::Rush && is_first) {
             schedule.maintain(if shape == Shape::Upkeep { 1.0 } else { 0.4 }, rng);
         }
-        let families = Vec::from_iter(schedule.families);
+        let families = draft.schedule.entries.iter().map(|it| it.request.family());
+        let families = Vec::from_iter(BTreeSet::from_iter(families));
         draft.fault = if families.is_empty() { "no fault".to_owned() } else { families.join("+") };
         let is_slowed = shape == Shape::Mix && draft.nodes > 1 && rng.random_bool(0.2);
-        draft.network = (is_slowed && space.allows("delay")).then_some("delay=5ms±5ms");
+        draft.network = (is_slowed && space.allows("delay")).then(slow_network);
         Some(draft)
     }
 
@@ -160,6 +163,19 @@ impl Swarm {
     }
 }
 
+/// The only network conditions that a campaign chooses.
+pub fn slow_network() -> Conditions {
+    let delay = Delay {
+        mean_us: 5_000,
+        jitter_us: 5_000,
+        distribution: Distribution::Uniform,
+    };
+    Conditions {
+        delay: Some(delay),
+        ..Conditions::default()
+    }
+}
+
 /// The first run of a shape with a workload has the settings that suit it best.
 fn settings(
     space: &Space,
@@ -167,7 +183,7 @@ fn settings(
     (shape, is_first): (Shape, bool),
     avoided: &Avoided<'_>,
     rng: &mut ChaCha8Rng,
-) -> Vec<String> {
+) -> Vec<OptionValue> {
     // Stress slows a store down, and a node needs a copy only after a snapshot.
     let probability = match shape {
         Shape::Rush if is_first => 0.0,
@@ -184,10 +200,10 @@ fn settings(
             && option.affects(workload)
             && rng.random_bool(0.25)
         {
-            settings.push(format!("{name}={value}"));
+            settings.push(OptionValue::new(name, value));
         }
     }
-    settings.retain(|setting| !avoided.settings.contains(setting.as_str()));
+    settings.retain(|setting| !avoided.settings.contains(&*setting.to_string()));
     settings
 }
 
@@ -211,7 +227,7 @@ mod tests {
                     format!("{:?}", draft.load),
                     draft.fault,
                 ]);
-                seen.extend(draft.settings);
+                seen.extend(draft.settings.iter().map(OptionValue::to_string));
             }
             for expected in [
                 "1",
@@ -253,6 +269,24 @@ mod tests {
     }
 
     #[test]
+    fn faults_are_drawn_within_the_users_time_limit() {
+        let mut space = Space::of_built_in("etcd");
+        space.given.time_limit = Some(std::time::Duration::from_secs(5));
+        let mut swarm = Swarm::default();
+        for seed in 0..40 {
+            let plan = swarm
+                .draw(&space, &Avoided::default(), seed)
+                .unwrap()
+                .outline(&space, seed);
+            assert_eq!(plan.setting.time_limit_ms, 5_000);
+            assert!(
+                !plan.faults.is_empty() || swarm.kinds[&0].0 == Shape::Rush,
+                "{seed}"
+            );
+        }
+    }
+
+    #[test]
     fn mixes_reach_every_role() {
         let (space, mut swarm) = (Space::of_built_in("seaweedfs"), Swarm::default());
         let topology = space.target.topology(0);
@@ -271,12 +305,12 @@ mod tests {
         let (space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
         let drafts = (0..40).map(|seed| swarm.draw(&space, &Avoided::default(), seed).unwrap());
         let drafts = Vec::from_iter(drafts);
-        let is_failover = |entries: &[String]| {
-            entries[0].starts_with("partition:leader") && entries[1].contains(":majority-side")
+        let is_failover = |pair: &[crate::plan::script::Entry]| {
+            pair[0].request.to_string() == "partition:leader" && pair[1].request.needs_partition()
         };
         let failovers = drafts
             .iter()
-            .filter(|it| it.schedule.windows(2).any(is_failover));
+            .filter(|it| it.schedule.entries.windows(2).any(is_failover));
         assert!(failovers.count() >= 3);
         // Only the first run can have the machine to itself without waiting for others.
         assert!(drafts[0].is_exclusive && drafts[1..].iter().all(|it| !it.is_exclusive));
@@ -293,7 +327,13 @@ mod tests {
         let mut swarm = Swarm::default();
         for seed in 0..40 {
             let draft = swarm.draw(&space, &avoided, seed).unwrap();
-            let has = |family: &&str| draft.schedule.iter().any(|it| it.starts_with(family));
+            let has = |family: &&str| {
+                draft
+                    .schedule
+                    .requests()
+                    .iter()
+                    .any(|it| it.family() == *family)
+            };
             assert!(
                 draft.nodes > 1 && !space.excluded.iter().any(has),
                 "{draft:?}"

@@ -9,7 +9,8 @@ use super::class;
 use super::file::Case;
 pub use super::summary::GateEvent;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
-use crate::backend::RunError;
+use crate::backend::{self, RunError};
+use crate::plan::Plan;
 use crate::series::journal::Records;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
@@ -21,6 +22,19 @@ const SHRINKING_MAX: Duration = Duration::from_secs(180);
 
 /// If a case's seed range is open-ended, keep at most this many runs per kind of unexpected result.
 const KEPT_OF_A_KIND_MAX: usize = 3;
+
+impl Case {
+    /// Validates the options, and returns the outline of the first plan.
+    pub fn outline(&self) -> Result<Plan, RunError> {
+        let plan = self.spec.outline(self.seeds.first())?;
+        backend::check_faults(&plan).map(|()| plan)
+    }
+
+    pub fn job(&self, seed: u64) -> Job {
+        let spec = self.spec.clone();
+        Job::drawn(self.run_id(seed), move |seed| Ok(spec.plan(seed)?))
+    }
+}
 
 pub struct GateRun<'a> {
     /// The run of a case with one seed.

@@ -23,6 +23,7 @@ use toml::{Table, Value};
 use super::expect::{Expectation, Expected, Minimum, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
+use crate::series::spec::{Given, RunSpec};
 use crate::targets::version;
 use crate::text::names::same;
 use crate::text::typed::Whole;
@@ -35,8 +36,11 @@ const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis
 pub struct Case {
     /// Unique in the gate.
     pub name: String,
-    /// Arguments of `faultbench run`, except the seed.
+    /// Arguments of `faultbench run`, except the seed. Journals know the case by them.
     pub args: Vec<String>,
+    /// What `args` mean. A case that is read from a store is only counted, and lacks this.
+    #[serde(skip)]
+    pub spec: RunSpec,
     pub seeds: Seeds,
     pub expectation: Expectation,
     /// Whether some of the case's seeds belong to other shards.
@@ -47,10 +51,24 @@ pub struct Case {
 }
 
 impl Case {
-    /// An option's value, or `None` if the case uses the default.
-    pub fn option(&self, name: &str) -> Option<&str> {
-        let flag = format!("--{name}=");
-        self.args.iter().find_map(|arg| arg.strip_prefix(&flag))
+    /// A case of the program's own, whose runs must be valid.
+    pub fn new(name: String, spec: RunSpec, seeds: &[u64]) -> Case {
+        let spec = spec.spelled();
+        Case {
+            name,
+            args: spec.args(),
+            spec,
+            seeds: Seeds::These(seeds.to_vec()),
+            expectation: Expectation {
+                anomalies: Vec::new(),
+                symptoms: Vec::new(),
+                shown_min: 0,
+                minimum: Minimum::default(),
+                fixed_in: None,
+            },
+            is_part: false,
+            about: String::new(),
+        }
     }
 
     /// Replaces the seeds. Every new seed must give the expected result.
@@ -162,15 +180,23 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
         if runs > RUNS_MAX {
             return Err(GateFileError::TooMany);
         }
-        let points = points(&options).into_iter().map(|point| Case {
-            name: name(raw.name.as_deref(), &options, &point),
-            args: point.iter().flat_map(OptionValue::args).collect(),
-            seeds: raw.seeds.clone(),
-            expectation: expectation.clone(),
-            is_part: false,
-            about: raw.about.clone(),
-        });
-        cases.extend(points);
+        for point in points(&options) {
+            let name = name(raw.name.as_deref(), &options, &point);
+            let given = Vec::from_iter(point.iter().flat_map(OptionValue::given));
+            let spec = RunSpec::of(&given).map_err(|error| GateFileError::Case {
+                case: name.clone(),
+                problem: error.to_string(),
+            })?;
+            cases.push(Case {
+                name,
+                args: given.iter().map(Given::to_string).collect(),
+                spec,
+                seeds: raw.seeds.clone(),
+                expectation: expectation.clone(),
+                is_part: false,
+                about: raw.about.clone(),
+            });
+        }
     }
     let mut names = HashSet::new();
     match cases.iter().find(|case| !names.insert(case.name.as_str())) {
@@ -250,12 +276,10 @@ struct OptionValue<'a> {
 }
 
 impl OptionValue<'_> {
-    fn args(&self) -> Vec<String> {
-        let flag = format!("--{}", self.option);
-        // Use `--flag=value`, because a value may start with a dash.
-        let with = |value: &String| format!("{flag}={value}");
+    fn given(&self) -> Vec<Given> {
+        let with = |value: &String| Given::new(self.option, Some(value.clone()));
         match self.setting {
-            Setting::On => vec![flag],
+            Setting::On => vec![Given::new(self.option, None)],
             Setting::Value(value) => vec![with(value)],
             Setting::Pairs(pairs) => pairs.iter().map(with).collect(),
         }

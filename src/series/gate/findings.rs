@@ -6,6 +6,7 @@ pub mod measured;
 use std::str::FromStr;
 
 use super::file::{self, Case};
+use crate::series::spec::{Given, RunSpec};
 use crate::targets;
 use crate::targets::template::Template;
 
@@ -35,7 +36,7 @@ impl FromStr for Versions {
         let wrong = || format!("{text:?} is not PROGRAM=PATH,PATH,…");
         let (program, paths) = text.split_once('=').ok_or_else(wrong)?;
         let paths: Vec<String> = paths.split(',').map(str::to_owned).collect();
-        if program.is_empty() || paths.iter().any(String::is_empty) {
+        if program.is_empty() || paths.iter().any(|path| path.trim().is_empty()) {
             Err(wrong())
         } else {
             Ok(Versions {
@@ -51,7 +52,7 @@ impl Versions {
     pub fn of(&self, cases: &[Case]) -> Vec<Case> {
         let program = Template::of(&self.program);
         let starts = |case: &&Case| {
-            let target = targets::describe(case.option("target").unwrap_or_default());
+            let target = targets::describe(case.spec.target());
             target.is_ok_and(|target| target.programs().any(|(started, _)| *started == program))
         };
         let with = |case: &Case| {
@@ -59,7 +60,10 @@ impl Versions {
                 let binary = format!("{}={path}", self.program);
                 let mut case = case.clone();
                 case.name = format!("{} {binary}", case.name);
-                case.args.push(format!("--binary={binary}"));
+                let binary = Given::new("binary", Some(binary));
+                case.args.push(binary.to_string());
+                case.spec.asked.push(binary);
+                case.spec = RunSpec::of(&case.spec.asked).expect("each version has a path");
                 case
             });
             versions.collect::<Vec<_>>()
@@ -92,10 +96,10 @@ mod tests {
         let cases = all();
         let of_etcd = cases
             .iter()
-            .filter(|case| matches!(case.option("target"), Some("etcd" | "patroni")));
+            .filter(|case| matches!(case.spec.target(), "etcd" | "patroni"));
         let with = versions.of(&cases);
         assert_eq!(with.len(), 2 * of_etcd.count());
-        assert_eq!(with[1].option("binary"), Some("etcd=./b"));
+        assert_eq!(with[1].spec.binaries["etcd"].to_str(), Some("./b"));
         for wrong in ["etcd", "=./a", "etcd=", "etcd=./a,"] {
             assert!(wrong.parse::<Versions>().is_err(), "{wrong}");
         }

@@ -1,10 +1,12 @@
 //! The built-in gate of `selftest`. Every planted bug must be caught, and correct stores must pass.
 
+use std::time::Duration;
+
 use faultbench_stores::STORES;
 
-use super::expect::{Expectation, Minimum};
+use super::expect::Minimum;
 use super::file::{self, Case};
-use super::seeds::Seeds;
+use crate::series::spec::RunSpec;
 use crate::targets;
 
 /// A gate file with the cases that expose each bug.
@@ -12,12 +14,7 @@ const BUGS: &str = include_str!("bugs.toml");
 
 /// The faults for bug-free stores. Each kind occurs once and lasts just long enough for a failover.
 /// The faults do not select the leader, because there may be no leader after the previous fault.
-const FAULTS: [&str; 4] = [
-    "--nemesis=partition:halves,kill:minority,pause:majority",
-    "--fault-duration=2s",
-    "--fault-gap=200ms",
-    "--time-limit=8s",
-];
+const FAULTS: [&str; 3] = ["partition:halves", "kill:minority", "pause:majority"];
 
 /// The minimum activity required in a run of a correct store.
 const MINIMUM: Minimum = Minimum {
@@ -39,7 +36,7 @@ pub fn bug(target: &str, bug: &str) -> Option<Case> {
 }
 
 fn is_of(case: &Case, target: &str, bug: &str) -> bool {
-    case.option("target") == Some(target) && case.option("bug") == Some(bug)
+    case.spec.target() == target && case.spec.bug.as_deref() == Some(bug)
 }
 
 /// Creates bug-free cases, skipping workloads for which a store promises no consistency.
@@ -55,25 +52,19 @@ pub fn right() -> Vec<Case> {
 }
 
 fn case(target: &str, workload: &str) -> Case {
-    let what = [
-        format!("--target={target}"),
-        format!("--workload={workload}"),
-    ];
-    let faults = FAULTS.iter().map(ToString::to_string);
-    Case {
-        name: format!("{target} {workload}"),
-        args: what.into_iter().chain(faults).collect(),
-        seeds: Seeds::These(vec![1]),
-        expectation: Expectation {
-            fixed_in: None,
-            anomalies: Vec::new(),
-            symptoms: Vec::new(),
-            shown_min: 1,
-            minimum: MINIMUM,
-        },
-        is_part: false,
-        about: String::new(),
-    }
+    let spec = RunSpec {
+        target: Some(target.to_owned()),
+        workload: Some(workload.to_owned()),
+        nemesis: FAULTS.map(str::to_owned).into(),
+        fault_duration: Some(Duration::from_secs(2)),
+        fault_gap: Some(Duration::from_millis(200)),
+        time_limit: Some(Duration::from_secs(8)),
+        ..RunSpec::default()
+    };
+    let mut case = Case::new(format!("{target} {workload}"), spec, &[1]);
+    case.expectation.shown_min = 1;
+    case.expectation.minimum = MINIMUM;
+    case
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::expect::Surprise;
 use super::file::Case;
 use super::records::Records;
 use crate::series::record::Record;
+use crate::series::spec::RunSpec;
 use crate::text::names::counted;
 use crate::text::shell::quote;
 use crate::verdict::Exit;
@@ -23,6 +24,8 @@ pub struct RunOutcome {
 #[derive(Debug, Serialize)]
 pub struct CaseOutcome {
     pub name: String,
+    #[serde(skip)]
+    pub spec: RunSpec,
     /// The expected result, as text.
     pub expected: String,
     pub runs: Vec<RunOutcome>,
@@ -70,6 +73,7 @@ impl CaseOutcome {
         let runs = records.iter().map(|record| RunOutcome::of(case, record));
         CaseOutcome {
             name: case.name.clone(),
+            spec: case.spec.clone(),
             expected: case.expectation.text(),
             runs: runs.collect(),
             planned,

@@ -73,7 +73,7 @@ pub enum ShrinkError {
     #[error("could not reproduce `{symptom}` reliably in {}", counted(*.runs, "run"))]
     Rare { symptom: Symptom, runs: usize },
     #[error(
-        "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --within",
+        "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --time-limit",
         counted(*.runs, "run")
     )]
     TooSoon { symptom: Symptom, runs: usize },

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::RunSpec;
+use crate::targets::description::Description;
 
 pub(super) struct Times {
     pub fault: Duration,
@@ -18,11 +19,24 @@ const USUAL: Times = Times {
 };
 
 impl RunSpec {
+    /// The time that the target needs to detect a failure. Zero, the default, stands for a store
+    /// that is quick enough for the usual durations.
+    pub fn notices_of(&self, target: &Description) -> Duration {
+        self.notices.or(target.notices).unwrap_or_default()
+    }
+
+    /// The time after which the other nodes have noticed a fault and acted on it.
+    pub fn failover_ms(&self, target: &Description) -> u64 {
+        match self.notices_of(target).as_millis() as u64 {
+            0 => USUAL.calm.as_millis() as u64,
+            notices_ms => notices_ms * 6 / 5 + 300,
+        }
+    }
+
     /// Chooses the durations of the faults, the gaps and the load. `in_turn` is the number of fault
     /// kinds, which are injected one after another. `notices` is the time that the target needs to
     /// detect a failure; a shorter fault would go unnoticed.
-    pub(super) fn times(&self, notices: Option<Duration>, in_turn: usize) -> Times {
-        let notices = notices.unwrap_or_default();
+    pub(super) fn times(&self, notices: Duration, in_turn: usize) -> Times {
         // The longest time needed to run each kind of fault once. The factor 1.4 allows for
         // durations up to 40% above their mean.
         let all = |fault: Duration, calm: Duration| {
@@ -51,19 +65,19 @@ mod tests {
     #[test]
     fn faults_outlast_failure_detection() {
         let given = &RunSpec::default();
-        let seconds = |options: &RunSpec, notices: Option<u64>, in_turn| {
-            let times = options.times(notices.map(Duration::from_secs), in_turn);
+        let seconds = |options: &RunSpec, notices: u64, in_turn| {
+            let times = options.times(Duration::from_secs(notices), in_turn);
             [times.fault, times.calm, times.load].map(|time| time.as_secs_f64())
         };
-        assert_eq!(seconds(given, None, 6), [3.0, 1.5, 30.0]);
-        assert_eq!(seconds(given, Some(1), 1), [3.0, 1.5, 30.0]);
-        assert_eq!(seconds(given, Some(10), 2), [20.0, 10.0, 84.0]);
+        assert_eq!(seconds(given, 0, 6), [3.0, 1.5, 30.0]);
+        assert_eq!(seconds(given, 1, 1), [3.0, 1.5, 30.0]);
+        assert_eq!(seconds(given, 10, 2), [20.0, 10.0, 84.0]);
         let chosen = &RunSpec {
             fault_duration: Some(Duration::from_secs(4)),
             time_limit: Some(Duration::from_secs(9)),
             ..RunSpec::default()
         };
-        assert_eq!(seconds(chosen, Some(10), 2), [4.0, 1.5, 9.0]);
-        assert_eq!(seconds(chosen, Some(2), 1), [4.0, 2.0, 9.0]);
+        assert_eq!(seconds(chosen, 10, 2), [4.0, 1.5, 9.0]);
+        assert_eq!(seconds(chosen, 2, 1), [4.0, 2.0, 9.0]);
     }
 }

@@ -2,8 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::faults::trigger::{Event, LOAD, START_UP};
+use crate::faults::choice::SAME;
+use crate::faults::places::Places;
+use crate::faults::request::Request;
+use crate::faults::trigger::{Event, FileEvent, LOAD, Operation, START_UP, Side, Trigger};
+use crate::faults::{KILL, PAUSE};
+use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
+use crate::series::campaign::matrix::OptionValue;
 use crate::series::campaign::space::{Draft, Load, Space};
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
@@ -11,6 +17,8 @@ use crate::verdict::results::Results;
 
 /// The first round comes after the store has some data.
 const FIRST_ROUND_MS: u64 = 1_000;
+/// The load goes on for this long after the last round.
+const LAST_CALM_MS: u64 = 500;
 /// How long a node is away before it recovers or catches up.
 const AWAY_MS: u64 = 800;
 /// How long a crashed node stays down.
@@ -55,7 +63,7 @@ impl Timing {
 /// One crash at a point.
 #[derive(Debug, Clone)]
 pub struct Crash {
-    pub fault: &'static str,
+    pub fault: Request,
     pub event: Event,
     pub nth: u32,
     pub hold_ms: u64,
@@ -70,40 +78,39 @@ pub struct Rounds {
     pub draft: Draft,
     pub crashes: Vec<Crash>,
     /// The nodes that take turns to crash.
-    pub victims: Vec<String>,
-    during: String,
+    pub victims: Vec<Places>,
     cause: Cause,
     /// How long a trigger is armed.
     window_ms: u64,
     recovery_ms: u64,
+    length_ms_max: u64,
 }
 
 /// How a node is brought into an activity.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Cause {
     StartUp,
     Load,
     /// It is stopped for a while.
-    Outage,
+    Outage(Request),
     /// It loses its disk.
-    Loss,
+    Loss(Request),
     /// It is asked to. If the target file chooses the node, any node may crash.
-    Maintenance {
-        is_placed: bool,
-    },
+    Maintenance(Request),
 }
 
 fn cause(space: &Space, during: &str) -> Option<Cause> {
-    let is_survived = || space.survived().iter().any(|it| it.family() == during);
+    let is_named = |it: &Request| it.family() == during;
     Some(match during {
         // With several steps, a restart in the middle would run them out of order.
         START_UP if !space.target.has_several_processes_on_a_node() => Cause::StartUp,
         LOAD => Cause::Load,
-        "kill" | "pause" => Cause::Outage,
-        "replace" | "lose-disk" if is_survived() => Cause::Loss,
-        name => Cause::Maintenance {
-            is_placed: space.target.maintenance.get(name)?.on.is_some(),
-        },
+        "kill" => Cause::Outage(Request::of(&KILL)),
+        "pause" => Cause::Outage(Request::of(&PAUSE)),
+        "replace" | "lose-disk" => {
+            Cause::Loss(space.survived().into_iter().find(is_named)?.opened())
+        }
+        _ => Cause::Maintenance(space.all_maintenance().find(is_named)?),
     })
 }
 
@@ -120,7 +127,7 @@ fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
         nodes,
         load: Load::Usual,
         network: None,
-        schedule: Vec::new(),
+        schedule: Script::default(),
         fault,
         during: None,
         length_ms: 0,
@@ -129,48 +136,43 @@ fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
 }
 
 /// A run that goes through every activity once.
-pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<String>) -> Draft {
-    let (mut schedule, mut at) = (Vec::new(), 2 * FIRST_ROUND_MS);
-    let mut add = |fault: String, lasts_ms: u64, then_ms: u64| {
-        schedule.push(format!("{fault} at {at}ms for {lasts_ms}ms"));
+pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<OptionValue>) -> Draft {
+    let mut schedule = Script::default();
+    let mut at = 2 * FIRST_ROUND_MS;
+    let mut add = |entry: Entry, lasts_ms: u64, then_ms: u64| {
+        schedule.entries.push(entry.at_ms(at).for_ms(lasts_ms));
         at += lasts_ms + then_ms;
     };
-    for (name, work) in space
-        .target
-        .maintenance
-        .iter()
-        .filter(|(name, _)| space.allows(name))
-    {
-        add(
-            if work.on.is_some() {
-                name.clone()
-            } else {
-                format!("{name}:{}", space.place(NodeId(0)))
-            },
-            500,
-            300,
-        );
+    for work in space.all_maintenance() {
+        let work = if work.is_open() { work.on(space.place(NodeId(0))) } else { work };
+        add(Entry::new(work), 500, 300);
     }
     for group in space.target.topology(nodes).exposed().groups() {
         let (last, has_peers) = (
             group.nodes().next_back().unwrap_or(NodeId(0)),
             group.size() > 1,
         );
-        let place = space.place(last);
+        let placed = |request: Request| request.on(space.place(last));
         if has_peers {
-            add(format!("pause:{place}"), AWAY_MS, RECOVERY_MS_MIN);
+            add(
+                Entry::new(placed(Request::of(&PAUSE))),
+                AWAY_MS,
+                RECOVERY_MS_MIN,
+            );
         }
         // A trigger makes the run count file operations.
+        let write = Event::File(FileEvent {
+            side: Side::Before,
+            operation: Operation::Write,
+            pattern: "*".to_owned(),
+        });
+        let kill = Entry::triggered(placed(Request::of(&KILL)), Trigger::new(write, AWAY_MS));
         let recovery_ms = space.felt_ms();
-        add(
-            format!("kill:{place} when write:* within {AWAY_MS}ms"),
-            AWAY_MS,
-            recovery_ms,
-        );
+        add(kill.within_ms(AWAY_MS), AWAY_MS, recovery_ms);
         for request in space.survived().iter().filter(|_| has_peers) {
             let is_meant = request.may_hit(&group, last);
-            if is_meant && cause(space, request.family()) == Some(Cause::Loss) {
-                add(format!("{}:{place}", request.family()), recovery_ms, 500);
+            if is_meant && let Some(Cause::Loss(loss)) = cause(space, request.family()) {
+                add(Entry::new(placed(loss)), recovery_ms, 500);
             }
         }
     }
@@ -195,7 +197,7 @@ impl Rounds {
         let recovery_ms = timing.recovery_ms();
         let took_ms = timing.faults_ms.get(during).copied().unwrap_or(recovery_ms);
         let name = match cause {
-            Cause::Outage => format!("crashes after {during}"),
+            Cause::Outage(_) => format!("crashes after {during}"),
             _ => format!("crashes during {during}"),
         };
         Rounds {
@@ -205,15 +207,15 @@ impl Rounds {
             },
             crashes: Vec::new(),
             victims: NodeId::all(nodes).map(|it| space.place(it)).collect(),
-            during: during.to_owned(),
-            cause,
             window_ms: match cause {
                 Cause::StartUp | Cause::Load => RECOVERY_MS_MIN,
-                Cause::Outage => AWAY_MS + recovery_ms,
-                Cause::Loss => took_ms.min(4 * recovery_ms) + recovery_ms,
-                Cause::Maintenance { .. } => took_ms.min(4 * recovery_ms),
+                Cause::Outage(_) => AWAY_MS + recovery_ms,
+                Cause::Loss(_) => took_ms.min(4 * recovery_ms) + recovery_ms,
+                Cause::Maintenance(_) => took_ms.min(4 * recovery_ms),
             },
+            cause,
             recovery_ms,
+            length_ms_max: space.length_ms(u64::MAX),
         }
     }
 
@@ -222,7 +224,7 @@ impl Rounds {
     }
 
     pub fn is_catch_up(&self) -> bool {
-        self.victims.len() > 1 && matches!(self.cause, Cause::Outage | Cause::Loss)
+        self.victims.len() > 1 && matches!(self.cause, Cause::Outage(_) | Cause::Loss(_))
     }
 
     /// In a cluster, the next round hits another node while this one recovers.
@@ -236,7 +238,12 @@ impl Rounds {
             // Each node starts once.
             Cause::StartUp => self.victims.len(),
             _ => {
-                ((RUN_MS.max(6 * self.recovery_ms) / self.round_ms()) as usize).clamp(2, ROUNDS_MAX)
+                let wanted = RUN_MS.max(6 * self.recovery_ms) / self.round_ms();
+                let allowed = self
+                    .length_ms_max
+                    .saturating_sub(FIRST_ROUND_MS + LAST_CALM_MS)
+                    / self.round_ms();
+                (wanted.max(2).min(allowed) as usize).clamp(1, ROUNDS_MAX)
             }
         }
     }
@@ -245,10 +252,12 @@ impl Rounds {
         let rounds = if self.is_start_up() { 0 } else { self.crashes.len() as u64 };
         let least_ms = match self.cause {
             Cause::Load => RUN_MS / 2,
-            Cause::Loss => RUN_MS,
+            Cause::Loss(_) => RUN_MS,
             _ => 0,
         };
-        least_ms.max(FIRST_ROUND_MS + rounds * self.round_ms() + 500)
+        least_ms
+            .min(self.length_ms_max)
+            .max(FIRST_ROUND_MS + rounds * self.round_ms() + LAST_CALM_MS)
     }
 
     /// The expected time of the run.
@@ -276,44 +285,49 @@ impl Rounds {
             self.round(crash, node, FIRST_ROUND_MS + round as u64 * self.round_ms())
         });
         Draft {
-            schedule: schedule.collect(),
+            schedule: Script {
+                entries: schedule.collect(),
+            },
             length_ms: self.length_ms(),
             ..self.draft.clone()
         }
     }
 
-    fn round(&self, crash: &Crash, node: &str, at: u64) -> Vec<String> {
-        let (during, window) = (&self.during, self.window_ms);
-        let Crash {
-            fault,
-            event,
-            nth,
-            hold_ms,
-            ..
-        } = crash;
-        let when = format!("when {event} #{nth} hold {hold_ms}ms for {DOWN_MS}ms");
-        let crash =
-            |on: &str, at: u64| format!("{fault} on {on} {when} at {at}ms within {window}ms");
-        match self.cause {
-            Cause::StartUp => vec![format!("{fault} on {node} {when} at {START_UP}")],
+    fn round(&self, crash: &Crash, node: &Places, at: u64) -> Vec<Entry> {
+        let trigger = Trigger {
+            nth: crash.nth,
+            hold_ms: crash.hold_ms,
+            at_start_up: self.is_start_up(),
+            ..Trigger::new(crash.event.clone(), DOWN_MS)
+        };
+        let crash_on =
+            |places: Places| Entry::triggered(crash.fault.clone().on(places), trigger.clone());
+        let crash = crash_on(node.clone());
+        let on_node = |request: &Request| Entry::new(request.clone().on(node.clone()));
+        match &self.cause {
+            Cause::StartUp => vec![crash],
             // The load goes on, so a rare operation may come in a later round.
-            Cause::Load => vec![format!("{fault} on {node} {when} at {at}ms")],
+            Cause::Load => vec![crash.at_ms(at)],
             // The others may take their time to let the node back in.
-            Cause::Loss => vec![
-                format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
-                format!("{fault} on {node} {when} at {}ms", at + STOPPING_MS),
+            Cause::Loss(loss) => vec![
+                on_node(loss).at_ms(at).for_ms(AWAY_MS),
+                crash.at_ms(at + STOPPING_MS),
             ],
-            Cause::Outage => vec![
-                format!("{during}:{node} at {at}ms for {AWAY_MS}ms"),
-                crash(node, at + STOPPING_MS),
+            Cause::Outage(outage) => vec![
+                on_node(outage).at_ms(at).for_ms(AWAY_MS),
+                crash.at_ms(at + STOPPING_MS).within_ms(self.window_ms),
             ],
             // The trigger must be armed before the work begins.
-            Cause::Maintenance { is_placed: true } => {
-                vec![crash("same", at), format!("{during} at {}ms", at + 5)]
-            }
-            Cause::Maintenance { is_placed: false } => {
-                vec![crash(node, at), format!("{during}:{node} at {}ms", at + 5)]
-            }
+            Cause::Maintenance(work) if work.is_open() => vec![
+                crash.at_ms(at).within_ms(self.window_ms),
+                on_node(work).at_ms(at + 5),
+            ],
+            Cause::Maintenance(work) => vec![
+                crash_on(Places::from(&SAME))
+                    .at_ms(at)
+                    .within_ms(self.window_ms),
+                Entry::new(work.clone()).at_ms(at + 5),
+            ],
         }
     }
 }
@@ -324,7 +338,19 @@ mod tests {
 
     #[test]
     fn each_activity_gives_a_plan_with_a_trigger_for_every_crash() {
-        let space = Space::of_built_in("etcd");
+        check_activities(Space::of_built_in("etcd"), 2);
+    }
+
+    #[test]
+    fn each_activity_fits_the_users_time_limit() {
+        for seconds in [1, 5] {
+            let mut space = Space::of_built_in("etcd");
+            space.given.time_limit = Some(std::time::Duration::from_secs(seconds));
+            check_activities(space, 1);
+        }
+    }
+
+    fn check_activities(space: Space, rounds_min: usize) {
         let maintenance = space.target.maintenance.keys().map(String::as_str);
         for during in [START_UP, LOAD, "kill", "pause", "replace"]
             .into_iter()
@@ -332,7 +358,7 @@ mod tests {
         {
             let mut rounds = Rounds::new(&space, &Timing::default(), during, "set", 3);
             let crash = Crash {
-                fault: "kill",
+                fault: Request::of(&KILL),
                 event: "after sync:./wal/*".parse().unwrap(),
                 nth: 2,
                 hold_ms: 5,
@@ -342,7 +368,7 @@ mod tests {
             let faults = rounds.written().outline(&space, 1).faults;
             let triggers = faults.iter().filter(|planned| planned.when.is_some());
             assert!(
-                rounds.room() > 1 && triggers.count() == rounds.room(),
+                rounds.room() >= rounds_min && triggers.count() == rounds.room(),
                 "{during}"
             );
         }

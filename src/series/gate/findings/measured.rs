@@ -38,11 +38,11 @@ impl Measured {
     pub fn of(outcome: &CaseOutcome) -> Option<Measured> {
         let runs: Vec<&Record> = outcome.runs.iter().map(|run| &run.record).collect();
         let first = runs.first().filter(|_| !outcome.cut_short)?;
-        let binary = first
-            .args
-            .iter()
-            .find_map(|arg| arg.strip_prefix("--binary="));
-        let name = binary.and_then(|binary| outcome.name.strip_suffix(binary));
+        let binary = outcome.spec.binaries.first_key_value();
+        let binary = binary.map(|(program, path)| format!("{program}={}", path.display()));
+        let name = binary
+            .as_ref()
+            .and_then(|binary| outcome.name.strip_suffix(binary));
         let with = |exit: Exit| runs.iter().filter(|run| run.exit() == exit).count();
         let mut others = BTreeMap::new();
         for exit in runs.iter().map(|run| run.exit()) {
@@ -58,7 +58,7 @@ impl Measured {
         let elements = || runs.iter().filter_map(|run| run.elements);
         Some(Measured {
             case: name.unwrap_or(&outcome.name).trim_end().to_owned(),
-            binary: binary.map(str::to_owned),
+            binary,
             version: first.version.clone(),
             violations: with(Exit::Safety),
             valid: with(Exit::Valid),

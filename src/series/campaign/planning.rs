@@ -1,0 +1,228 @@
+//! Turns what the user asks of a campaign into its space, its single faults and its strategies.
+
+use std::time::Duration;
+
+use super::matrix::SingleFault;
+use super::{Campaign, Combination, Space, Strategy, cores};
+use crate::backend::{Backend, Options, Parallelism, RunError};
+use crate::plan::script::Entry;
+use crate::series::JOBS_MAX;
+use crate::series::spec::RunSpec;
+use crate::targets::description::{ClientKind, Description};
+use crate::text::names;
+
+/// Longer than the default timeout, because a client program is restarted whenever it times out.
+const PROGRAM_OP_TIMEOUT: Duration = Duration::from_secs(3);
+const SEEDS: [u64; 3] = [1, 2, 3];
+/// Most runs in real time wait most of the time.
+const RUNS_PER_CORE_MAX: usize = 10;
+
+/// What the user has asked for. An empty list leaves the choice to the campaign.
+#[derive(Default)]
+pub struct Selection {
+    /// The options of every run.
+    pub given: RunSpec,
+    pub workloads: Vec<String>,
+    /// Each runs by itself, in place of all other faults.
+    pub faults: Vec<String>,
+    pub strategies: Vec<Strategy>,
+    pub seeds: Vec<u64>,
+}
+
+impl Selection {
+    pub fn seeds(&self) -> &[u64] {
+        if self.seeds.is_empty() { &SEEDS } else { &self.seeds }
+    }
+
+    /// How often to go through each strategy; `None` until the time is up.
+    pub fn passes(&self) -> Option<usize> {
+        let by_seeds = Some(self.seeds.len()).filter(|seeds| *seeds > 0);
+        by_seeds.or((self.strategies == [Strategy::CrashPoints]).then_some(1))
+    }
+
+    /// Plans the single faults that the target supports. Fails if there are none.
+    pub fn plan(&self) -> Result<(Campaign, Space), RunError> {
+        let mut space = self.space()?;
+        let names_workloads = !self.workloads.is_empty() || self.given.workload.is_some();
+        let workloads = space.matrix.workloads.iter().filter(|_| names_workloads);
+        let mut campaign = Campaign {
+            target: space.target.name.clone(),
+            asked: workloads.chain(&self.faults).cloned().collect(),
+            ..Campaign::default()
+        };
+        // A control needs a fault that this cluster can have.
+        let possible = space
+            .matrix
+            .cells()
+            .into_iter()
+            .find(|it| check(&space, &space.single(it, self.seeds())).is_ok());
+        space.matrix.control_fault = possible.map(|cell| cell.fault.clone());
+        let mut rejected = Vec::new();
+        for single in space.singles(self.seeds()) {
+            match check(&space, &single) {
+                Ok(()) => campaign.combinations.push(single),
+                Err(error) => rejected.push((single, error)),
+            }
+        }
+        let planned = &campaign.combinations;
+        let has_workload = |name: &String| planned.iter().any(|it| it.workload == *name);
+        for (single, error) in rejected {
+            // Fail if a workload or fault that the user requested has no valid combination.
+            let has_fault =
+                self.faults.is_empty() || planned.iter().any(|it| it.fault == single.fault);
+            if planned.is_empty()
+                || !has_fault
+                || names_workloads && !has_workload(&single.workload)
+            {
+                return Err(error);
+            }
+            if self.strategies != [Strategy::CrashPoints] {
+                campaign.notes.insert(format!("Left out: {error}"));
+            }
+        }
+        if planned.is_empty() {
+            return Err(refused("the target file needs `workloads`"));
+        }
+        space.matrix.workloads.retain(has_workload);
+        Ok((campaign, space))
+    }
+
+    fn space(&self) -> Result<Space, RunError> {
+        let mut given = self.given.clone();
+        if given.schedule.is_some()
+            || given.file.is_some()
+            || given.overlap
+            || !given.nemesis.is_empty()
+        {
+            return Err(refused(
+                "a campaign writes its own schedules, so --nemesis, --schedule, --overlap and \
+                 --plan cannot follow `--`; to choose its faults, put --nemesis before `--`",
+            ));
+        }
+        let workloads = given
+            .workload
+            .take()
+            .map_or(self.workloads.clone(), |it| vec![it]);
+        let target = given.description()?;
+        given.op_timeout = given.op_timeout.or(op_timeout(&target));
+        let mut space = Space::new(target, given);
+        if !workloads.is_empty() {
+            let known = || space.target.workloads.iter().map(String::as_str);
+            let meant = |it: &String| names::find(it, known()).unwrap_or(it).to_owned();
+            space.matrix.workloads = workloads.iter().map(meant).collect();
+            space.matrix.weak_workloads.clear();
+        }
+        if !self.faults.is_empty() {
+            let faults = self.faults.iter().map(|it| single_fault(it, &space.target));
+            space.matrix.faults = faults.collect::<Result<_, _>>()?;
+        }
+        Ok(space)
+    }
+
+    /// The strategies that are asked for and possible. Needs a process with a single thread.
+    pub fn fit(
+        &self,
+        backend: &dyn Backend,
+        options: &Options,
+        space: &mut Space,
+        campaign: &mut Campaign,
+    ) -> Result<Vec<Strategy>, RunError> {
+        if !self.faults.is_empty() {
+            return Ok(vec![Strategy::Single]);
+        }
+        space.excluded = backend.left_out_of_mixes(options.fabric.as_ref());
+        space.excluded.extend(space.target.forbidden());
+        let mut strategies = vec![Strategy::Single, Strategy::Swarm];
+        if backend.has_events() && !space.excluded.contains(&"power") {
+            strategies.push(Strategy::CrashPoints);
+        } else {
+            space.excluded.push("strict-power");
+            let why = "crash points need virtual disks, and so a local cluster with namespaces and \
+                       /dev/fuse; see `faultbench doctor`";
+            if self.strategies.contains(&Strategy::CrashPoints) {
+                return Err(refused(why));
+            }
+            campaign.notes.insert(format!("Left out: {why}"));
+        }
+        if !self.strategies.is_empty() {
+            strategies.retain(|it| self.strategies.contains(it));
+            campaign.only.clone_from(&strategies);
+        }
+        campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
+        Ok(strategies)
+    }
+}
+
+/// The most runs at once if the user leaves that open. `None` if runs must take turns.
+pub fn usual_jobs(backend: &dyn Backend) -> Option<usize> {
+    let per_core = if backend.forks() { 1 } else { RUNS_PER_CORE_MAX };
+    (backend.parallelism() != Parallelism::Never).then(|| JOBS_MAX.min(per_core * cores()))
+}
+
+fn refused(problem: &str) -> RunError {
+    RunError::Refused(problem.to_owned())
+}
+
+fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
+    let plan = single.case.outline()?;
+    space.target.check_plan(&plan).map_err(RunError::Refused)
+}
+
+/// The timeout for a client program, unless that would shorten a workload's own.
+fn op_timeout(target: &Description) -> Option<Duration> {
+    let is_program = matches!(target.client, ClientKind::Command(_));
+    let mut workloads = target
+        .workloads
+        .iter()
+        .flat_map(|it| target.workload_named(it));
+    (is_program && workloads.all(|it| it.op_timeout() < PROGRAM_OP_TIMEOUT))
+        .then_some(PROGRAM_OP_TIMEOUT)
+}
+
+fn single_fault(text: &str, target: &Description) -> Result<SingleFault, RunError> {
+    let custom = target.custom_faults().map_err(RunError::Refused)?;
+    let entry = Entry::parse_untimed(text, &custom, &target.topology(0));
+    Ok(SingleFault {
+        name: text.to_owned(),
+        entry: entry.map_err(|problem| RunError::Refused(format!("--nemesis: {problem}")))?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn planned(options: &str, faults: &[&str]) -> Result<Campaign, RunError> {
+        let selection = Selection {
+            given: RunSpec::parse(&Vec::from_iter(options.split(' '))).unwrap(),
+            faults: faults.iter().map(ToString::to_string).collect(),
+            ..Selection::default()
+        };
+        selection.plan().map(|(campaign, _)| campaign)
+    }
+
+    #[test]
+    fn the_users_options_override_those_of_single_faults() {
+        let campaign = planned("-w Bank --rate 10 --time-limit 1400ms", &[]).unwrap();
+        assert_eq!(campaign.asked, ["bank"]);
+        assert!(campaign.notes.is_empty(), "{:?}", campaign.notes);
+        for single in campaign.combinations {
+            let plan = single.case.outline().unwrap();
+            assert_eq!(plan.setting.workload, "bank");
+            assert_eq!(plan.setting.rate_per_s, 10);
+            assert_eq!(plan.setting.time_limit_ms, 1_400);
+            assert_eq!(plan.faults[0].start_ms..plan.faults[0].end_ms, 400..1_000);
+        }
+    }
+
+    #[test]
+    fn a_single_fault_may_have_a_trigger_but_no_times() {
+        let campaign = planned("-w set", &["kill on n1 when sync:*"]).unwrap();
+        let schedule = "--schedule=kill:n1 when before sync:* at 2s for 3s";
+        assert_eq!(campaign.combinations[0].case.args[1], schedule);
+        for timed in ["kill at 1s", "kill for 3s", "kill when sync:* at start-up"] {
+            let error = planned("-w set", &[timed]).err().unwrap().to_string();
+            assert!(error.contains("remove `at` and `for`"), "{error}");
+        }
+    }
+}

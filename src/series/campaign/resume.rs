@@ -1,0 +1,199 @@
+//! Decides which runs of an earlier campaign count for this one: those with the same options.
+
+use super::matrix::OptionValue;
+use super::space::{REPEAT_FACTOR, Space};
+use super::swarm::slow_network;
+use super::{Campaign, Combination, Strategy};
+use crate::series::gate::file::Case;
+use crate::series::journal::Records;
+use crate::series::record::Record;
+use crate::series::spec::{RunSpec, Schedule};
+use crate::text::names::counted;
+
+/// What an earlier campaign has left in the store.
+#[derive(Default)]
+pub struct Earlier {
+    pub journal: Vec<Record>,
+    /// The combinations in its results. Only the drawn ones are needed.
+    pub combinations: Vec<Combination>,
+}
+
+impl Earlier {
+    /// Adds the drawn combinations that still count to the campaign. Returns the runs that do, each
+    /// with the position of its combination.
+    pub(super) fn adopt(
+        self,
+        campaign: &mut Campaign,
+        space: &Space,
+        strategies: &[Strategy],
+    ) -> Vec<(usize, Record)> {
+        let mut runs = Vec::new();
+        let mut with_other_options = 0;
+        for (at, single) in campaign.combinations.iter().enumerate() {
+            let case = &single.case;
+            let mut records = Records::default();
+            for run in self.journal.iter().filter(|run| run.case == case.name) {
+                if stored(run, space).is_some_and(|spec| spec == case.spec) {
+                    let args = case.args.clone();
+                    records.add(Record {
+                        args,
+                        ..run.clone()
+                    });
+                }
+            }
+            let usable = records.of(case).into_iter().filter(|run| is_usable(run));
+            runs.extend(usable.map(|run| (at, run.clone())));
+        }
+        let is_wanted = |it: &Combination| {
+            it.is_drawn()
+                && strategies.contains(&it.strategy)
+                && space.matrix.workloads.contains(&it.workload)
+        };
+        for mut drawn in self.combinations.into_iter().filter(is_wanted) {
+            let before = runs.len();
+            for run in std::mem::take(&mut drawn.runs)
+                .into_iter()
+                .filter(is_usable)
+            {
+                let Some(spec) = stored(&run, space).filter(|it| could_draw(space, &drawn, it))
+                else {
+                    with_other_options += 1;
+                    continue;
+                };
+                drawn.case = Case::new(run.case.clone(), spec, &[run.seed]);
+                runs.push((campaign.combinations.len(), run));
+            }
+            campaign
+                .combinations
+                .extend((runs.len() > before).then_some(drawn));
+        }
+        if with_other_options > 0 {
+            let runs = counted(with_other_options, "earlier run");
+            campaign
+                .notes
+                .insert(format!("Left out: {runs} with other options."));
+        }
+        runs
+    }
+}
+
+fn is_usable(run: &Record) -> bool {
+    run.harness.is_empty() && (run.ok_ops > 0 || run.is_finding())
+}
+
+/// The options of a stored run, however they were spelled. `None` if they no longer fit the target.
+fn stored(run: &Record, space: &Space) -> Option<RunSpec> {
+    let mut spec = RunSpec::parse(&run.args).ok()?;
+    spec.schedule = spec.script(&space.target).ok()?.map(Schedule::Entries);
+    Some(spec.spelled())
+}
+
+/// Whether this campaign would make the same run if its strategies made the same choices.
+fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
+    let label = format!(" {} ", drawn.setting.as_deref().unwrap_or_default());
+    let settings = stored
+        .options
+        .iter()
+        .map(|(name, value)| OptionValue::new(name, value));
+    let settings = Vec::from_iter(settings.filter(|it| label.contains(&format!(" {it} "))));
+    let of_repeat = space
+        .given
+        .recovery_deadline_of(&space.target)
+        .saturating_mul(REPEAT_FACTOR);
+    let chosen = RunSpec {
+        workload: stored.workload.clone(),
+        options: space.matrix.with(&drawn.workload, &settings),
+        nodes: stored.nodes.filter(|it| space.sizes().contains(it)),
+        rate: stored.rate,
+        concurrency: stored.concurrency,
+        time_limit: stored.time_limit,
+        schedule: stored.schedule.clone(),
+        allow_skips: stored.allow_skips,
+        network: stored.network.filter(|it| *it == slow_network()),
+        recovery_deadline: stored.recovery_deadline.filter(|it| *it == of_repeat),
+        virtual_time: space
+            .given
+            .virtual_time
+            .as_ref()
+            .and(stored.virtual_time.clone()),
+        ..RunSpec::default()
+    };
+    space.given.clone().over(chosen) == *stored
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::campaign::swarm::{Avoided, Swarm};
+    use crate::series::record::tests::record;
+    use crate::verdict::Exit;
+
+    const DRAWN: usize = 12;
+
+    fn space(options: &str) -> Space {
+        let args = Vec::from_iter(["-t", "etcd"].into_iter().chain(options.split_whitespace()));
+        let given = RunSpec::parse(&args).unwrap();
+        Space::new(given.description().unwrap(), given)
+    }
+
+    /// A campaign that has run one single fault, and `DRAWN` mixes.
+    fn earlier(options: &str) -> Earlier {
+        let space = space(options);
+        let mut combinations = vec![space.singles(&[1]).remove(0)];
+        let mut swarm = Swarm::default();
+        for number in 0..DRAWN {
+            let draft = swarm.draw(&space, &Avoided::default(), number as u64);
+            combinations.push(space.combination(&draft.unwrap(), number, 1));
+        }
+        for it in &mut combinations {
+            it.runs.push(Record {
+                case: it.case.name.clone(),
+                args: it.case.args.clone(),
+                ..record(Exit::Valid, &[])
+            });
+        }
+        let journal = combinations.iter().map(|it| it.runs[0].clone()).collect();
+        Earlier {
+            journal,
+            combinations,
+        }
+    }
+
+    fn adopted(earlier: Earlier, options: &str) -> usize {
+        let space = space(options);
+        let mut campaign = Campaign {
+            combinations: space.singles(&[1]),
+            ..Campaign::default()
+        };
+        earlier
+            .adopt(&mut campaign, &space, &[Strategy::Swarm])
+            .len()
+    }
+
+    #[test]
+    fn runs_count_only_for_the_same_options() {
+        for options in [
+            "--with reads=serializable",
+            "--binary etcd=./old",
+            "--virtual",
+            "--nodes 4",
+            "--network wan",
+            "--op-timeout 9s",
+            "--recovery-deadline 1h",
+        ] {
+            assert_eq!(adopted(earlier(options), options), DRAWN + 1, "{options}");
+            assert_eq!(adopted(earlier(options), ""), 0, "{options} dropped");
+            assert_eq!(adopted(earlier(""), options), 0, "{options} added");
+        }
+    }
+
+    #[test]
+    fn the_spelling_of_stored_options_does_not_matter() {
+        let mut earlier = earlier("--nodes=5");
+        earlier.combinations.clear();
+        let args = "--target=etcd|-n|5|--workload=set|--time-limit=9000ms|--rate=40|\
+                    --schedule=partition on leader for 5s at 2000ms";
+        earlier.journal[0].args = args.split('|').map(str::to_owned).collect();
+        assert_eq!(adopted(earlier, "--nodes=5"), 1);
+    }
+}
