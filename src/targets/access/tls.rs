@@ -27,12 +27,13 @@ pub struct Tls {
     pub identity: Option<(PathBuf, PathBuf)>,
     /// The name expected in each server's certificate.
     pub names: BTreeMap<IpAddr, String>,
+    pub verify: Verify,
     connector: TlsConnector,
 }
 
 impl Tls {
     /// Reads the files in `settings`, relative to `dir`. The server's certificate and name will be
-    /// verified.
+    /// verified, unless `settings` turn that off.
     pub fn new(
         settings: &TlsSettings,
         dir: &Path,
@@ -64,6 +65,7 @@ impl Tls {
         )]
         let provider = ring::default_provider();
         let (roots, own_roots) = roots(ca.as_deref())?;
+        let verify = if settings.verify == Some(false) { Verify::Nothing } else { verify };
         let verifier = Verifier {
             verify,
             roots,
@@ -89,6 +91,7 @@ impl Tls {
             ca,
             identity,
             names,
+            verify,
             connector: Arc::new(config).into(),
         })
     }
@@ -99,6 +102,15 @@ impl Tls {
             .get(&server)
             .cloned()
             .unwrap_or_else(|| host.to_owned())
+    }
+
+    /// Why a handshake failed, and what the user can do about it.
+    pub fn explain(error: &Error) -> String {
+        let mut reason = format!("TLS failed: {error}; {}", verifier::advice(error));
+        if matches!(error, Error::InvalidCertificate(_)) {
+            reason += ". To encrypt without verifying the server, set `tls.verify = false`";
+        }
+        reason
     }
 
     pub async fn secure(&self, stream: Stream, server: IpAddr, host: &str) -> io::Result<Stream> {
@@ -134,10 +146,7 @@ fn with_advice(error: io::Error) -> io::Error {
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<Error>())
     {
-        Some(inner) => {
-            let reason = format!("TLS failed: {inner}; {}", verifier::advice(inner));
-            io::Error::new(io::ErrorKind::InvalidData, reason)
-        }
+        Some(inner) => io::Error::new(io::ErrorKind::InvalidData, Tls::explain(inner)),
         None => error,
     }
 }

@@ -1,4 +1,4 @@
-//! The settings of the HTTP client. See `docs/reference/clients.md`.
+//! The settings of the HTTP client. See `docs/reference/built-in-clients.md`.
 
 use std::collections::BTreeMap;
 

@@ -19,6 +19,8 @@ pub struct TlsSettings {
     pub key: Option<PathBuf>,
     /// The name that a node's certificate must have. Defaults to the node's address.
     pub name: Option<Template>,
+    /// If false, clients encrypt but accept any certificate. Defaults to true.
+    pub verify: Option<bool>,
 }
 
 /// Holds the names of environment variables, so that a target file contains no secret.

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use futures_util::future::BoxFuture;
 use mysql_async::prelude::Queryable;
-use mysql_async::{ClientIdentity, Conn, Error, Opts, OptsBuilder, Row, SslOpts, Value};
+use mysql_async::{ClientIdentity, Conn, Error, IoError, Opts, OptsBuilder, Row, SslOpts, Value};
 
 use super::error::{SqlError, whole};
 use super::{Answer, Connection, Dialect, open_in_time};
-use crate::targets::access::{Access, Tls};
+use crate::targets::access::{Access, Tls, Verify};
 use crate::targets::location::ClientLocation;
 use crate::topology::node::NodeId;
 
@@ -70,6 +70,7 @@ fn tls_options(tls: &Tls, name: String) -> SslOpts {
         .with_root_certs(tls.ca.iter().map(|ca| ca.clone().into()).collect())
         .with_disable_built_in_roots(tls.ca.is_some())
         .with_client_identity(identity)
+        .with_danger_accept_invalid_certs(tls.verify == Verify::Nothing)
         .with_danger_tls_hostname_override(Some(name))
 }
 
@@ -106,9 +107,17 @@ impl Open {
             Err(Error::Server(error)) if MISCONFIGURED.contains(&error.code) => {
                 Err(SqlError::Misconfigured(error.to_string()))
             }
-            Err(error) => Err(SqlError::Refused(whole(&error))),
+            Err(error) => Err(SqlError::Refused(why_not_connected(&error))),
         }
     }
+}
+
+fn why_not_connected(error: &Error) -> String {
+    let of_tls = match error {
+        Error::Io(IoError::Io(error)) => error.get_ref().and_then(|inner| inner.downcast_ref()),
+        _ => None,
+    };
+    of_tls.map_or_else(|| whole(error), Tls::explain)
 }
 
 impl Connection for Open {

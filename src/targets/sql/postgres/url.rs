@@ -1,5 +1,5 @@
 //! Parses a connection string, and gives its TLS parameters the meaning that they have in libpq
-//! (PostgreSQL's manual, "SSL Support").
+//! (PostgreSQL's manual, "SSL Support"). Unlike there, `sslmode=require` verifies the server.
 
 use std::path::PathBuf;
 
@@ -52,6 +52,7 @@ impl Url {
             );
         };
         let is_system = root.as_deref() == Some(SYSTEM);
+        let has_own_root = root.is_some();
         let mut files = table.cloned().unwrap_or_default();
         files.ca = root.map(PathBuf::from).or(files.ca).filter(|_| !is_system);
         files.cert = cert.map(PathBuf::from).or(files.cert);
@@ -79,9 +80,9 @@ impl Url {
         let verify = match mode {
             _ if is_forced || files.name.is_some() => Verify::IssuerAndName,
             "verify-full" => Verify::IssuerAndName,
-            _ if files.ca.is_some() => Verify::Issuer,
+            _ if has_own_root => Verify::Issuer,
             // A public CA signs anyone's certificate, so only the name identifies the server.
-            "verify-ca" => Verify::IssuerAndName,
+            "require" | "verify-ca" => Verify::IssuerAndName,
             _ => Verify::Nothing,
         };
         Ok(Url {
@@ -179,13 +180,15 @@ mod tests {
     }
 
     #[test]
-    fn modes_mean_what_they_mean_to_libpq() {
+    fn each_mode_encrypts_and_verifies_as_documented() {
         use {Encrypt::*, Verify::*};
         for (query, has_table, expected) in [
             ("", false, (IfOffered, Nothing)),
             ("sslmode=disable", false, (Never, Nothing)),
             ("sslmode=allow", false, (IfNeeded, Nothing)),
-            ("sslmode=require", false, (Always, Nothing)),
+            ("sslmode=require", false, (Always, IssuerAndName)),
+            ("sslmode=require", true, (Always, IssuerAndName)),
+            ("sslmode=verify-ca", true, (Always, IssuerAndName)),
             (
                 "sslmode=require&sslrootcert=ca.pem",
                 false,
@@ -205,7 +208,10 @@ mod tests {
             ("sslrootcert=system", false, (Always, IssuerAndName)),
             ("", true, (Always, IssuerAndName)),
         ] {
-            let table = has_table.then(TlsSettings::default);
+            let table = has_table.then(|| TlsSettings {
+                ca: Some("ca.pem".into()),
+                ..TlsSettings::default()
+            });
             let url = Url::parse(&format!("postgres://db1/db?{query}"), table.as_ref()).unwrap();
             assert_eq!((url.encrypt, url.verify), expected, "{query}");
         }
