@@ -1,5 +1,5 @@
-//! Records the commit, target and features of the build for `src/text/version.rs`, and sets
-//! `cfg(can_run)` if the build can start clusters.
+//! Records the commit, target and features of the build for `src/text/version.rs`. Sets
+//! `cfg(can_run)` if the build can start clusters, and `cfg(unoptimized)` if it is slow.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,6 +15,11 @@ fn main() {
     println!("cargo::rustc-check-cfg=cfg(can_run)");
     if var("CARGO_CFG_TARGET_OS") == "linux" && features.contains(&"run") {
         println!("cargo::rustc-cfg=can_run");
+    }
+
+    println!("cargo::rustc-check-cfg=cfg(unoptimized)");
+    if var("OPT_LEVEL") == "0" {
+        println!("cargo::rustc-cfg=unoptimized");
     }
 
     // Debug builds omit the commit hash, so that a new commit does not recompile the tests.

@@ -65,6 +65,7 @@ mod store_dir;
 #[cfg(can_run)]
 mod time;
 mod typed;
+mod unoptimized;
 #[cfg(can_run)]
 mod why;
 

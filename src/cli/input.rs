@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use faultbench_checkers::formats::cobra;
 
+use super::unoptimized::WarnIfLarge;
 use crate::report::reading::Reading;
 use crate::verdict::analysis::room::Guarded;
 use crate::verdict::analysis::{AnalysisError, Input, Source};
@@ -171,7 +172,7 @@ fn open_file(path: &Path, progress: Option<&Reading>) -> Result<Input, AnalysisE
 }
 
 fn buffered(input: impl Read + Send + 'static, path: &Path, progress: Option<&Reading>) -> Input {
-    let input = Guarded::new(input);
+    let input = Guarded::new(WarnIfLarge::new(input));
     match progress {
         Some(progress) => {
             let watched = progress.watch(input, &path.display().to_string());

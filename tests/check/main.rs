@@ -39,3 +39,18 @@ fn events(calls: &[(i64, &str, &str, &str)]) -> String {
     }
     text
 }
+
+#[test]
+fn an_unoptimized_build_warns_once_of_a_large_history() {
+    let value = format!("{:?}", "x".repeat(10_000));
+    for (rounds, warnings) in [(1, 0), (200, usize::from(cfg!(unoptimized)))] {
+        let calls = [(0, "write", &*value, &*value), (0, "read", "null", &*value)];
+        let (code, output) = check(&["-"], &events(&calls.repeat(rounds)));
+        assert_eq!(code, 0, "{output}");
+        assert_eq!(
+            output.matches("not optimized").count(),
+            warnings,
+            "{output}"
+        );
+    }
+}
