@@ -24,7 +24,7 @@ if ! test -x target/maturin/bin/wheel; then
 fi
 
 profile=(--release)
-if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features "default,schemas" --strip); fi
+if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features default --strip); fi
 # The static flag applies to the final crate only, so an existing build is just relinked.
 target/maturin/bin/maturin build "${profile[@]}" --locked --out dist --auditwheel skip \
     --compatibility manylinux2014 -- -C target-feature=+crt-static

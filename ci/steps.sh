@@ -2,10 +2,6 @@
 # What .ci/run and ci/nightly.sh share. Source this file from the root of the repository.
 
 export CARGO_TERM_COLOR=never
-# Everything is built only once, so incremental compilation would just add time.
-export CARGO_INCREMENTAL=0
-# A panic names its line without debug information.
-export CARGO_PROFILE_DEV_DEBUG=0
 export FAULTBENCH_KERNEL=$PWD/target/faultbench-kernel
 mkdir -p target
 

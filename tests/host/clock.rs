@@ -28,6 +28,7 @@ pub const TESTS: &[Test] = tests![
         harness::succeeds("clock-chains", As::PlainUser),
     covers_time_system_calls_and_deadlines => harness::succeeds("clock-programs", As::Oneself),
     tolerates_pauses_and_kills => harness::succeeds("clock-signals", As::Oneself),
+    [slow]
     works_with_python => needs("python3", "clock-python"),
     works_with_redis => needs("redis-server", "clock-redis"),
     works_with_etcd => needs("etcd", "clock-etcd"),

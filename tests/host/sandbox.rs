@@ -32,13 +32,14 @@ pub const TESTS: &[Test] = tests![
     killing_init_leaves_nothing => leaves_nothing("cluster", Part::Init, As::Oneself),
     killing_the_controller_leaves_nothing =>
         leaves_nothing("cluster", Part::Controller, As::Oneself),
-    killing_the_outer_at_any_moment_leaves_nothing => at_any_moment("cluster"),
     killing_leaves_nothing_in_the_kernel =>
         leaves_nothing("cluster-kernel", Part::Controller, As::Oneself),
-    killing_at_any_moment_leaves_nothing_in_the_kernel => at_any_moment("cluster-kernel"),
     killing_a_plain_users_outer_leaves_nothing =>
         leaves_nothing("cluster", Part::Outer, As::PlainUser),
     without_namespaces_nothing_is_left_either => marked_leaves_nothing(),
+    [slow]
+    killing_the_outer_at_any_moment_leaves_nothing => at_any_moment("cluster"),
+    killing_at_any_moment_leaves_nothing_in_the_kernel => at_any_moment("cluster-kernel"),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[

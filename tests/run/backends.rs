@@ -10,15 +10,22 @@ use faultbench::results::Results;
 use crate::hosts::site::{NSENTER, Site};
 use crate::lab::Lab;
 use crate::maelstrom;
+use crate::saboteurs::programs::FLAG;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    one_run_in_the_guest_kernel => tells_broken_from_correct(&GUEST_KERNEL).map(drop),
+    one_local_run => tells_broken_from_correct(&LOCAL).map(drop),
+    one_run_on_existing_hosts => tells_broken_from_correct(&EXISTING_HOSTS).map(drop),
+    one_simulation => tells_broken_from_correct(&SIMULATION).map(drop),
+    one_run_of_maelstrom_nodes => tells_broken_from_correct(&MAELSTROM).map(drop),
+    every_backend_has_a_row,
+    [slow]
     guest_kernel => behaves(&GUEST_KERNEL),
     local => behaves(&LOCAL),
     existing_hosts => behaves(&EXISTING_HOSTS),
     simulation => behaves(&SIMULATION),
     maelstrom => behaves(&MAELSTROM),
-    every_backend_has_a_row,
     a_gate_mixes_backends,
     workers_die_with_their_series,
 ];
@@ -56,7 +63,10 @@ const GUEST_KERNEL: Row = Row {
 const EXISTING_HOSTS: Row = Row {
     backend: "existing hosts",
     place: || {
-        let site = Site::new("redis-server", "hosts; redis_servers")?;
+        // The client calls no server, so any program that listens will do.
+        let program = std::env::current_exe().unwrap().display().to_string();
+        let server = format!("exec {program} {FLAG} proxy 0.0.0.0:7000 127.0.0.1:1");
+        let site = Site::new("setsid", &format!("hosts; echo '{server}' | deploy 7000"))?;
         site.write(
             "ids.toml",
             &format!("nodes = ['db1', 'db2']\nport = 7000\n{NSENTER}\n{IDS}"),
@@ -173,7 +183,8 @@ fn with(command: &str, options: &str) -> String {
     )
 }
 
-fn behaves(row: &Row) -> Outcome {
+/// Leaves the two runs in the stores `good` and `bad`.
+fn tells_broken_from_correct(row: &Row) -> Result<Place, Skipped> {
     let place = (row.place)()?;
     place.expect(
         &with(row.correct, "--time-limit 3s --store good"),
@@ -185,6 +196,11 @@ fn behaves(row: &Row) -> Outcome {
         1,
         &["VIOLATION: "],
     );
+    Ok(place)
+}
+
+fn behaves(row: &Row) -> Outcome {
+    let place = tells_broken_from_correct(row)?;
     let plan = place.sh("cat good/latest/plan.json");
     let backend = backend::of(&Plan::read(plan.as_bytes()).unwrap().setting);
     assert_eq!(backend.name(), row.backend);

@@ -7,6 +7,7 @@ use crate::real;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not,
     a_crash_during_a_rolling_restart_is_reported,
     a_command_does_not_block_a_power_cut,

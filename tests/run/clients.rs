@@ -8,9 +8,10 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     a_client_that_cannot_work_fails_the_harness_at_once,
+    invalid_response_aborts_the_run,
+    [slow]
     a_client_that_is_merely_late_is_not_broken,
     a_client_may_take_longer_to_start_than_a_call,
-    invalid_response_aborts_the_run,
     a_client_that_never_answers_one_kind_of_call_is_reported,
     a_client_may_end_with_its_node,
     a_client_that_never_connects_again_is_replaced_and_reported,

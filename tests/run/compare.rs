@@ -3,7 +3,10 @@
 use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![reports_consistency_and_availability_per_store,];
+pub const TESTS: &[Test] = tests![
+    [slow]
+    reports_consistency_and_availability_per_store,
+];
 
 fn reports_consistency_and_availability_per_store() -> Outcome {
     let lab = Lab::new()?;

@@ -16,6 +16,7 @@ use crate::lab::{self, Ended, Lab};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     raft_survives_all_faults => raft_is_valid(new_lab()?),
     raft_survives_all_faults_of_a_plain_user => raft_is_valid(new_lab()?.into_nobodys()?),
     a_virtual_run_repeats,

@@ -13,6 +13,7 @@ use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     etcd_shrinks_and_grows => membership(&lab(&["etcd"])?, "etcd"),
     raft_shrinks_and_grows => membership(&Lab::new()?, "raft"),
     etcd_survives_its_administration,

@@ -8,6 +8,7 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     link_faults_are_observed,
     cpu_and_memory_faults_are_observed,
     partition_of_a_single_node_cluster_is_skipped,
@@ -341,8 +342,7 @@ fn node_that_ignores_sigterm_does_not_delay_other_faults() -> Outcome {
 
 fn upgrade_runs_the_new_binary() -> Outcome {
     let lab = Lab::new()?;
-    let newer = lab.path("newer");
-    fs::copy(env!("CARGO_BIN_EXE_faultbench"), &newer).unwrap();
+    let newer = lab.copy_program("newer");
     let upgrade = format!("--upgrade-to=faultbench={}", newer.display());
     let schedule = "upgrade on all at 1s for 1s";
     let run = scheduled(&lab, schedule, &[&upgrade, "--time-limit", "5s"]);

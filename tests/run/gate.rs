@@ -7,14 +7,15 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    pod_journals_are_read_from_logs,
+    missing_expected_anomaly_fails_the_gate,
+    invalid_case_is_reported_before_any_run,
+    [slow]
     only_unexpected_results_fail_a_gate_and_are_kept,
     shards_merge_into_one_verdict,
-    pod_journals_are_read_from_logs,
     a_journal_survives_its_pod,
     a_slurm_job_is_followed_on_its_own_cluster,
     dead_workers_are_reported_with_their_output,
-    missing_expected_anomaly_fails_the_gate,
-    invalid_case_is_reported_before_any_run,
 ];
 
 /// A correct store, and a store with non-atomic transfers.

@@ -15,10 +15,11 @@ pub const TESTS: &[Test] = tests![
     pages_are_self_contained,
     the_operations_of_a_finding_are_listed_and_drawn,
     one_page_is_for_one_history,
+    a_store_is_served_and_nothing_else,
+    [slow]
     a_browser_draws_the_page_and_runs_nothing_of_the_history,
     a_reader_finds_errors_faults_and_calls,
     a_link_of_the_list_leads_to_the_page_of_its_run,
-    a_store_is_served_and_nothing_else,
 ];
 
 fn root() -> &'static Path {

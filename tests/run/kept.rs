@@ -10,6 +10,7 @@ use crate::lab::{Lab, ended, signal, wait};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     commands_run_in_a_kept_node => commands_run_inside(&Lab::new()?),
     a_plain_user_keeps_a_cluster_to_themselves,
     a_shell_gets_a_terminal_and_dies_with_the_controller,

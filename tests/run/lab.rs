@@ -58,15 +58,21 @@ impl Lab {
             return skip("the tests already run as a plain user");
         }
         // Other users may not have access to the build directory.
-        let program = self.dir.path().join("faultbench");
-        // If this process wrote the copy, another test's fork could keep it open, and so unrunnable.
-        let copied = Command::new("cp").args([&self.program, &program]).status();
-        assert!(copied.unwrap().success());
+        let program = self.copy_program("faultbench");
         std::os::unix::fs::chown(self.dir.path(), Some(NOBODY), None).unwrap();
         self.program = program;
         self.uid = Some(NOBODY);
         self.able()?;
         Ok(self)
+    }
+
+    /// Copies faultbench into the lab.
+    pub fn copy_program(&self, name: &str) -> PathBuf {
+        let copy = self.path(name);
+        // If this process wrote the copy, another test's fork could keep it open, and so unrunnable.
+        let copied = Command::new("cp").args([&self.program, &copy]).status();
+        assert!(copied.unwrap().success());
+        copy
     }
 
     fn able(&self) -> Outcome {
@@ -233,6 +239,14 @@ fn run_args<'a>(args: &[&'a str]) -> Vec<&'a str> {
     let rate = (!["--rate", "--bug", "--plan"].into_iter().any(has)).then_some("--rate=100");
     let defaults = [Some("run"), seed, rate].into_iter().flatten();
     defaults.chain(args.iter().copied()).collect()
+}
+
+/// Repeats a run that a busy machine left `not covered`. `run` multiplies its times by the factor
+/// that it is given. Any other verdict is final.
+pub fn until_covered(run: impl Fn(u32) -> Ended) -> Ended {
+    let mut shorter = [1, 3, 9].into_iter().map(&run);
+    let covered = shorter.find(|ended| ended.code != Some(4));
+    covered.unwrap_or_else(|| run(27))
 }
 
 /// Waits for a run that was started in the background.

@@ -9,6 +9,7 @@ use crate::lab::{Ended, Lab, ended, signal, wait};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     a_finding_leads_to_the_lines_that_explain_it,
     a_killed_run_keeps_the_times_of_its_lines,
 ];

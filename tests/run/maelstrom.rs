@@ -11,6 +11,9 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     lost_broadcast_is_drawn_and_shrunk,
+    protocol_errors_are_named,
+    bad_options_are_usage_errors,
+    [slow]
     correct_nodes_pass_every_workload,
     faulty_nodes_fail_every_workload,
     only_a_durable_node_survives_every_fault,
@@ -21,8 +24,6 @@ pub const TESTS: &[Test] = tests![
     committed_offsets_are_checked,
     maelstroms_command_line_works,
     real_time_is_used_where_needed,
-    protocol_errors_are_named,
-    bad_options_are_usage_errors,
 ];
 
 fn test(lab: &Lab, mode: &str, options: &str, code: i32) -> Ended {

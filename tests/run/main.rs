@@ -19,6 +19,8 @@ mod containers;
 #[cfg(target_os = "linux")]
 mod extending;
 #[cfg(target_os = "linux")]
+mod families;
+#[cfg(target_os = "linux")]
 mod faults;
 #[cfg(target_os = "linux")]
 mod gate;
@@ -96,6 +98,7 @@ fn main() -> std::process::ExitCode {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.
     let tests = [
+        families::TESTS,
         manual::TESTS,
         triggers::TESTS,
         saboteurs::TESTS,

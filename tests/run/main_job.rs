@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use crate::lab::{Lab, ended, interfaces, mounts, signal};
+use crate::lab::{Ended, Lab, ended, interfaces, mounts, signal, until_covered};
 use faultbench::verdict::results::Results;
 
 use crate::schema;
@@ -12,34 +12,33 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     a_correct_store_survives_partitions,
-    kills_and_pauses_overlapping_partitions_are_survived,
     a_torn_transfer_is_caught_and_reported,
-    check_and_replay_agree_with_the_run,
     results_match_their_schema,
+    [slow]
+    kills_and_pauses_overlapping_partitions_are_survived,
+    check_and_replay_agree_with_the_run,
     interrupted_run_is_healed_and_checked,
     killing_the_controller_leaves_nothing_but_a_readable_history,
     a_plain_user_needs_no_root,
 ];
 
-/// A short bank run under partitions. The gaps let even a busy machine serve enough calls.
-const BANK: &[&str] = &[
-    "--workload",
-    "bank",
-    "--nemesis",
-    "partition",
-    "--fault-duration",
-    "1s",
-    "--fault-gap",
-    "2s",
-    "--time-limit",
-    "10s",
-    "--seed",
-    "11",
-];
+/// A short bank run under partitions.
+fn bank(lab: &Lab) -> Ended {
+    until_covered(|stretch| {
+        lab.run(&[
+            "--workload=bank",
+            "--nemesis=partition",
+            &format!("--fault-duration={stretch}s"),
+            &format!("--fault-gap={}s", 2 * stretch),
+            &format!("--time-limit={}s", 10 * stretch),
+            "--seed=11",
+        ])
+    })
+}
 
 fn a_correct_store_survives_partitions() -> Outcome {
     let lab = Lab::new()?;
-    let run = lab.run(BANK);
+    let run = bank(&lab);
     let results = run.results();
     assert_eq!(run.code, Some(0), "{run}");
     assert_eq!(results["verdict"]["safety"], "valid");
@@ -210,7 +209,7 @@ fn killing_the_controller_leaves_nothing_but_a_readable_history() -> Outcome {
 fn a_plain_user_needs_no_root() -> Outcome {
     let lab = Lab::new()?;
     let user = lab.into_nobodys()?;
-    let run = user.run(BANK);
+    let run = bank(&user);
     assert_eq!(run.code, Some(0), "{run}");
     Ok(())
 }

@@ -5,7 +5,10 @@ use serde_json::json;
 use crate::real::lab;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![etcd_replicas_agree_after_each_kind_of_maintenance];
+pub const TESTS: &[Test] = tests![
+    [slow]
+    etcd_replicas_agree_after_each_kind_of_maintenance,
+];
 
 fn etcd_replicas_agree_after_each_kind_of_maintenance() -> Outcome {
     let lab = lab(&["etcd"])?;

@@ -11,6 +11,7 @@
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
+use crate::faults::needs;
 use crate::lab::Lab;
 use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
@@ -22,13 +23,14 @@ const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
 
 pub const TESTS: &[Test] = tests![
-    tutorial,
+    matching_rejects_wrong_words_figures_and_order,
+    [slow]
+    tutorial => with_fixtures(TUTORIAL),
     web_stack,
     debugging,
-    readme => run(&Lab::new()?, steps(README)),
+    readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
-    matching_rejects_wrong_words_figures_and_order,
 ];
 
 #[derive(Default)]
@@ -71,11 +73,11 @@ fn lessons(simulated: bool) -> Vec<Step> {
     steps
 }
 
-fn tutorial() -> Outcome {
+fn with_fixtures(page: &str) -> Outcome {
     let lab = lab(&["python3"])?;
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
-    run(&lab, steps(TUTORIAL))
+    run(&lab, steps(page))
 }
 
 /// Takes a minute, so only the nightly checks install what it needs.

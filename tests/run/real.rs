@@ -12,6 +12,9 @@ use crate::lab::{Lab, signal};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    a_missing_program_is_reported_with_its_package,
+    a_node_that_does_not_come_up_shows_its_log,
+    [slow]
     etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
     etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
     etcd_has_no_phantoms,
@@ -27,8 +30,6 @@ pub const TESTS: &[Test] = tests![
     a_daemon_is_paused_with_its_node,
     a_node_that_answers_while_it_is_stopped_is_not_covered,
     http_and_resp_targets_use_built_in_clients,
-    a_missing_program_is_reported_with_its_package,
-    a_node_that_does_not_come_up_shows_its_log,
 ];
 
 /// Short faults and gaps, to fit more faults into a short run.

@@ -18,8 +18,6 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
-    plans_of_released_versions_are_run,
-    runs_of_released_versions_are_shrunk,
     gates_of_released_versions_are_resumed,
     runs_of_released_versions_are_read,
     stores_of_released_versions_are_served,
@@ -27,6 +25,12 @@ pub const TESTS: &[Test] = tests![
     unreadable_results_say_why,
     every_released_run_is_checked_listed_and_drawn,
     released_simulations_repeat_exactly,
+    released_logs_keep_their_times,
+    [slow]
+    released_triggers_roles_and_suites_are_replayed,
+    released_searches_go_on_where_they_stopped,
+    plans_of_released_versions_are_run,
+    runs_of_released_versions_are_shrunk,
     released_maelstrom_runs_are_replayed,
     released_runs_of_a_target_file_are_replayed_and_resumed,
     released_virtual_runs_are_replayed,
@@ -70,7 +74,10 @@ fn copy(from: &Path, to: &Path, home: &str) {
         if from.is_dir() {
             copy(&from, &to, home);
         } else {
-            fs::write(&to, fs::read_to_string(&from).unwrap().replace(HOME, home)).unwrap();
+            match String::from_utf8(fs::read(&from).unwrap()) {
+                Ok(text) => fs::write(&to, text.replace(HOME, home)).unwrap(),
+                Err(binary) => fs::write(&to, binary.as_bytes()).unwrap(),
+            }
             fs::set_permissions(&to, entry.metadata().unwrap().permissions()).unwrap();
         }
     }
@@ -323,7 +330,10 @@ fn every_released_run_is_checked_listed_and_drawn() -> Outcome {
             let results = Results::read(&dir.results()).unwrap();
             let (model, mut args) = (results.setting.model.as_ref(), vec!["check", text(&run)]);
             args.extend(model.into_iter().flat_map(|model| ["--model", model]));
-            assert_code(&lab.faultbench(&args), results.verdict.exit_code.into());
+            let checked = lab.faultbench(&args);
+            // A history alone shows neither a crash nor all that a run lacked.
+            let code = results.verdict.exit_code;
+            assert_code(&checked, if code > 2 { 0 } else { code.into() });
 
             write_run_page(&dir, &results).unwrap();
             let page = fs::read_to_string(dir.page()).unwrap();
@@ -400,5 +410,58 @@ fn released_virtual_runs_are_replayed() -> Outcome {
     let replayed = lab.faultbench(&["replay", text(&run)]);
     assert_code(&replayed, 0);
     assert_eq!(replayed.results()["virtual_time"]["kernel_seed"], 2);
+    Ok(())
+}
+
+fn released_logs_keep_their_times() -> Outcome {
+    let lab = Lab::anywhere();
+    let run = run_of(&version(&lab, "eb9101c"), "crash-health");
+    let logs = lab.faultbench(&["logs", text(&run)]);
+    assert_code(&logs, 0);
+    let (before, after) = logs.stdout.split_once("page 7 is torn").unwrap();
+    assert!(
+        before.contains("kill") && after.contains("recover"),
+        "{logs}"
+    );
+    Ok(())
+}
+
+fn released_triggers_roles_and_suites_are_replayed() -> Outcome {
+    let lab = with_python()?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    let home = version(&lab, "eb9101c");
+    let replay = |family| lab.faultbench(&["replay", text(&run_of(&home, family))]);
+    let suite = replay("roles-suite-tests");
+    assert_code(&suite, 1);
+    assert!(suite.stdout.contains("the shelf is full"), "{suite}");
+    assert_code(&replay("crash-health"), 3);
+    let triggered = replay("store-set");
+    // On a busy machine, the run may complete too few calls for a verdict.
+    assert!(matches!(triggered.code, Some(0 | 4)), "{triggered}");
+    assert!(!triggered.results()["faults"][0]["when"].is_null());
+    Ok(())
+}
+
+fn released_searches_go_on_where_they_stopped() -> Outcome {
+    let lab = with_python()?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    let home = lab.path(".");
+    copy(&Path::new(RELEASED).join("eb9101c"), &home, text(&home));
+    let seeds = || {
+        let runs = runs(&home).into_iter();
+        let runs = runs.filter(|run| run.parent().unwrap().ends_with("store-set"));
+        Vec::from_iter(runs.map(|run| text(&run).rsplit('-').next().unwrap().to_owned()))
+    };
+    let before = seeds();
+    let args =
+        "campaign store.toml --only swarm,crash-points --rate 10 --seeds 1 --no-shrink --resume";
+    let resumed = lab.faultbench(&Vec::from_iter(args.split(' ')));
+    assert_code(&resumed, 0);
+    let after = seeds();
+    assert!(after.len() > before.len(), "{resumed}");
+    // One of the stored runs is not the campaign's.
+    let counted = format!("store, {} runs", after.len() - 1);
+    assert!(resumed.stdout.contains(&counted), "{resumed}");
+    assert_eq!(BTreeSet::from_iter(&after).len(), after.len(), "{resumed}");
     Ok(())
 }

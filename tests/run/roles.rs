@@ -13,6 +13,7 @@ use crate::saboteurs::programs::FLAG;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     faults_hit_only_the_selected_roles_and_links,
     a_gate_finds_a_violation_that_names_its_nodes,
     roles_start_in_order_and_only_health_is_checked,

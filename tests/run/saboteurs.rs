@@ -15,20 +15,24 @@ use std::sync::Mutex;
 
 use faultbench::backend::{self, BACKENDS};
 use faultbench_workloads::{WORKLOADS, WorkloadKind};
+use serde_json::json;
 
 use crate::hosts::site::{NSENTER, Site};
 use crate::lab::Lab;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 use programs::{FLAG, STRUCK};
-use store::{HONEST, WAYS};
+use store::{Answer, GOOD_START, HONEST, Node, WAYS};
 
 pub const TESTS: &[Test] = tests![
+    simulation_sample => passes(&Row { is_sampled: |cell| ["register", "counter"].contains(&cell.workload), ..SIMULATION }),
+    every_backend_has_a_row,
+    repeats_lose_elements_whatever_the_length_of_the_queue,
+    [slow]
     local => passes(&LOCAL),
     guest_kernel => passes(&GUEST_KERNEL),
     existing_hosts => passes(&EXISTING_HOSTS),
     maelstrom => passes(&MAELSTROM),
     simulation => passes(&SIMULATION),
-    every_backend_has_a_row,
     suites => suites::none_passes(),
 ];
 
@@ -340,6 +344,27 @@ fn passes(row: &Row) -> Outcome {
     assert!(!struck.is_empty() && !struck.contains(&HONEST));
     if row.backend == SIMULATION.backend {
         assert_eq!(WAYS.iter().find(|way| !struck.contains(way)), None);
+    }
+    Ok(())
+}
+
+/// The order of real calls decides how long the queue is when the saboteur begins.
+fn repeats_lose_elements_whatever_the_length_of_the_queue() -> Outcome {
+    for length in 0..4 {
+        let mut log = Vec::new();
+        let mut node = Node::start(0, "applies-twice", "queue", &mut log);
+        let mut calls = vec!["dequeue"; GOOD_START - length];
+        calls.extend(vec!["enqueue"; length + 3]);
+        calls.extend(["dequeue", "dequeue", "drain"]);
+        let mut owed = Vec::new();
+        for (element, f) in calls.into_iter().enumerate() {
+            let Answer::Ok(taken) = node.serve(json!({"f": f, "value": element}), &mut log) else {
+                panic!("{f} was refused");
+            };
+            owed.extend((f == "enqueue").then(|| json!(element)));
+            owed.retain(|it| *it != taken && !objects::items(&taken).contains(it));
+        }
+        assert!(node.has_struck && !owed.is_empty(), "length {length}");
     }
     Ok(())
 }

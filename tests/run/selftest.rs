@@ -6,6 +6,7 @@ use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     a_bug_is_caught_and_reported,
     fixture_saves_a_minimal_history,
 ];

@@ -5,6 +5,7 @@ use crate::lab::Lab;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     failing_run_ends_the_series_and_is_shrunk,
     one_crash_is_not_shrunk_into_another,
 ];

@@ -15,6 +15,7 @@ use crate::maelstrom;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     run => stops("run -t ./s.toml -w unique-ids --runs 2 {load}", ON_A_CLUSTER),
     run_in_parallel => stops("run -t ./s.toml -w unique-ids --runs 3 --jobs 2 {load}", ON_A_CLUSTER),
     replay => stops("replay plan.json --runs 2", ON_A_CLUSTER),

@@ -7,8 +7,9 @@ use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     documented_postgres_target_works,
-    postgres_has_phantoms_unless_it_is_serializable
+    postgres_has_phantoms_unless_it_is_serializable,
 ];
 
 /// Debian installs this program with the PostgreSQL server, but not with the client alone.

@@ -12,10 +12,11 @@ use crate::lab::{Ended, Lab, ended, signal, wait};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option,
     startup_crash_is_reported_promptly_and_once,
-    an_interrupt_does_not_wait_for_a_store_to_serve,
     a_setup_that_lacks_its_program_is_not_tried_again,
+    [slow]
+    a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option,
+    an_interrupt_does_not_wait_for_a_store_to_serve,
     a_store_that_never_answers_is_reported_with_the_deadline,
     recovery_deadline_applies_to_restarted_nodes,
 ];

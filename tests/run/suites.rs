@@ -11,6 +11,7 @@ use crate::lab::Lab;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     commands_keep_to_their_prefixes,
     a_quiet_period_ends_a_fault_and_holds_back_the_next,
     a_compose_file_with_commands_needs_no_option => compose_passes(&with_compose(PASSES)?),

@@ -6,7 +6,15 @@ use std::process::ExitCode;
 use libtest_mimic::{Arguments, Completion, Trial};
 
 /// A test passes unless it panics or returns [`Skipped`].
-pub type Test = (&'static str, fn() -> Outcome);
+#[derive(Clone, Copy)]
+pub struct Test {
+    pub name: &'static str,
+    /// Slow tests are the second tier, and run only with `--ignored` or `--include-ignored`.
+    pub is_slow: bool,
+    pub body: fn() -> Outcome,
+}
+
+const SLOW: &str = "slow: run with `-- --ignored`";
 
 pub type Outcome = Result<(), Skipped>;
 
@@ -18,13 +26,23 @@ pub fn skip<T>(reason: impl Into<String>) -> Result<T, Skipped> {
     Err(Skipped(reason.into()))
 }
 
-/// Lists the current module's tests, each as a function name or as `name => expression`.
+/// Lists the current module's tests, each as a function name or as `name => expression`, and then
+/// a comma. Those after a line `[slow]` are slow.
 macro_rules! tests {
-    ($($name:ident $(=> $body:expr)?),+ $(,)?) => {
-        &[$((concat!(module_path!(), "::", stringify!($name)), tests!(@ $name $($body)?))),+]
+    (
+        $($name:ident $(=> $body:expr)?,)*
+        $([slow] $($slow:ident $(=> $slow_body:expr)?,)+)?
+    ) => {
+        &[$(tests!(@ false $name $($body)?),)* $($(tests!(@ true $slow $($slow_body)?),)+)?]
     };
-    (@ $name:ident) => { $name };
-    (@ $name:ident $body:expr) => { || $body };
+    (@ $is_slow:literal $name:ident) => { tests!(@ $is_slow $name $name()) };
+    (@ $is_slow:literal $name:ident $body:expr) => {
+        $crate::trials::Test {
+            name: concat!(module_path!(), "::", stringify!($name)),
+            is_slow: $is_slow,
+            body: || $body,
+        }
+    };
 }
 pub(crate) use tests;
 
@@ -34,14 +52,20 @@ pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(threads);
     let this_program = concat!(env!("CARGO_CRATE_NAME"), "::");
-    let trials = tests.iter().copied().flatten().map(|&(name, test)| {
-        let name = name.strip_prefix(this_program).unwrap_or(name);
-        Trial::ignorable_test(name, move || {
-            Ok(match test() {
+    let wants_slow = arguments.ignored || arguments.include_ignored || arguments.list;
+    let trials = tests.iter().copied().flatten().map(|&test| {
+        let name = test.name.strip_prefix(this_program).unwrap_or(test.name);
+        // The library's own flag would leave the test out without saying how to run it.
+        if test.is_slow && !wants_slow {
+            return Trial::ignorable_test(name, || Ok(Completion::ignored_with(SLOW)));
+        }
+        let trial = Trial::ignorable_test(name, move || {
+            Ok(match (test.body)() {
                 Ok(()) => Completion::Completed,
                 Err(Skipped(reason)) => Completion::ignored_with(reason),
             })
-        })
+        });
+        trial.with_ignored_flag(test.is_slow)
     });
     libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }

@@ -10,6 +10,7 @@ use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     crash_points_find_a_flaw_and_clear_the_correct_store,
     a_held_write_shows_an_early_answer,
     a_held_write_repeats_in_virtual_time,

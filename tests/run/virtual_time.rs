@@ -10,6 +10,7 @@ use crate::real::lab;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     a_violation_of_etcd_repeats_exactly,
     a_custom_fault_is_shrunk_with_one_run_per_candidate,
     an_endless_loop_is_interrupted_and_reported,

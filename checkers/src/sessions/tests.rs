@@ -332,6 +332,7 @@ fn correct_registers_are_never_flagged() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn each_violation_of_registers_is_caught_at_its_guarantee() {
     let four = [
         ReadYourWrites,

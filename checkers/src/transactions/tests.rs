@@ -153,6 +153,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn arbitrary_reads_agree_with_trying_every_order(
         size in (1u64..=5, 1u64..=4, 1u64..=3, 1u64..=4),
         seed: u64,

@@ -7,7 +7,10 @@ use serde_json::json;
 use super::{image, log, new_lab};
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![a_compose_file_runs_unchanged];
+pub const TESTS: &[Test] = tests![
+    [slow]
+    a_compose_file_runs_unchanged,
+];
 
 /// `check` prints its secret, and the page that `seed` has written for the replicas.
 const FILE: &str = r#"name: shop

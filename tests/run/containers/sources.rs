@@ -10,6 +10,7 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     a_run_takes_the_newest_image_and_a_replay_the_recorded_one,
     impossible_containers_are_refused,
 ];

@@ -4,13 +4,14 @@ use super::site::{ETCD, NSENTER, RUN, Site};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     mariadb,
     postgres,
     etcd,
     nats,
     redis,
     https,
-    a_client_that_ignores_the_run_is_caught
+    a_client_that_ignores_the_run_is_caught,
 ];
 
 const PASSWORD: &str = "p@ss/w0rd";
@@ -53,6 +54,9 @@ fn secured(programs: &str, server: &str, setup: &str, client: &[&str]) -> Outcom
     for wrong in ["name = '{host}.test'", "ca = 'ca.pem', name = 'other.test'"] {
         target(wrong);
         site.refuses(0, &fails(PASSWORD), "invalid peer certificate");
+        site.refuses(0, &fails(PASSWORD), "set `tls.verify = false`");
+        target(&format!("{wrong}, verify = false"));
+        site.sh(&probe(PASSWORD));
     }
     site.expect(1, &format!("grep -rF {PASSWORD} store output"));
     Ok(())

@@ -7,6 +7,7 @@ use super::site::{ALL_FAULTS, ETCD, NSENTER, REDIS, START, Site, observed};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     linearizable_etcd_is_valid_twice => etcd_twice("linearizable", 0),
     serializable_etcd_is_caught_twice => etcd_twice("serializable", 1),
     every_fault_is_observed_and_undone,

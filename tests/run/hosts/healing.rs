@@ -6,6 +6,7 @@ use super::site::{ALL_FAULTS, NSENTER, REDIS, START, Site};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     faults_end_after_the_cables_are_pulled,
     faults_end_after_the_controller_is_killed,
     a_kill_at_any_moment_leaves_nothing,

@@ -1,11 +1,13 @@
-//! PostgreSQL URLs mean what they mean to libpq, with the certificates of PostgreSQL's manual.
+//! The TLS parameters of PostgreSQL URLs, with the certificates of PostgreSQL's manual.
 
 use super::site::{NSENTER, Site};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     tls_is_used_whenever_the_server_offers_it,
     a_root_certificate_in_the_url_is_verified,
+    require_verifies_unless_the_file_turns_that_off,
     a_login_is_bound_to_its_channel,
     certificates_of_the_manual_work_or_are_refused_with_advice,
 ];
@@ -62,7 +64,7 @@ fn refuses(site: &Site, query: &str, advice: &str) {
 
 fn tls_is_used_whenever_the_server_offers_it() -> Outcome {
     let site = server("v1")?;
-    for query in ["", "sslmode=prefer", "sslmode=require"] {
+    for query in ["", "sslmode=prefer"] {
         site.sh(probe(&site, query));
     }
     assert!(!site.read("db1.log").contains("no encryption"));
@@ -92,6 +94,15 @@ fn a_root_certificate_in_the_url_is_verified() -> Outcome {
         refuses(&site, query, "name the certificate of the server's CA");
     }
     refuses(&site, "sslrootcert=missing.pem", "missing.pem for TLS");
+    Ok(())
+}
+
+fn require_verifies_unless_the_file_turns_that_off() -> Outcome {
+    let site = server("cn")?;
+    refuses(&site, "sslmode=require", "set `tls.verify = false`");
+    let probe = probe(&site, "sslmode=require");
+    site.sh(&format!("echo tls.verify = false >>site.toml; {probe}"));
+    assert!(!site.read("db1.log").contains("no encryption"));
     Ok(())
 }
 

@@ -4,8 +4,9 @@ use super::site::{ALL_FAULTS, NSENTER, REDIS, RUN, START, Site};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    [slow]
     probe_names_the_host_and_the_remedy,
-    a_forbidden_fault_reaches_no_host
+    a_forbidden_fault_reaches_no_host,
 ];
 
 fn a_forbidden_fault_reaches_no_host() -> Outcome {

@@ -29,7 +29,7 @@ pub const WAYS: [&str; 14] = [
 ];
 
 /// How many updates or calls are served correctly by a store that misbehaves later.
-const GOOD_START: usize = 20;
+pub const GOOD_START: usize = 20;
 
 #[derive(PartialEq)]
 pub enum Answer {
@@ -124,7 +124,9 @@ impl Node {
             "answers-constants" if request["f"] != "open" => 0,
             "loses-the-tail" if is_later => 0,
             "loses-on-one-replica" if is_foreign && request["f"] != "open" => 0,
-            "applies-twice" if is_later => 2,
+            // A queue may deliver twice. A second copy would also be what a repeated dequeue takes,
+            // so that nothing is lost unless the queue happened to be long at the first repeat.
+            "applies-twice" if is_later && request["f"] != "enqueue" => 2,
             _ => 1,
         };
         let honest = self.honest.apply(&self.model, request);

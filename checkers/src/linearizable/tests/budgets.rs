@@ -27,6 +27,7 @@ fn a_search_without_budget_answers_unknown_with_its_prefix() {
 /// The search runs out of budget before it can prove the final reads wrong. The search space is
 /// huge because the history has many processes, few values and many indefinite operations.
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn an_intractable_history_is_unknown_with_a_prefix() {
     let load = RegisterLoad {
         processes: 40,

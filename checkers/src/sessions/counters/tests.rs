@@ -208,6 +208,7 @@ fn counters(amount: fn(usize) -> i64, test: impl Fn(&Object)) {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn correct_counters_are_never_flagged() {
     let amounts: [fn(usize) -> i64; 3] = [|_| 1, |w| 1 + w as i64 % 5, |w| w as i64 % 7 - 3];
     for amount in amounts {

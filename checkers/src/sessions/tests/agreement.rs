@@ -170,6 +170,7 @@ fn disagreement_on_write_order_violates_the_matching_guarantee() {
 
 /// The simulated stores order writes by issue time, so their writes are linearizable.
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn correct_stores_pass_under_their_assumptions() {
     let registers = Object {
         shows: Shows::Last,

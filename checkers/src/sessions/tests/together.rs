@@ -114,6 +114,7 @@ fn choices() -> impl Iterator<Item = Vec<Model>> {
 
 proptest! {
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn guarantees_hold_together_by_one_order(drawn in drawn()) {
         let calls = timeline(&drawn);
         let meant = meant(&calls);

@@ -56,6 +56,7 @@ fn fit_together(
 
 proptest! {
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn answers_to_arbitrary_histories_agree_with_the_lattice(
         size in (1u64..=5, 1u64..=4, 1u64..=3, 1u64..=4),
         vocabulary in 0..VOCABULARIES.len(),

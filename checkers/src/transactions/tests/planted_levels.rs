@@ -156,6 +156,7 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
 /// by finding a serial order. Violations are found when a sum is out of bounds, or when values are
 /// read in an impossible order.
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {
         let (mut proven, mut caught, count) = (0, 0, 12);

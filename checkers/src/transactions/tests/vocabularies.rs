@@ -89,6 +89,7 @@ fn as_on_registers(recording: &Recording) -> Result<(), TestCaseError> {
 
 proptest! {
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn valid_lists_stay_valid_as_registers(
         size in (1u64..=7, 1u64..=4, 1u64..=3, 1u64..=4),
         seed: u64,

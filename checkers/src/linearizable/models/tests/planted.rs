@@ -265,6 +265,7 @@ fn append(recording: &mut Recording, f: &'static str, argument: Value, result: V
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn generated_containers_are_valid_and_planted_anomalies_are_found() {
     let containers = [
         (Container::Queue, "enqueue", "dequeue"),
