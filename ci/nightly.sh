@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds properties tests packages selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties tests packages selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -25,11 +25,19 @@ check_builds() {
     cargo check --manifest-path fuzz/Cargo.toml --target-dir target
 }
 
+# The documented Rust interface of each crate still has all that it had in a released version.
+check_interface() {
+    cargo install --locked --debug --root target/semver cargo-semver-checks@0.51.0
+    target/semver/bin/cargo-semver-checks semver-checks --workspace --default-features \
+        --baseline-rev eb9101c --release-type minor
+}
+
 # New cases for every property test, and more of them.
 check_properties() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM} PROPTEST_CASES=${PROPTEST_CASES:-4000}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED PROPTEST_CASES=$PROPTEST_CASES"
-    FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast
+    FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
+        -- --include-ignored
     FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts
 }
 
@@ -39,7 +47,7 @@ check_tests() {
         python3-redis zookeeper
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
-    FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run
+    FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run -- --include-ignored
 }
 
 # The later checks use the optimized static binary that users get.

@@ -24,6 +24,9 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The Rust interface is compared with an earlier commit.
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Allow plain users to create namespaces
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
