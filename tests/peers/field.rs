@@ -7,9 +7,7 @@ use std::process::Command;
 use crate::folder;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![
-    verdicts_match_without_options,
-];
+pub const TESTS: &[Test] = tests![verdicts_match_without_options,];
 
 /// The exit code and JSON output of `faultbench check`.
 fn check(history: &Path) -> (Option<i32>, serde_json::Value) {

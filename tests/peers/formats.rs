@@ -11,9 +11,7 @@ use faultbench_checkers::history::Op;
 use crate::folder;
 use crate::trials::{Outcome, Test, tests};
 
-pub const TESTS: &[Test] = tests![
-    peer_histories_are_read_whole,
-];
+pub const TESTS: &[Test] = tests![peer_histories_are_read_whole,];
 
 /// Directories in which each file is one history in a supported format.
 const PEERS: [&str; 7] = [

@@ -18,9 +18,7 @@ use faultbench_stores::store::{
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
-pub const TESTS: &[Test] = tests![
-    custom_store_can_be_simulated,
-];
+pub const TESTS: &[Test] = tests![custom_store_can_be_simulated,];
 
 /// The node that holds all registers. The other nodes forward requests to it.
 const KEEPER: u64 = 1;

@@ -25,7 +25,7 @@ pub const TESTS: &[Test] = tests![
     unreadable_results_say_why,
     every_released_run_is_checked_listed_and_drawn,
     released_simulations_repeat_exactly,
-    released_logs_keep_their_times,
+    a_released_crash_has_its_symptom_and_its_logs,
     [slow]
     released_triggers_roles_and_suites_are_replayed,
     released_searches_go_on_where_they_stopped,
@@ -74,10 +74,7 @@ fn copy(from: &Path, to: &Path, home: &str) {
         if from.is_dir() {
             copy(&from, &to, home);
         } else {
-            match String::from_utf8(fs::read(&from).unwrap()) {
-                Ok(text) => fs::write(&to, text.replace(HOME, home)).unwrap(),
-                Err(binary) => fs::write(&to, binary.as_bytes()).unwrap(),
-            }
+            fs::write(&to, fs::read_to_string(&from).unwrap().replace(HOME, home)).unwrap();
             fs::set_permissions(&to, entry.metadata().unwrap().permissions()).unwrap();
         }
     }
@@ -413,9 +410,11 @@ fn released_virtual_runs_are_replayed() -> Outcome {
     Ok(())
 }
 
-fn released_logs_keep_their_times() -> Outcome {
+fn a_released_crash_has_its_symptom_and_its_logs() -> Outcome {
     let lab = Lab::anywhere();
     let run = run_of(&version(&lab, "eb9101c"), "crash-health");
+    let symptoms = Results::read(&run.join("results.json")).unwrap().symptoms;
+    assert_eq!(symptoms[0].to_string(), "crash: panic page is torn");
     let logs = lab.faultbench(&["logs", text(&run)]);
     assert_code(&logs, 0);
     let (before, after) = logs.stdout.split_once("page 7 is torn").unwrap();
