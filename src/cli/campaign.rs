@@ -162,6 +162,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     // Runs in real time mostly wait.
     let is_paced = output.jobs.is_none() && jobs.is_some() && !backend.forks();
     let mut series = output.start_with(&[like], options, jobs)?;
+    super::unoptimized::warn();
     let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
     let broken = |error| matrix::broken(&folder, error);
     let _held = folder.hold(false).map_err(broken)?;

@@ -115,6 +115,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn every_bug_shows_in_a_simulation() {
         let shows = |case: &Case| {
             (1..=SEEDS_MAX).any(|seed| {
@@ -169,8 +170,20 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn correct_stores_pass_in_simulation() {
-        let keeps = |case: &Case| simulated(case, 1).results.verdict.exit() == Exit::Valid;
-        assert_eq!(missed(&selftest::right(), keeps), [""; 0]);
+        assert_eq!(missed(&selftest::right(), passes), [""; 0]);
+    }
+
+    #[test]
+    fn each_correct_store_passes_its_first_workload() {
+        let mut cases = selftest::right();
+        cases.dedup_by_key(|case| case.spec.target.clone());
+        assert_eq!(cases.len(), faultbench_stores::STORES.len());
+        assert_eq!(missed(&cases, passes), [""; 0]);
+    }
+
+    fn passes(case: &Case) -> bool {
+        simulated(case, 1).results.verdict.exit() == Exit::Valid
     }
 }
