@@ -170,7 +170,8 @@ impl Router {
                      {}. Check that they do not forward messages in a loop",
                     quoted(&message.line)
                 );
-Abort::Node { problem, output: FailureOutput::default() }
+                let output = FailureOutput::default();
+                Abort::Node { problem, output }
             });
         }
         self.network.send(id, message);
