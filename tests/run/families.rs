@@ -55,7 +55,7 @@ fn fault(family: &Family) -> String {
         "rate" => "rate=100kbit on n2".to_owned(),
         "mtu" => "mtu=100 on n2".to_owned(),
         "cpu" => "cpu=1% on n2".to_owned(),
-        "power" | "strict-power" => format!("{name}:clean on n2"),
+        "power" => "power:clean on n2".to_owned(),
         "disk" => "disk:slow=1ms on n2".to_owned(),
         "grow" => name.to_owned(),
         _ => format!("{name} on n2"),
