@@ -68,6 +68,7 @@ fn plan() -> Plan {
         nemesis: Vec::new(),
         mixed: false,
         simulated: false,
+        whole_disk: false,
         virtual_time: None,
         concurrency: 10,
         rate_per_s: RATE_PER_S,

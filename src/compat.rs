@@ -12,6 +12,8 @@ macro_rules! renamed {
 }
 
 #[cfg(can_run)]
+pub mod disk;
+#[cfg(can_run)]
 pub mod pool;
 #[cfg(can_run)]
 pub mod reruns;
@@ -197,7 +199,7 @@ impl crate::host::disk::Health {
     /// Whether no fault is active.
     #[deprecated = "use `is_failing`, which ignores the faults that cause no errors"]
     pub fn is_good(&self) -> bool {
-        self.trouble.lock().is_none()
+        self.fault().is_none()
     }
 }
 

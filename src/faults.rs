@@ -18,6 +18,7 @@ mod kill;
 pub mod link;
 mod link_fault;
 mod lose_disk;
+pub mod loss;
 pub mod membership;
 mod memory;
 mod packets;
@@ -120,6 +121,8 @@ pub enum Scope {
 pub struct Mode {
     pub name: &'static str,
     pub about: &'static str,
+    /// Whether a request that names no mode includes this one.
+    pub is_usual: bool,
     pub strength: Strength,
 }
 
@@ -128,6 +131,7 @@ impl Mode {
         Mode {
             name: "",
             about: "",
+            is_usual: true,
             strength,
         }
     }
@@ -255,6 +259,9 @@ pub struct Needs {
     pub disks: bool,
     /// If true, a directory entry survives a power cut only if its directory was synced.
     pub strict_names: bool,
+    /// If true, reads go around the page cache, so that a trigger sees them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reads: bool,
 }
 
 impl Needs {
@@ -270,6 +277,7 @@ impl Needs {
                 .into_iter()
                 .any(any_of),
             strict_names: any_of(&power::STRICT),
+            reads: false,
         }
     }
 }

@@ -32,7 +32,7 @@ pub use crate::compat::plan::*;
 use crate::faults::in_place::Members;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
-use crate::faults::trigger::Event;
+use crate::faults::trigger::{Event, FileEvent, Operation};
 use crate::faults::{Needs, Scope};
 use crate::seed::Seed;
 use crate::text::names;
@@ -114,6 +114,10 @@ pub struct Setting {
     /// The nodes run in one process, with simulated time, disks and network.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
+    /// A power cut also reaches what the nodes wrote while the cluster started, and a container's
+    /// files outside its volumes. New plans with virtual disks have this; older ones do not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub whole_disk: bool,
     /// The run happens in a deterministic user-mode Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,
@@ -331,11 +335,12 @@ impl Plan {
             return Err(PlanError::TooLong { ops, max: OPS_MAX });
         }
         let ops = Vec::new();
-        let plan = Plan {
+        let mut plan = Plan {
             setting,
             faults,
             ops,
         };
+        plan.setting.whole_disk = plan.needs().disks && !plan.setting.simulated;
         plan.validate().map(|()| plan)
     }
 
@@ -343,10 +348,12 @@ impl Plan {
     pub fn needs(&self) -> Needs {
         let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
         needs.disks |= self.watches_files();
+        needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
         if let Some(kept) = self.setting.virtual_time.as_ref().map(|it| it.devices) {
             needs.clocks |= kept.clocks;
             needs.disks |= kept.disks;
             needs.strict_names |= kept.strict_names;
+            needs.reads |= kept.reads;
         }
         needs
     }
@@ -359,8 +366,15 @@ impl Plan {
 
     /// Whether a fault waits for a file operation.
     pub fn watches_files(&self) -> bool {
-        let mut triggers = self.faults.iter().flat_map(|planned| &planned.when);
-        triggers.any(|trigger| matches!(trigger.event, Event::File(_)))
+        self.file_events().next().is_some()
+    }
+
+    fn file_events(&self) -> impl Iterator<Item = &FileEvent> {
+        let triggers = self.faults.iter().flat_map(|planned| &planned.when);
+        triggers.filter_map(|trigger| match &trigger.event {
+            Event::File(event) => Some(event),
+            Event::Log(_) | Event::Leader => None,
+        })
     }
 
     /// A plan without faults, in which each call is made as soon as a client is free.

@@ -6,6 +6,7 @@
 mod answers;
 pub mod checks;
 pub mod client;
+pub mod disks;
 mod driver;
 pub mod faults;
 pub mod feed;
@@ -48,6 +49,7 @@ use crate::topology::node::NodeId;
 use answers::Answers;
 pub use answers::{Malformed, Unsupported};
 use client::{Client, System};
+use disks::{DiskFacts, Reactions};
 use driver::CallDriver;
 use faults::FaultRecord;
 use feed::Feed;
@@ -73,6 +75,7 @@ pub struct RunContext {
     /// If set, `plan` is only the [opening](Plan::opening), and the load comes from here.
     pub feed: Mutex<Option<Box<dyn Feed>>>,
     answers: Answers,
+    reactions: Reactions,
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
     trouble: ClientTrouble,
@@ -100,6 +103,7 @@ impl RunContext {
             workload,
             topology: plan.setting.topology(),
             answers: Answers::new(plan.setting.topology()),
+            reactions: Reactions::default(),
             plan,
             system: parts.system,
             testbed: parts.testbed,
@@ -221,6 +225,8 @@ pub struct RunFacts {
     pub unsupported: Vec<Unsupported>,
     /// Evidence that the machine was too busy for the store to meet a deadline.
     pub overload: Option<String>,
+    #[serde(default)]
+    pub disks: DiskFacts,
 }
 
 impl RunFacts {
@@ -257,6 +263,7 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     facts.clients_stuck = context.trouble.all_stuck();
     let nodes = context.topology.nodes();
     facts.unprobed = nodes.filter(|it| !context.system.is_probed(*it)).collect();
+    facts.disks = disks::facts(context);
     facts.malformed = context.answers.malformed();
     facts.unsupported = context.answers.unsupported();
     facts
@@ -286,6 +293,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         None => None,
     };
     let _watches = watch::begin(context);
+    let restarts = disks::watch(context);
     context.system.load_begins();
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
@@ -300,14 +308,18 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     while let Some(ended) = periodic.try_join_next() {
         facts.checks_broken.extend(ended.ok().flatten());
     }
-    drop(periodic);
+    drop((periodic, restarts));
     enter(context, Phase::Heal);
     facts.heal_failure = context.heal_all().err();
+    context.answer_io_errors(Duration::ZERO);
     enter(context, Phase::Recover);
+    disks::leave_out_refusing(context).await;
     if let Some(testbed) = &context.testbed {
         facts.unsettled = membership::join(&**testbed, &spares).await.err();
     }
-    recovery::wait(context, facts).await;
+    if !context.lacks_majority() {
+        recovery::wait(context, facts).await;
+    }
     finish(context, facts, &loaded).await;
 }
 
@@ -318,7 +330,7 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     enter(context, Phase::FinalReads);
     facts.final_reads_missing = final_reads::make(context, loaded.calls, facts).await;
     // Skip the checks if the store is down, because their errors would look like violations.
-    if had_recovered {
+    if had_recovered && !context.lacks_majority() {
         context.driver.note_recovery(context);
         let broken = checks::after_load(context).await;
         facts.checks_broken.extend(broken);
@@ -326,7 +338,7 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
         let late = late.map(|late| (late.what, Unserved::Late(late.why)));
         facts.final_reads_missing.extend(late);
     }
-    if facts.has_recovered() && !facts.interrupted {
+    if facts.has_recovered() && !facts.interrupted && !context.lacks_majority() {
         enter(context, Phase::FinalUpdates);
         let planned = loaded.calls.max(loaded.planned);
         facts.updates_refused = final_updates::make(context, planned).await;

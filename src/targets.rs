@@ -93,6 +93,9 @@ pub struct Target {
     pub(crate) seed: u64,
     #[cfg(can_run)]
     pub(crate) is_built_in: bool,
+    /// See [`Setting::whole_disk`].
+    #[cfg(can_run)]
+    pub(crate) whole_disk: bool,
     #[cfg(can_run)]
     pub(crate) suite: Option<faultbench_workloads::suite::Suite>,
     options: Options,
@@ -243,6 +246,8 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         seed: setting.seed,
         #[cfg(can_run)]
         is_built_in: is_built_in(&setting.target),
+        #[cfg(can_run)]
+        whole_disk: setting.whole_disk,
         #[cfg(can_run)]
         suite: setting.suite.clone(),
         options,

@@ -9,6 +9,7 @@ pub mod analysis;
 pub mod asked;
 pub mod clients;
 pub mod coverage;
+mod disks;
 pub mod explanation;
 pub mod glossary;
 mod liveness;
@@ -131,7 +132,8 @@ pub struct Verdict {
     pub liveness: Part,
     pub harness: Part,
     pub coverage: Part,
-    /// Why the run is undecided, if the machine was too busy to hold the store to its deadlines.
+    /// Why the run is undecided, if the machine was too busy to hold the store to its deadlines, or
+    /// if a virtual disk may have caused the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overload: Option<String>,
     pub exit_code: u8,
@@ -158,8 +160,11 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let (mut liveness, harness) = (liveness::failures(findings), harness(findings));
     let mut coverage = coverage::part(findings);
     let overload = overload(findings, safety).filter(|_| liveness.ok());
+    let overload = disk_doubt(findings, safety).or(overload);
     if overload.is_some() {
-        (safety, coverage) = (Validity::Unknown, Part::default());
+        safety = Validity::Unknown;
+        liveness = Part::default();
+        coverage = Part::default();
     } else {
         liveness::add_missed_deadlines(&mut liveness, findings);
     }
@@ -182,6 +187,19 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
         overload,
         exit_code: exit.code(),
     }
+}
+
+/// If the run has failed and a virtual disk may be the reason, returns that reason and the failure.
+fn disk_doubt(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
+    let is_violation = safety == Validity::Invalid;
+    let doubt = disks::doubt(findings.facts?, &findings.setting?.topology(), is_violation)?;
+    let mut failures = liveness::failures(findings);
+    liveness::add_missed_deadlines(&mut failures, findings);
+    let what = match is_violation {
+        true => "the history breaks it",
+        false => failures.problems.first()?.lines().next()?,
+    };
+    Some(format!("{what}, but {doubt}"))
 }
 
 /// The anomalies of nodes that have not converged yet.

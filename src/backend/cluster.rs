@@ -22,6 +22,7 @@ mod replace;
 mod sdk;
 mod start_order;
 mod suite;
+mod supplied;
 mod testbed;
 
 use std::net::Ipv4Addr;
@@ -40,6 +41,7 @@ use super::images::Images;
 use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
 use crate::faults::testbed::StartMode;
+use crate::host::disk::Disk;
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
 use crate::host::sandbox::shared_memory;
@@ -202,8 +204,11 @@ impl Cluster {
         };
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
-        if let Some(tripwires) = self.disks.tripwires(node) {
-            tripwires.start();
+        if let Some(disk) = self.disks.of(node) {
+            disk.tripwires().start();
+            if state.is_down() {
+                disk.health().forget_failures();
+            }
         }
         let started = Spawn {
             program: command.program,
@@ -212,6 +217,7 @@ impl Cluster {
             cwd: Some(data),
             namespace: self.fabric.namespace(node),
             diversion: self.fabric.diversion(node),
+            syncs: self.disks.of(node).and_then(Disk::syncs),
             stdout: Some(stdout),
             stderr: Some(stderr),
             clock: self.clocks.of(node),
@@ -264,7 +270,9 @@ impl Cluster {
             state.begin_to_kill();
             tripwires.release(false);
         }
-        state.kill()
+        let killed = state.kill()?;
+        state.is_held_down |= killed.is_some();
+        Ok(killed)
     }
 
     pub fn stop(&self) {
@@ -274,9 +282,10 @@ impl Cluster {
                 tracing::warn!("{error}");
             }
         }
-        if self.target.description.has_containers() {
+        if self.target.description.has_containers() || self.disks.check_virtual().is_ok() {
             self.end_commands();
             self.containers.finish();
+            self.disks.finish();
         }
         self.sdk.finish();
         shared_memory::clear();
@@ -297,6 +306,7 @@ impl System for Cluster {
 
     fn load_begins(&self) {
         self.fabric.load_begins();
+        self.disks.load_begins();
     }
 
     fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
@@ -413,7 +423,8 @@ impl Nodes for Cluster {
     }
 
     fn is_member(&self, node: NodeId) -> bool {
-        self.members[node.0].lock().mode != StartMode::Removed
+        let state = self.members[node.0].lock();
+        state.mode != StartMode::Removed && !state.disk.is_left_out
     }
 
     async fn output(

@@ -179,6 +179,7 @@ impl TestOptions {
             },
             recovery_deadline_ms: maelstrom::RECOVERY.as_millis() as u64,
             simulated: false,
+            whole_disk: false,
             virtual_time: None,
             asked: Vec::new(),
             origin: None,

@@ -24,6 +24,7 @@ use crate::topology::node::NodeId;
 pub const JUMP: Mode = Mode {
     name: "jump",
     about: "the clock jumps forward or back by 1 ms to 1 day",
+    is_usual: true,
     strength: Strength::Drawn {
         example: "-30s",
         draw: |rng| Arc::new(ClockFault::Jump(signed(rng, MS, DAY))),
@@ -40,6 +41,7 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "drift",
             about: "the clock runs fast or slow by a factor of up to 2",
+            is_usual: true,
             strength: Strength::Drawn {
                 example: "1.5",
                 draw: |rng| {
@@ -65,6 +67,7 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "strobe",
             about: "the clock jumps and then jumps back, 100 times per second",
+            is_usual: true,
             strength: Strength::Drawn {
                 example: "200ms",
                 draw: |rng| Arc::new(ClockFault::Strobe(signed(rng, MS, 60 * SECOND))),

@@ -1,12 +1,10 @@
-//! File corruption: kills a node, flips random bits in its files, and later restarts the node.
+//! File corruption: kills a node, damages its files, and later restarts the node.
+
+mod damage;
 
 use std::fmt;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -15,33 +13,103 @@ use super::kill::Down;
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Outage, Scope, Strength};
+use crate::text::pattern::matches_path;
+use crate::topology::node::NodeId;
+use damage::Harm;
+
+/// A mode that does one harm to one of the files that a pattern names.
+macro_rules! aimed {
+    ($harm:expr, $about:literal) => {
+        Mode {
+            name: $harm.name(),
+            about: $about,
+            is_usual: false,
+            strength: Strength::Drawn {
+                example: "*.wal#7 (a pattern for the file, and an optional seed)",
+                draw: |rng| Aim::action($harm, "*", rng.random_range(0..1000)),
+                parse: |text| Aim::parse($harm, text),
+            },
+        }
+    };
+}
 
 pub const FAMILY: Family = Family {
     name: "corrupt-file",
-    about: "kill nodes, flip random bits in their files, then restart them",
+    about: "kill nodes, damage their files, then restart them; by default, flip random bits",
     strikes: Scope::Nodes,
-    modes: &[Mode::unnamed(Strength::Drawn {
-        example: "7 (a seed that selects the bits)",
-        draw: |rng| Arc::new(CorruptFile(rng.random_range(0..1000))),
-        parse: |text| match text.parse() {
-            Ok(seed) => Ok(Arc::new(CorruptFile(seed))),
-            Err(_) => Err("expected a non-negative integer".to_owned()),
-        },
-    })],
+    modes: &[
+        Mode::unnamed(Strength::Drawn {
+            example: "7 (a seed that selects the bits)",
+            draw: |rng| {
+                Arc::new(CorruptFile {
+                    aim: None,
+                    seed: rng.random_range(0..1000),
+                })
+            },
+            parse: |text| {
+                Ok(Arc::new(CorruptFile {
+                    aim: None,
+                    seed: seed(text)?,
+                }))
+            },
+        }),
+        aimed!(Harm::FlipBit, "flip one bit in one file"),
+        aimed!(Harm::ZeroBlock, "fill one block of 4 KiB with zeros"),
+        aimed!(Harm::CutTail, "cut up to 4 KiB off the end of one file"),
+        aimed!(Harm::RemoveFile, "remove one file"),
+    ],
     bearable: false,
     usual: &["one", "minority"],
 };
 
-/// The number of bits flipped on each node.
+/// The number of bits flipped on each node, unless the damage is aimed.
 const FLIPS: usize = 4;
 
-/// Holds the seed that selects the bits.
 #[derive(Debug)]
-struct CorruptFile(u64);
+struct CorruptFile {
+    aim: Option<Aim>,
+    /// Selects the files and the places in them.
+    seed: u64,
+}
+
+#[derive(Debug)]
+struct Aim {
+    harm: Harm,
+    pattern: String,
+}
+
+impl Aim {
+    fn action(harm: Harm, pattern: &str, seed: u64) -> Arc<dyn Action> {
+        let aim = Some(Aim {
+            harm,
+            pattern: pattern.to_owned(),
+        });
+        Arc::new(CorruptFile { aim, seed })
+    }
+
+    fn parse(harm: Harm, text: &str) -> Result<Arc<dyn Action>, String> {
+        let (pattern, number) = text.rsplit_once('#').unwrap_or((text, "0"));
+        if pattern.is_empty() || pattern.starts_with('/') {
+            return Err("expected a pattern for files, relative to the data directory".to_owned());
+        }
+        Ok(Aim::action(harm, pattern, seed(number)?))
+    }
+}
+
+fn seed(text: &str) -> Result<u64, String> {
+    text.parse()
+        .map_err(|_| "expected a non-negative integer".to_owned())
+}
 
 impl fmt::Display for CorruptFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", FAMILY.name, self.0)
+        let CorruptFile { aim, seed } = self;
+        match aim {
+            None => write!(f, "{}={seed}", FAMILY.name),
+            Some(Aim { harm, pattern }) => {
+                write!(f, "{}:{}={pattern}#{seed}", FAMILY.name, harm.name())
+            }
+        }
     }
 }
 
@@ -57,65 +125,56 @@ impl Action for CorruptFile {
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let kill = |node| testbed.kill(node);
         let mut down = Down::bring(&self.to_string(), testbed, selected, kill)?;
-        let mut rng = ChaCha8Rng::seed_from_u64(self.0);
-        let mut flipped = Vec::new();
-        for node in down.silenced() {
-            let files = testbed.files()?;
-            let data = files.data(node)?;
-            let flips = flip(&data, |file| files.is_supplied(node, file), &mut rng);
-            let flips = flips.map_err(|error| format!("{}: {error}", data.display()))?;
-            let node = testbed.name(node);
-            flipped.extend(flips.into_iter().map(|place| format!("{node} {place}")));
-        }
-        // The evidence should describe the flipped bits rather than the kill.
-        down.evidence = if flipped.is_empty() {
-            Evidence::indeterminate("there were no non-empty files to corrupt")
-        } else {
-            Evidence::installed(format!("flipped a bit in {}", flipped.join(", ")))
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
+        let nodes = down.silenced().into_iter();
+        let done: Result<Vec<_>, _> = nodes
+            .map(|it| self.damage(&**testbed, it, &mut rng))
+            .collect();
+        // The evidence should describe the damage rather than the kill.
+        down.evidence = match done.map(|it| it.concat()) {
+            Err(reason) => Evidence::Indeterminate { reason },
+            Ok(done) if done.is_empty() => Evidence::indeterminate(match &self.aim {
+                Some(aim) => format!(
+                    "no non-empty file of the node's own matches {}",
+                    aim.pattern
+                ),
+                None => "there were no non-empty files to corrupt".to_owned(),
+            }),
+            Ok(done) => Evidence::installed(done.join(", ")),
         };
         Ok(Box::new(down))
     }
 }
 
-/// Flips random bits and returns their locations. Larger files are more likely to be hit.
-fn flip(
-    data: &Path,
-    is_spared: impl Fn(&Path) -> bool,
-    rng: &mut ChaCha8Rng,
-) -> io::Result<Vec<String>> {
-    let mut files = Vec::new();
-    list(data, &mut files)?;
-    files.retain(|(file, _)| !is_spared(file));
-    files.sort();
-    let mut places = Vec::new();
-    for _ in 0..FLIPS {
-        let Ok((path, bytes)) = files.choose_weighted(rng, |(_, bytes)| *bytes) else {
-            break;
-        };
-        let at = rng.random_range(0..*bytes);
-        let mut file: File = OpenOptions::new().read(true).write(true).open(path)?;
-        let mut byte = [0];
-        file.seek(SeekFrom::Start(at))?;
-        file.read_exact(&mut byte)?;
-        byte[0] ^= 1 << rng.random_range(0..8);
-        file.seek(SeekFrom::Start(at))?;
-        file.write_all(&byte)?;
-        let name = path.strip_prefix(data).unwrap_or(path);
-        places.push(format!("{} at byte {at} of {bytes}", name.display()));
-    }
-    Ok(places)
-}
-
-/// Recursively lists non-empty files with their sizes.
-fn list(dir: &Path, files: &mut Vec<(PathBuf, u64)>) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        let metadata = entry.metadata()?;
-        if metadata.is_dir() {
-            list(&entry.path(), files)?;
-        } else if metadata.is_file() && metadata.len() > 0 {
-            files.push((entry.path(), metadata.len()));
+impl CorruptFile {
+    fn damage(
+        &self,
+        testbed: &dyn Testbed,
+        node: NodeId,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<Vec<String>, String> {
+        let files = testbed.files()?;
+        let data = files.data(node)?;
+        let cannot = |error| format!("cannot damage a file in {}: {error}", data.display());
+        let mut victims = damage::victims(&data).map_err(cannot)?;
+        victims.retain(|it| {
+            self.aim
+                .as_ref()
+                .is_none_or(|aim| matches_path(&aim.pattern, &it.name))
+                && !files.is_supplied(node, &it.path)
+        });
+        if !victims.is_empty() {
+            files.note_damage(node);
         }
+        let harms = self
+            .aim
+            .as_ref()
+            .map_or(vec![Harm::FlipBit; FLIPS], |aim| vec![aim.harm]);
+        let mut done = Vec::new();
+        for harm in harms {
+            let harmed = damage::inflict(harm, &victims, rng).map_err(cannot)?;
+            done.extend(harmed.map(|it| format!("{it} on {}", testbed.name(node))));
+        }
+        Ok(done)
     }
-    Ok(())
 }

@@ -1,4 +1,5 @@
-//! Disk faults: a disk is full, read-only or slow, returns errors, or ignores syncs.
+//! Disk faults: a disk is full, read-only or slow, returns errors, ignores syncs, or fails
+//! exactly one operation.
 //!
 //! Many servers exit on the first disk error. Such an exit does not count as a crash unless it is a
 //! panic, and healing restarts the node.
@@ -13,10 +14,10 @@ use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Scope, Strength};
-use crate::faults::disk_fault::DiskFault;
+use crate::faults::disk_fault::{DiskFault, Failure};
 use crate::faults::link::units::Share;
 use crate::text::duration;
-use crate::text::names::counted;
+use crate::text::names::{self, counted};
 use crate::topology::node::NodeId;
 
 pub const FAMILY: Family = Family {
@@ -27,16 +28,19 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "full",
             about: "the disk has no space for new data or files",
+            is_usual: true,
             strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::Full))),
         },
         Mode {
             name: "read-only",
             about: "the disk rejects all changes",
+            is_usual: true,
             strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::ReadOnly))),
         },
         Mode {
             name: "slow",
             about: "every read, write and sync takes longer",
+            is_usual: true,
             strength: Strength::Drawn {
                 example: "20ms",
                 draw: |rng| {
@@ -53,6 +57,7 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "errors",
             about: "a percentage of reads, writes and syncs fail",
+            is_usual: true,
             strength: Strength::Drawn {
                 example: "5%",
                 draw: |rng| {
@@ -65,7 +70,27 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "lying-sync",
             about: "syncs succeed but persist nothing, so a power cut loses the data",
+            is_usual: true,
             strength: Strength::Only(|| Arc::new(DiskAction(DiskFault::LyingSync))),
+        },
+        Mode {
+            name: "fail-once",
+            about: "exactly one operation fails: =eio, =enospc, =short-write or =drop-pages",
+            is_usual: false,
+            strength: Strength::Drawn {
+                example: "eio",
+                draw: |rng| {
+                    once(Failure::ALL[rng.random_range(0..Failure::ALL.len() as u32) as usize])
+                },
+                parse: |text| {
+                    let named = Failure::ALL
+                        .into_iter()
+                        .find(|it| names::same(text, it.name()));
+                    let missing =
+                        || names::missing("failure", text, Failure::ALL.map(Failure::name));
+                    named.map(once).ok_or_else(missing)
+                },
+            },
         },
     ],
     bearable: false,
@@ -74,6 +99,10 @@ pub const FAMILY: Family = Family {
 
 #[derive(Debug)]
 struct DiskAction(DiskFault);
+
+fn once(failure: Failure) -> Arc<dyn Action> {
+    Arc::new(DiskAction(DiskFault::Once(failure)))
+}
 
 impl fmt::Display for DiskAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -84,6 +113,7 @@ impl fmt::Display for DiskAction {
             DiskFault::Slow(by) => write!(f, "{name}:slow={by:?}"),
             DiskFault::Errors(share) => write!(f, "{name}:errors={share}"),
             DiskFault::LyingSync => write!(f, "{name}:lying-sync"),
+            DiskFault::Once(failure) => write!(f, "{name}:fail-once={}", failure.name()),
         }
     }
 }
@@ -115,7 +145,7 @@ async fn heal(testbed: Arc<dyn Testbed>, before: Vec<(NodeId, u64)>) -> Evidence
             Ok(after) => hit += after - before,
             Err(reason) => return Evidence::Indeterminate { reason },
         }
-        if let Err(error) = testbed.start(node) {
+        if let Err(error) = testbed.revive(node) {
             tracing::warn!("{error}");
         }
     }

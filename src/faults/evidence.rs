@@ -3,6 +3,7 @@
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use super::loss::Discarded;
 use crate::topology::node::NodeId;
 
 /// An active fault, or the reason why the fault could not be injected.
@@ -14,6 +15,11 @@ pub trait Injected: Send {
 
     /// The nodes that the fault stops completely. They answer no requests until the fault heals.
     fn silenced(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    /// What a power cut took from the nodes' disks.
+    fn discarded(&self) -> Vec<Discarded> {
         Vec::new()
     }
 

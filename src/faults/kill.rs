@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::evidence::{Evidence, Injected, Injection};
+use super::loss::Discarded;
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Family, Mode, Outage, Scope};
@@ -32,6 +33,7 @@ pub struct Down {
     nodes: Vec<NodeId>,
     /// Reported when the fault heals. Defaults to a description of how the nodes exited.
     pub evidence: Evidence,
+    pub discarded: Vec<Discarded>,
 }
 
 impl Down {
@@ -58,6 +60,7 @@ impl Down {
             what: format!("{family} {}", testbed.topology().names(&nodes)),
             nodes,
             evidence: Evidence::installed(exits.join(", ")),
+            discarded: Vec::new(),
         })
     }
 }
@@ -69,6 +72,10 @@ impl Injected for Down {
 
     fn silenced(&self) -> Vec<NodeId> {
         self.nodes.clone()
+    }
+
+    fn discarded(&self) -> Vec<Discarded> {
+        self.discarded.clone()
     }
 
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {

@@ -51,7 +51,7 @@ async fn heal(testbed: Arc<dyn Testbed>, limits: Vec<(NodeId, u64)>) -> Evidence
             testbed.name(node),
             limit as f64 / MIB
         ));
-        if let Err(error) = testbed.start(node) {
+        if let Err(error) = testbed.revive(node) {
             tracing::warn!("{error}");
         }
     }

@@ -1,7 +1,7 @@
 //! Power cuts: kills a node and discards its unsynced writes. After a plain kill, those writes
 //! would survive in the kernel's page cache.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use super::{Action, Family, Mode, Outage, Scope, Strength};
 pub const CLEAN: Mode = Mode {
     name: "clean",
     about: "all unsynced writes are lost",
+    is_usual: true,
     strength: Strength::Only(|| cut(&FAMILY, "clean", None)),
 };
 
@@ -28,6 +29,7 @@ pub const FAMILY: Family = Family {
         Mode {
             name: "torn",
             about: "unsynced writes partly survive: some sectors, and part of the appended data",
+            is_usual: true,
             strength: Strength::Drawn {
                 example: "7 (a seed that selects the surviving data)",
                 draw: |rng| {
@@ -89,13 +91,11 @@ impl Action for Cut {
 
     /// Cuts power to the selected nodes. Fails if all are already down.
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
-        let forgot = Cell::new(false);
+        let cuts = RefCell::new(Vec::new());
         let cut = |node| {
             let cut = testbed.disks()?.cut_power(node, self.tear)?;
-            Ok(cut.map(|cut| {
-                forgot.set(forgot.get() || cut.forgot);
-                cut.observed
-            }))
+            cuts.borrow_mut().extend(cut.clone());
+            Ok(cut.map(|cut| cut.observed))
         };
         let mut stopped = Vec::new();
         let mut cut_all = || {
@@ -115,11 +115,15 @@ impl Action for Cut {
             }
         }
         let mut down = down?;
-        if !forgot.into_inner() {
+        let cuts = cuts.into_inner();
+        if !cuts.iter().any(|cut| cut.forgot || cut.was_written) {
             let exits = down.evidence.reason();
-            let reason = format!("all data was synced, so this was just a kill: {exits}");
+            let reason = format!(
+                "nothing was written to the data directory, so this was just a kill: {exits}"
+            );
             down.evidence = Evidence::Indeterminate { reason };
         }
+        down.discarded = cuts.into_iter().filter_map(|cut| cut.discarded).collect();
         Ok(Box::new(down))
     }
 }

@@ -171,7 +171,7 @@ impl Request {
     fn variants(&self, members: Members<'_>) -> Result<Vec<Variant>, String> {
         let modes: Vec<&'static Mode> = match self.mode {
             Some(mode) => vec![mode],
-            None => self.family.modes.iter().collect(),
+            None => self.family.modes.iter().filter(|it| it.is_usual).collect(),
         };
         let victims = self.aims(members)?;
         let of = |mode| victims.iter().map(move |asked| (mode, asked.clone()));
@@ -327,7 +327,8 @@ fn named_request(name: &str, custom: &[Request]) -> Result<Request, String> {
 impl Request {
     fn read(&self, strength: &str) -> Result<Arc<dyn Action>, String> {
         let family = self.family.name;
-        if self.mode.is_none() && self.family.modes.len() > 1 {
+        let usual = self.family.modes.iter().filter(|mode| mode.is_usual);
+        if self.mode.is_none() && usual.count() > 1 {
             let mode = self.family.modes[0].name;
             return Err(format!(
                 "{family} has several modes; name one, as in {family}:{mode}={strength}"

@@ -11,11 +11,12 @@ use futures_util::future::BoxFuture;
 use serde::Deserialize;
 
 pub use crate::compat::testbed::*;
-use crate::faults::disk_fault::DiskFault;
+use crate::faults::disk_fault::{Defects, DiskFault};
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
+use crate::faults::loss::Discarded;
 use crate::faults::skew::Skew;
 use crate::faults::trigger::{Armed, FileCount, FileEvent};
 use crate::text::names::{Name, counted};
@@ -114,6 +115,11 @@ pub trait Processes: Sync {
     /// Starts the node's stopped processes. The node keeps its existing disk.
     fn start(&self, node: NodeId) -> Result<(), String>;
 
+    /// Starts the processes that have exited by themselves, unless a fault keeps the node down.
+    fn revive(&self, node: NodeId) -> Result<(), String> {
+        self.start(node)
+    }
+
     /// Sends SIGSTOP to the node's processes. Returns `None` if the node is down or already paused.
     fn pause(&self, node: NodeId) -> Result<Option<Pause>, String>;
 
@@ -187,7 +193,7 @@ pub trait Files: Sync {
     /// The node's data directory.
     fn data(&self, node: NodeId) -> Result<PathBuf, String>;
 
-    /// Whether a file there is as the node's image supplied it, and so is not the node's data.
+    /// Whether a file there is one that the target or its image supplied, and so is not the node's data.
     fn is_supplied(&self, _node: NodeId, _file: &Path) -> bool {
         false
     }
@@ -195,6 +201,18 @@ pub trait Files: Sync {
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Requires a virtual disk.
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
+
+    /// From now on the node may refuse to run, because its files are damaged.
+    fn note_damage(&self, node: NodeId);
+
+    fn disk_report(&self, node: NodeId) -> DiskReport;
+
+    /// Stops the node gracefully and starts it again. Does nothing and returns false if the node is
+    /// down or paused, or has had no I/O error since it started.
+    fn restart(&self, node: NodeId) -> bool;
+
+    /// Stops waiting for the node, and no longer starts it.
+    fn leave_out(&self, node: NodeId);
 }
 
 /// The nodes' wall clocks.
@@ -332,6 +350,26 @@ pub struct PowerCut {
     pub observed: String,
     /// Unsynced data was lost.
     pub forgot: bool,
+    /// The node has written data since the load began and since its last power cut.
+    pub was_written: bool,
+    /// `None` if nothing was lost, or if the disk has no files.
+    pub discarded: Option<Discarded>,
+}
+
+/// What has gone wrong with a node's disk.
+#[derive(Debug, Clone, Default)]
+pub struct DiskReport {
+    /// The file operations that faults have hit so far.
+    pub errors: u64,
+    /// A fault that causes errors is active.
+    pub is_failing: bool,
+    /// A fault has failed an operation since the node started.
+    pub has_failed: bool,
+    pub has_exited_after_error: bool,
+    pub is_damaged: bool,
+    /// The node is damaged, and has exited since a fault last started it.
+    pub has_refused_to_run: bool,
+    pub defects: Defects,
 }
 
 /// A wall clock as seen from inside a node.

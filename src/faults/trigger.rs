@@ -71,16 +71,24 @@ pub enum Operation {
     Sync,
     Rename,
     Remove,
+    Read,
 }
 
-const OPERATIONS: [(Operation, &str); 6] = [
+const OPERATIONS: [(Operation, &str); 7] = [
     (Operation::Create, "create"),
     (Operation::Write, "write"),
     (Operation::Truncate, "truncate"),
     (Operation::Sync, "sync"),
     (Operation::Rename, "rename"),
     (Operation::Remove, "remove"),
+    (Operation::Read, "read"),
 ];
+
+impl Operation {
+    pub fn name(self) -> &'static str {
+        OPERATIONS[self as usize].1
+    }
+}
 
 /// The activities of a node outside faults. During a fault and the recovery from it, a node's
 /// activity is the fault's family.
@@ -173,7 +181,7 @@ impl fmt::Display for Trigger {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(OPERATIONS[*self as usize].1)
+        f.write_str(self.name())
     }
 }
 

@@ -57,7 +57,7 @@ use image::Image;
 #[cfg(target_arch = "x86_64")]
 use watch::Watch;
 
-use super::fabric::Diversion;
+use super::listener::Interceptors;
 use super::refused::Refused;
 use crate::faults::skew::{RATE_MAX, Skew};
 use page::{Line, Page};
@@ -133,10 +133,10 @@ impl Clock {
         self.page.write(&line);
     }
 
-    /// Prepares to start a process with this clock. The clock and `diversion` share a seccomp
+    /// Prepares to start a process with this clock. The clock and `interceptors` share a seccomp
     /// listener.
-    pub(super) fn watch(&self, diversion: Option<Diversion>) -> Result<Watch, Refused> {
-        Watch::begin(&self.page, &self.keeper.image, diversion)
+    pub(super) fn watch(&self, interceptors: Interceptors) -> Result<Watch, Refused> {
+        Watch::begin(&self.page, &self.keeper.image, interceptors)
     }
 
     /// Whether a process uses this clock. Looks for the clock's page in the process's memory map.

@@ -1,34 +1,40 @@
-//! Virtual disks. A FUSE file system on a node's data directory tracks unsynced changes, so that a
-//! power cut can discard them.
+//! Virtual disks. A FUSE file system on a node's data directory knows which changes are durable, so
+//! that a power cut can discard the others.
 //!
-//! Every operation passes through to ordinary files in a backing directory. `files` implements the
-//! file system, `unsynced` is the undo log, `health` injects disk faults, `tripwires` holds
-//! operations for triggers, and `names` maps inodes to paths.
+//! `files` answers the kernel, and `backing` keeps the files in a host directory. `model` decides
+//! what a crash may leave. `health` injects disk faults, `tripwires` holds operations for triggers,
+//! and `syncs` catches the calls that FUSE does not deliver.
 
+mod backing;
 mod files;
 mod health;
-mod names;
+mod model;
+mod syncs;
 mod tripwires;
-mod unsynced;
 
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use fuser::{BackgroundSession, Config, MountOption, Session, SessionACL};
 use nix::unistd::syncfs;
-use parking_lot::{Mutex, MutexGuard};
-use rand::SeedableRng;
+use parking_lot::Mutex;
+use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::refused::Refused;
-use crate::host::mark;
-use files::Files;
+pub use crate::compat::disk::*;
+use crate::faults::disk_fault::{Defects, DiskFault};
+use crate::faults::loss::Loss;
+use crate::host::{listener, mark};
+use backing::Backing;
+use files::{Files, Shared};
 pub use health::Health;
+use model::{Change, Rules};
+pub use syncs::Syncs;
 pub use tripwires::Tripwires;
-pub use unsynced::Forgotten;
-use unsynced::Unsynced;
 
 const DEVICE: &str = "/dev/fuse";
 
@@ -37,11 +43,10 @@ pub struct Disk {
     mountpoint: PathBuf,
     /// The host directory that holds the files.
     backing: PathBuf,
-    unsynced: Arc<Mutex<Unsynced>>,
-    health: Arc<Health>,
-    tripwires: Arc<Tripwires>,
+    parking: PathBuf,
+    shared: Arc<Shared>,
     strict_names: bool,
-    session: Mutex<Option<BackgroundSession>>,
+    session: Arc<Mutex<Option<BackgroundSession>>>,
 }
 
 impl Disk {
@@ -61,19 +66,24 @@ impl Disk {
                 )
             });
         }
-        let kept = backing.join("files");
-        let aside = backing.join("removed");
-        for dir in [&kept, &aside] {
-            fs::create_dir_all(dir).map_err(|error| Refused::io("mkdir", &error, meaning))?;
-        }
+        let root = backing.join("files");
+        let parking = backing.join("removed");
+        let rules = if strict_names { Rules::Posix } else { Rules::Ext4 };
+        let backing = Backing::new(&root, &parking, rules);
+        let shared = Shared {
+            backing: Mutex::new(backing.map_err(|error| Refused::io("mkdir", &error, meaning))?),
+            health: Health::default(),
+            tripwires: Arc::default(),
+            defects: Mutex::default(),
+            watches_reads: AtomicBool::new(false),
+        };
         let disk = Disk {
             mountpoint: mountpoint.to_owned(),
-            backing: kept,
-            unsynced: Arc::new(Mutex::new(Unsynced::new(aside, strict_names))),
-            health: Arc::default(),
-            tripwires: Arc::default(),
+            backing: root,
+            parking,
+            shared: Arc::new(shared),
             strict_names,
-            session: Mutex::default(),
+            session: Arc::default(),
         };
         disk.attach().map_err(|error| Refused {
             way_round: format!("make {DEVICE} readable and writable for the user, or run as root"),
@@ -90,15 +100,16 @@ impl Disk {
         ];
         // Allow all users, because a node may run as another user.
         config.acl = SessionACL::All;
-        let files = Files::new(
-            &self.backing,
-            Arc::clone(&self.unsynced),
-            Arc::clone(&self.health),
-            Arc::clone(&self.tripwires),
-        );
+        let files = Files::new(Arc::clone(&self.shared));
         let session = Session::new(files, &self.mountpoint, &config)?.spawn()?;
-        *self.session() = Some(session);
+        *self.session.lock() = Some(session);
         Ok(())
+    }
+
+    /// Unmounting flushes the page cache, but the flushed writes still count as unsynced.
+    fn detach(&self) -> io::Result<()> {
+        let session = self.session.lock().take();
+        session.map_or(Ok(()), BackgroundSession::umount_and_join)
     }
 
     /// The directory that holds the files. Changes made there cannot be undone by a power cut.
@@ -107,31 +118,66 @@ impl Disk {
     }
 
     pub fn health(&self) -> &Health {
-        &self.health
+        &self.shared.health
+    }
+
+    /// Sets or clears a fault. One that strikes once is for the operation that a trigger holds, if
+    /// there is one.
+    pub fn set_fault(&self, fault: Option<DiskFault>) {
+        self.health().aim(fault, self.tripwires().holds_one_back());
     }
 
     pub fn tripwires(&self) -> &Arc<Tripwires> {
-        &self.tripwires
+        &self.shared.tripwires
+    }
+
+    /// Lets triggers see the reads of files that are opened from now on. This makes reads slower.
+    pub fn watch_reads(&self) {
+        self.shared.watches_reads.store(true, Ordering::Relaxed);
     }
 
     pub fn has_strict_names(&self) -> bool {
         self.strict_names
     }
 
-    fn session(&self) -> MutexGuard<'_, Option<BackgroundSession>> {
-        self.session.lock()
+    /// What a process needs so that its `sync` and `syncfs` reach this disk. `None` if the host does
+    /// not let us intercept them.
+    pub fn syncs(&self) -> Option<Syncs> {
+        listener::is_available().then(|| Syncs {
+            mountpoint: self.mountpoint.clone(),
+            shared: Arc::clone(&self.shared),
+            session: Arc::downgrade(&self.session),
+        })
+    }
+
+    pub fn defects(&self) -> Defects {
+        Defects {
+            misses_syncs: !listener::is_available(),
+            ..self.shared.defects.lock().clone()
+        }
+    }
+
+    /// Whether any data was written since the last call.
+    pub fn take_was_written(&self) -> bool {
+        self.shared.backing.lock().take_was_written()
     }
 
     /// Call this before starting the node, because an unmounted disk looks like an empty directory.
     pub fn is_mounted(&self) -> bool {
-        self.session().is_some()
+        self.session.lock().is_some()
     }
 
     /// Makes the disk's entire contents durable.
     pub fn sync_all(&self) -> io::Result<()> {
         syncfs(&File::open(&self.mountpoint)?)?;
-        let mut unsynced = self.unsynced.lock();
-        unsynced.all_synced();
+        self.shared.backing.lock().record(Change::SyncAll);
+        Ok(())
+    }
+
+    /// Syncs each file that no process has open.
+    pub fn sync_closed(&self) -> io::Result<()> {
+        syncfs(&File::open(&self.mountpoint)?)?;
+        self.shared.backing.lock().sync_closed();
         Ok(())
     }
 
@@ -140,19 +186,39 @@ impl Disk {
     ///
     /// If the disk is still in use, the call fails and the disk stays mounted and unchanged. If the
     /// rollback fails, the disk stays unmounted, because its contents are inconsistent.
-    pub fn cut_power(&self, tear: Option<u64>) -> io::Result<Forgotten> {
-        // Unmounting flushes the page cache, but the flushed writes still count as unsynced.
-        let session = self.session().take();
-        let unmounted = session.map_or(Ok(()), BackgroundSession::umount_and_join);
-        if let Err(error) = unmounted {
+    pub fn lose_power(&self, tear: Option<u64>) -> io::Result<Vec<Loss>> {
+        if let Err(error) = self.detach() {
             self.attach()?;
             return Err(error);
         }
-        let mut unsynced = self.unsynced.lock();
-        let mut tear = tear.map(ChaCha8Rng::seed_from_u64);
-        let forgotten = unsynced.forget(tear.as_mut())?;
-        drop(unsynced);
-        self.attach()?;
-        Ok(forgotten)
+        let mut rng = tear.map(ChaCha8Rng::seed_from_u64);
+        let mut choose = |n| rng.as_mut().map_or(0, |rng| draw(rng, n));
+        let crashed = self.shared.backing.lock().crash(&mut choose);
+        let losses = crashed.and_then(|losses| self.attach().map(|()| losses));
+        losses.inspect_err(|error| {
+            self.shared.defects.lock().failed = Some(format!("a power cut: {error}"))
+        })
+    }
+
+    /// Unmounts the disk for good, and leaves its files in the data directory. The node must be
+    /// down.
+    pub fn finish(&self) -> io::Result<()> {
+        if !self.is_mounted() {
+            return Ok(());
+        }
+        self.detach()?;
+        self.shared.backing.lock().start_over()?;
+        fs::rename(&self.backing, &self.mountpoint)?;
+        fs::remove_dir(&self.parking)?;
+        self.parking.parent().map_or(Ok(()), fs::remove_dir)
+    }
+}
+
+/// Draws one of `n` possibilities. All and nothing are likelier than the others, as on a real disk.
+fn draw(rng: &mut ChaCha8Rng, n: u64) -> u64 {
+    match rng.random_range(0..8) {
+        0 => 0,
+        1 => n - 1,
+        _ => rng.random_range(0..n),
     }
 }

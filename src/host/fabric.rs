@@ -40,7 +40,6 @@ pub use backend::{Backend, FabricChoice, Lacks};
 pub use capture::{CAPTURE_BYTES_MAX, CaptureMode};
 pub use link::{Attachment, Port, StrayCounters};
 pub use loopback::Diversion;
-pub(in crate::host) use loopback::Diverted;
 
 pub use crate::compat::fabric::*;
 use crate::faults::link::Link;

@@ -1,7 +1,9 @@
 //! Intercepts system calls of a process tree with `seccomp_unotify(2)`. An inherited filter selects
 //! the calls, which then block until we respond.
 //!
-//! Fake clocks and connection diversion share a listener: the kernel allows only one per process.
+//! Fake clocks and all [`Interceptors`] share a listener: the kernel allows only one per process.
+
+mod interceptors;
 
 use std::io::{self, IoSliceMut};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
@@ -14,6 +16,7 @@ use nix::sys::socket::{
 };
 
 use crate::host::refused::Refused;
+pub(super) use interceptors::{Intercepted, Interceptor, Interceptors, is_available};
 
 #[derive(Debug)]
 pub(super) struct Listener(OwnedFd);

@@ -29,6 +29,7 @@ pub(crate) fn setting() -> Setting {
             .collect(),
         mixed: false,
         simulated: false,
+        whole_disk: false,
         virtual_time: None,
         concurrency: 10,
         rate_per_s: 100,

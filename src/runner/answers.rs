@@ -32,6 +32,7 @@ struct Noted {
 struct Node {
     /// The latest invocation time of any successful call.
     last_made_ns: Option<i64>,
+    last_update_ns: Option<i64>,
     updates_in_a_row: u32,
 }
 
@@ -98,6 +99,11 @@ impl Answers {
         self.0.lock().nodes[node].last_made_ns > Some(ns)
     }
 
+    /// The latest invocation time of a successful update.
+    pub fn last_update_ns(&self, node: NodeId) -> Option<i64> {
+        self.0.lock().nodes[node].last_update_ns
+    }
+
     /// Whether all nodes were taking updates at the same time, before the first fault.
     pub fn all_took_updates(&self) -> bool {
         self.0.lock().all_took_updates
@@ -132,6 +138,7 @@ impl Noted {
         if call.is_read() {
             return;
         }
+        node.last_update_ns = node.last_update_ns.max(Some(made_ns));
         node.updates_in_a_row = node.updates_in_a_row.saturating_add(1);
         self.succeeded.insert(call.f());
         self.published.extend(call.publishes());

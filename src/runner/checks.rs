@@ -106,7 +106,7 @@ async fn outputs(
         output.map(|output| (context.topology.name(node), output))
     };
     let group = check.group(&context.topology);
-    let all = group.nodes();
+    let all = group.nodes().filter(|node| !context.is_out(*node));
     let leaders = context.testbed.as_ref().map(|testbed| testbed.leaders());
     match (check.on, leaders) {
         (CheckNodes::Every, _) => try_join_all(all.map(on)).await,

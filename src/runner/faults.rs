@@ -21,6 +21,7 @@ use super::RunContext;
 use super::sdk::Inbox;
 use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
+use crate::faults::loss::Discarded;
 use crate::faults::past::Past;
 use crate::faults::selector::{SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
@@ -57,6 +58,9 @@ pub struct FaultRecord {
     /// Nodes that the fault stopped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<NodeId>,
+    /// What a power cut took from each node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub discarded: Vec<Discarded>,
     /// The trigger that the fault waited for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
@@ -87,6 +91,7 @@ impl FaultRecord {
             nodes: Vec::new(),
             minority_side: Vec::new(),
             stopped: Vec::new(),
+            discarded: Vec::new(),
             when: planned.when.as_ref().map(|when| when.in_words(topology)),
             maintenance: false,
             evidence: Evidence::Skipped { reason },
@@ -252,6 +257,7 @@ async fn keep_until(
     record.nodes.clone_from(&selected.nodes);
     record.minority_side = minority_side(testbed.as_ref());
     record.stopped = injected.silenced();
+    record.discarded = injected.discarded();
     let away = match planned.fault.action.outage() {
         Outage::Nothing => Vec::new(),
         Outage::Nodes => selected.nodes.clone(),

@@ -49,11 +49,17 @@ pub(super) async fn make(
         },
     });
     let mut readers = JoinSet::new();
-    for node in context.topology.servers() {
+    for node in context.servers() {
         let (context, reading) = (Arc::clone(context), Arc::clone(&reading));
-        readers.spawn(async move { reading.read_node(&context, node, calls).await.err() });
+        readers.spawn(async move {
+            let missing = reading.read_node(&context, node, calls).await.err();
+            missing.filter(|_| !context.excuse_for_damage(node))
+        });
     }
     let mut missing: Vec<_> = readers.join_all().await.into_iter().flatten().collect();
+    if context.lacks_majority() {
+        missing.clear();
+    }
     missing.sort_by(|(one, _), (other, _)| one.cmp(other));
     missing
 }
@@ -66,7 +72,8 @@ impl Reading {
         calls: u64,
     ) -> Result<(), (String, Unserved)> {
         let mut reader = Worker::new(node, context);
-        let patience = if self.down.contains(&node) { Duration::ZERO } else { MUST_SUCCEED_WITHIN };
+        let is_down = self.down.contains(&node) || context.lacks_majority();
+        let patience = if is_down { Duration::ZERO } else { MUST_SUCCEED_WITHIN };
         for call in context.workload.final_reads(calls) {
             let read = self.read(context, &mut reader, &call, patience).await;
             let node = context.topology.name(node);

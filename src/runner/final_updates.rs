@@ -62,12 +62,17 @@ pub(super) async fn make(context: &Arc<RunContext>, planned: u64) -> Vec<Refused
         has_one_accepted: AtomicBool::new(false),
     });
     let mut clients = JoinSet::new();
-    for node in context.topology.servers() {
+    for node in context.servers() {
         let updating = Arc::clone(&updating);
         clients.spawn(async move { updating.update_node(node).await.err() });
     }
     let mut refused: Vec<_> = clients.join_all().await.into_iter().flatten().collect();
-    refused.retain(|refused| !updating.is_excused(refused));
+    refused.retain(|refused| {
+        !updating.is_excused(refused) && !context.excuse_for_damage(refused.node)
+    });
+    if context.lacks_majority() {
+        refused.clear();
+    }
     refused.sort_by_key(|refused| refused.node);
     refused
 }

@@ -42,7 +42,7 @@ async fn probe(
 ) -> Vec<(NodeId, Result<Duration, Unserved>)> {
     let deadline = Instant::now() + context.plan.setting.recovery_deadline();
     let mut probes = JoinSet::new();
-    for node in context.topology.servers() {
+    for node in context.servers() {
         let context = Arc::clone(context);
         probes.spawn(async move {
             let mut prober = Worker::new(node, &context);

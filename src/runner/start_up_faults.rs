@@ -66,6 +66,7 @@ async fn run(
             what: format!("{}, at start-up", active.what),
             nodes: active.selected.nodes,
             stopped: active.injected.silenced(),
+            discarded: active.injected.discarded(),
             evidence: active.injected.heal().await,
             ..FaultRecord::skipped(&planned, &testbed.topology(), String::new())
         })

@@ -10,7 +10,6 @@ const DATE_WORDS: [&str; 21] = [
 ];
 
 /// Whether the pattern covers all of `text`.
-#[cfg(can_run)]
 fn covers(pattern: &str, text: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == text;
@@ -31,7 +30,6 @@ pub fn occurs_in(pattern: &str, line: &str) -> bool {
 
 /// Whether the pattern covers the last components of a relative path, or all of them if it begins
 /// with `./`. A `*` stays within its component.
-#[cfg(can_run)]
 pub fn matches_path(pattern: &str, path: &str) -> bool {
     let whole = pattern.strip_prefix("./");
     let mut components = path.rsplit('/');

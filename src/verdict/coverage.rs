@@ -60,7 +60,10 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     if part.ok() {
         asked::ends(&mut part, facts);
     }
-    if let Some((setting, statistics)) = drawn.filter(|(setting, _)| part.ok() && !setting.mixed) {
+    if let Some((setting, statistics)) = drawn.filter(|(setting, _)| part.ok() && !setting.mixed)
+        // Nodes that refuse damaged files leave nothing to read after the fault.
+        && !facts.disks.lacks_majority
+    {
         exposure(&mut part, &setting.topology(), facts, statistics);
     }
     part

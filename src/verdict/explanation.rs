@@ -101,7 +101,7 @@ impl Context<'_> {
         } else if let Some(nodes) = nodes(wrong()) {
             explanation.title += &format!(" on {nodes}");
         }
-        if let Some(fault) = self.fault_sentence(&subjects, finding.time) {
+        if let Some(fault) = self.fault_sentence(&subjects, finding) {
             explanation.text += &format!(" {fault}");
         }
         explanation

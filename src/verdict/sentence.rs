@@ -13,10 +13,23 @@ use crate::targets::{self, description::Choices};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
-use crate::verdict::{Cause, Exit, Part, Verdict};
+use crate::verdict::{Cause, Exit, Part, Verdict, disks};
 
 /// Describes the verdict of a run. For a violation, the caller appends [`evidence`].
 pub fn of_run(
+    setting: &Setting,
+    verdict: &Verdict,
+    report: Option<&Report>,
+    facts: &RunFacts,
+) -> String {
+    let reactions = match verdict.exit() {
+        Exit::Valid | Exit::Safety => disks::reactions(facts, &setting.topology()),
+        _ => String::new(),
+    };
+    outcome(setting, verdict, report, facts) + &reactions
+}
+
+fn outcome(
     setting: &Setting,
     verdict: &Verdict,
     report: Option<&Report>,

@@ -48,6 +48,7 @@ fn fault(evidence: Evidence) -> FaultRecord {
         minority_side: Vec::new(),
         stopped: Vec::new(),
         when: None,
+        discarded: Vec::new(),
         maintenance: false,
         nodes: Vec::new(),
         evidence,

@@ -1,10 +1,17 @@
 //! Tests virtual disks and power cuts with real programs.
 
+mod calls;
+mod random;
+
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
-use faultbench::host::disk::{Disk, Forgotten};
+use faultbench::faults::disk_fault::{DiskFault, Failure};
+use faultbench::faults::loss::Loss;
+use faultbench::host::disk::Disk;
+use faultbench::host::process::Spawn;
 
 use crate::harness::{self, As, Scenario};
 use crate::trials::{Test, tests};
@@ -14,6 +21,11 @@ pub const TESTS: &[Test] = tests![
     leaves_a_rewritten_file_old_or_new => harness::succeeds("rewritten", As::Oneself),
     power_cut_fails_cleanly_while_in_use => harness::succeeds("disk-in-use", As::Oneself),
     supports_common_file_operations => harness::succeeds("files", As::Oneself),
+    random_calls_behave_as_in_a_plain_directory => harness::succeeds("like-plain", As::Oneself),
+    a_power_cut_keeps_what_was_synced_and_invents_nothing => harness::succeeds("any-cut", As::Oneself),
+    removing_while_listing_leaves_nothing_behind => harness::succeeds("sweep", As::Oneself),
+    sync_and_syncfs_are_seen => harness::succeeds("syncfs", As::Oneself),
+    a_failed_sync_drops_its_pages => harness::succeeds("failed-sync", As::Oneself),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
@@ -21,31 +33,36 @@ pub const SCENARIOS: &[Scenario] = &[
     ("rewritten", rewritten),
     ("disk-in-use", in_use),
     ("files", files),
+    ("like-plain", random::like_a_plain_directory),
+    ("any-cut", random::cut_anywhere),
+    ("sweep", sweep),
+    ("syncfs", syncfs),
+    ("failed-sync", failed_sync),
 ];
 
 struct OnDisk {
     disk: Disk,
     data: PathBuf,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl OnDisk {
     /// Exits with `EXIT_REFUSED` if the host denies the mount.
     fn mount() -> OnDisk {
         harness::enter();
+        OnDisk::another(false)
+    }
+
+    fn another(strict_names: bool) -> OnDisk {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
         fs::create_dir(&data).unwrap();
-        let mounted = Disk::mount(&data, &dir.path().join("backing"), false);
+        let mounted = Disk::mount(&data, &dir.path().join("backing"), strict_names);
         let disk = mounted.unwrap_or_else(|refused| {
             eprint!("{refused}");
             std::process::exit(harness::EXIT_REFUSED)
         });
-        OnDisk {
-            disk,
-            data,
-            _dir: dir,
-        }
+        OnDisk { disk, data, dir }
     }
 
     /// Runs a shell script on the disk and returns its stdout.
@@ -67,12 +84,20 @@ fn power_cut() -> i32 {
     let run = |script: &str| on.run(script);
     run("printf synced >log; sync log; printf ' lost' >>log; printf new >new; mv log moved");
     assert_eq!(run("cat moved"), "synced lost");
-    let forgotten = on.disk.cut_power(None).unwrap();
+    let losses = on.disk.lose_power(None).unwrap();
     assert_eq!(run("cat *"), "synced");
-    assert_eq!((forgotten.files, forgotten.names), (2, 2));
+    assert_eq!(
+        Vec::from_iter(losses.iter().map(Loss::to_string)),
+        [
+            "5 bytes of `moved`, because `log` was renamed before it was synced",
+            "3 bytes of `new`, which was never synced",
+            "the name `new`, whose directory was not synced",
+            "the rename of `log` to `moved`, whose directory was not synced",
+        ]
+    );
     // Replace a file the way databases do. Syncing the directory makes the replacement durable.
     run("printf whole >tmp; sync tmp; mv tmp log; sync .");
-    assert_eq!(on.disk.cut_power(None).unwrap(), Forgotten::NOTHING);
+    assert_eq!(on.disk.lose_power(None).unwrap(), []);
     assert_eq!(run("cat *"), "whole");
     0
 }
@@ -84,7 +109,7 @@ fn rewritten() -> i32 {
     for tear in 0..12 {
         on.run("for f in a b; do seq 1 900 >$f; sync $f; done; sync .");
         on.run("seq 2001 2400 >a; seq 2001 2400 >new; mv new b");
-        on.disk.cut_power(Some(tear)).unwrap();
+        on.disk.lose_power(Some(tear)).unwrap();
         let left = on.run("for f in a b; do head -n 1 $f; wc -l <$f; done; ls | wc -l");
         for of in left.split_whitespace().collect::<Vec<_>>()[..4].chunks(2) {
             assert!(
@@ -104,7 +129,7 @@ fn in_use() -> i32 {
     let on = OnDisk::mount();
     on.run("printf kept >log");
     let user = fs::File::open(on.data.join("log")).unwrap();
-    assert!(on.disk.cut_power(None).is_err());
+    assert!(on.disk.lose_power(None).is_err());
     assert_eq!(on.run("cat log"), "kept");
     drop(user);
     0
@@ -127,5 +152,67 @@ fn files() -> i32 {
     );
     run("dd if=/dev/zero of=large bs=1M count=8 2>/dev/null; rm -r c large");
     assert_eq!(run("ls"), "");
+    0
+}
+
+fn sweep() -> i32 {
+    let on = OnDisk::mount();
+    let descriptors = || fs::read_dir("/proc/self/fd").unwrap().count();
+    let before = descriptors();
+    for n in 0..1500 {
+        fs::write(on.data.join(format!("a-rather-long-name-{n}")), "x").unwrap();
+    }
+    assert!(descriptors() < before + 20);
+    for entry in fs::read_dir(&on.data).unwrap() {
+        fs::remove_file(entry.unwrap().path()).unwrap();
+    }
+    assert_eq!(on.run("ls -A; sync ."), "");
+    // The kernel tells the disk a little later that it has forgotten the files.
+    let parked = on.dir.path().join("backing/removed");
+    let is_empty = |_| {
+        std::thread::sleep(Duration::from_millis(10));
+        fs::read_dir(&parked).unwrap().next().is_none()
+    };
+    assert!((0..6000).any(is_empty));
+    0
+}
+
+fn syncfs() -> i32 {
+    let on = OnDisk::mount();
+    let kept_after = |sync: &str| {
+        let shell = Spawn {
+            args: vec!["-ec".into(), format!("echo x >>log; {sync}").into()],
+            cwd: Some(on.data.clone()),
+            syncs: on.disk.syncs(),
+            ..Spawn::new("/bin/sh")
+        };
+        let mut shell = shell.start().unwrap();
+        while shell.try_exit_status().unwrap().is_none() {
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        on.disk.lose_power(None).unwrap().is_empty()
+    };
+    if on.disk.defects().misses_syncs {
+        eprint!("this host does not allow seccomp listeners");
+        return harness::EXIT_REFUSED;
+    }
+    assert_eq!(
+        ["sync -f /proc", "sync -f .", "sync"].map(kept_after),
+        [false, true, true]
+    );
+    0
+}
+
+fn failed_sync() -> i32 {
+    let on = OnDisk::mount();
+    on.run("printf old >db; sync db; printf new 1<>db");
+    on.disk.set_fault(Some(DiskFault::Once(Failure::DropPages)));
+    assert_eq!(on.run("! sync db; sync db; cat db"), "new");
+    let losses = on.disk.lose_power(None).unwrap();
+    assert_eq!(
+        losses[0].to_string(),
+        "3 bytes of `db` that a failed sync had dropped"
+    );
+    assert_eq!(on.run("cat db"), "old");
     0
 }

@@ -11,7 +11,7 @@ pub const TESTS: &[Test] = tests![
     an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not,
     a_crash_during_a_rolling_restart_is_reported,
     a_command_does_not_block_a_power_cut,
-    start_up_survives_a_power_cut,
+    what_init_wrote_survives_a_power_cut,
     a_slow_probe_gets_more_time_and_is_shown,
     a_fault_must_be_seen_to_end,
     overlapping_restarts_leave_no_node_down,
@@ -50,12 +50,12 @@ client = {{ command = ['sh', '{{dir}}/client.sh', '{{peers}}'] }}
 }
 
 #[track_caller]
-fn expect(run: &Ended, code: i32, text: &str) {
+pub fn expect(run: &Ended, code: i32, text: &str) {
     let is_right = run.code == Some(code) && run.to_string().contains(text);
     assert!(is_right, "expected exit {code} and {text:?}: {run}");
 }
 
-fn with_disks() -> Result<Lab, Skipped> {
+pub fn with_disks() -> Result<Lab, Skipped> {
     let fuse = fs::File::options().write(true).open("/dev/fuse");
     fuse.map_or_else(|_| skip("virtual disks need /dev/fuse"), |_| Lab::new())
 }
@@ -99,10 +99,9 @@ command = ['sh', '-c', 'mkdir {dir}/1 || ! mkdir {dir}/2 || sleep 86400']";
     Ok(())
 }
 
-fn start_up_survives_a_power_cut() -> Outcome {
-    let script =
-        format!("if mkdir ../first; then echo x >setup; fi\ngrep -q x setup || exit 1\n{WRITES}");
-    let ready = "ready.command = ['test', '-s', 'data']";
+fn what_init_wrote_survives_a_power_cut() -> Outcome {
+    let script = format!("grep -q x setup || exit 1\n{WRITES}");
+    let ready = "init = ['sh', '-c', 'echo x >setup']\nready.command = ['test', '-s', 'data']";
     let run = run(
         &with_disks()?,
         &script,

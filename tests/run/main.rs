@@ -17,6 +17,8 @@ mod compare;
 #[cfg(target_os = "linux")]
 mod containers;
 #[cfg(target_os = "linux")]
+mod disks;
+#[cfg(target_os = "linux")]
 mod extending;
 #[cfg(target_os = "linux")]
 mod families;
@@ -121,6 +123,7 @@ fn main() -> std::process::ExitCode {
         maelstrom::TESTS,
         virtual_time::TESTS,
         compare::TESTS,
+        disks::TESTS,
         shrink::TESTS,
         released::TESTS,
         own_store::TESTS,

@@ -92,6 +92,8 @@ fn the_pool_hands_over_results_in_order_until_a_break() {
 
 #[test]
 fn a_disk_is_good_only_without_any_fault() {
+    let _: fn(_, _) -> std::io::Result<faultbench::host::disk::Forgotten> =
+        faultbench::host::disk::Disk::cut_power;
     let health = faultbench::host::disk::Health::default();
     assert!(health.is_good());
     health.set(Some(Trouble::LyingSync));

@@ -78,8 +78,7 @@ impl Cluster {
                 .wait("the nodes did not agree on a leader", NotReady::yet(why))
                 .await?;
         }
-        self.all()
-            .try_for_each(|node| self.disks.sync_start(node))?;
+        self.all().try_for_each(|node| self.sync_start(node))?;
         *self.started_in.lock() = start.elapsed();
         Ok(start.elapsed())
     }
@@ -120,6 +119,9 @@ impl Cluster {
     pub(super) async fn until_other_roles_serve(&self, within: Duration) -> Result<(), String> {
         let deadline = Deadline::after(within);
         for node in self.topology.nodes().skip(self.topology.servers().count()) {
+            if !self.is_member(node) {
+                continue;
+            }
             let what = format!("{} did not become ready again", self.topology.name(node));
             let left = || {
                 within

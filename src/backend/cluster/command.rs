@@ -17,6 +17,7 @@ use parking_lot::{RwLock, RwLockWriteGuard};
 use super::clocks::Clocks;
 use super::{Cluster, log};
 use crate::host::container::Inside;
+use crate::host::disk::{Disk, Syncs};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User, exit_code};
 use crate::targets::NodeCommand;
@@ -88,6 +89,7 @@ impl Drop for Abandon {
 pub struct NodeTask {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
+    syncs: Option<Syncs>,
     running: Arc<RunningCommands>,
     is_abandoned: Arc<AtomicBool>,
     node: NodeId,
@@ -279,6 +281,7 @@ impl NodeTask {
             },
             diversion: self.fabric.diversion(self.node).filter(|_| !self.is_client),
             clock: self.clocks.of(self.node).filter(|_| !self.is_client),
+            syncs: self.syncs.clone().filter(|_| !self.is_client),
             user: self.user.clone(),
             stdout: Some(self.log.clone()),
             stderr: Some(self.log.clone()),
@@ -357,6 +360,7 @@ impl Cluster {
         NodeTask {
             fabric: Arc::clone(&self.fabric),
             clocks: Arc::clone(&self.clocks),
+            syncs: self.disks.of(node).and_then(Disk::syncs),
             running: Arc::clone(&member.commands),
             is_abandoned: Arc::default(),
             node,

@@ -9,8 +9,9 @@ use super::Cluster;
 use super::member::Member;
 use crate::faults::Needs;
 use crate::faults::disk_fault::DiskFault;
-use crate::faults::testbed::{Contents, PowerCut};
-use crate::host::disk::{Disk, Forgotten, Tripwires};
+use crate::faults::loss::Discarded;
+use crate::faults::testbed::{Contents, DiskReport, PowerCut};
+use crate::host::disk::{Disk, Health, Tripwires};
 use crate::topology::node::NodeId;
 
 /// One virtual disk per node, or an error that explains why the run has no virtual disks. Also
@@ -36,7 +37,11 @@ impl Disks {
         }
         let mount = |member: &Member| {
             let backing: &Path = &member.dir().join(BACKING);
-            Disk::mount(&member.data(), backing, needs.strict_names)
+            Disk::mount(&member.data(), backing, needs.strict_names).inspect(|disk| {
+                if needs.reads {
+                    disk.watch_reads();
+                }
+            })
         };
         let disks: Result<_, _> = members.iter().map(mount).collect();
         Disks(disks.map_err(|error| error.to_string()), names)
@@ -62,23 +67,12 @@ impl Disks {
         synced.map_err(|error| format!("cannot sync the disk of {}: {error}", self.1[node.0]))
     }
 
-    /// Keeps what the node has written while the cluster started. Does nothing in a run with strict
-    /// power cuts, which test that the node has synced the names of its first files.
-    pub fn sync_start(&self, node: NodeId) -> Result<(), String> {
-        let is_strict = self
-            .0
-            .as_ref()
-            .is_ok_and(|disks| disks[node.0].has_strict_names());
-        if is_strict { Ok(()) } else { self.sync(node) }
-    }
-
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Fails if the node has no virtual disk.
     pub fn trouble(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
         let disks = self.0.as_ref().map_err(String::clone)?;
-        let health = disks[node.0].health();
-        health.set(trouble);
-        Ok(health.met())
+        disks[node.0].set_fault(trouble);
+        Ok(disks[node.0].health().met())
     }
 
     /// Fails unless the nodes have virtual disks.
@@ -88,17 +82,34 @@ impl Disks {
 
     /// Where the files of the node's virtual disk are; `None` without virtual disks.
     pub fn backing(&self, node: NodeId) -> Option<PathBuf> {
-        Some(self.0.as_ref().ok()?[node.0].backing().to_owned())
+        Some(self.of(node)?.backing().to_owned())
     }
 
     pub fn tripwires(&self, node: NodeId) -> Option<&Arc<Tripwires>> {
-        Some(self.0.as_ref().ok()?[node.0].tripwires())
+        self.of(node).map(Disk::tripwires)
     }
 
-    /// Whether a fault makes file operations fail.
-    pub fn is_failing(&self, node: NodeId) -> bool {
-        let disks = self.0.as_ref();
-        disks.is_ok_and(|disks| disks[node.0].health().is_failing())
+    pub fn of(&self, node: NodeId) -> Option<&Disk> {
+        Some(&self.0.as_ref().ok()?[node.0])
+    }
+
+    /// What a node writes while it starts does not show that its data is on this disk.
+    pub fn load_begins(&self) {
+        for disk in self.0.iter().flatten() {
+            disk.take_was_written();
+        }
+    }
+
+    /// Leaves each node's files in its data directory. All nodes must be down.
+    pub fn finish(&self) {
+        for disk in self.0.iter().flatten() {
+            if let Err(error) = disk.finish() {
+                tracing::warn!(
+                    "a node's files stay in {}: {error}",
+                    disk.backing().display()
+                );
+            }
+        }
     }
 
     pub fn heal_all(&self) {
@@ -141,23 +152,54 @@ impl Cluster {
         };
         // The target's commands run on the node too, and would keep its disk in use.
         let _no_commands = self.members[node.0].commands.end_all();
-        let forgotten = disks[node.0].cut_power(tear);
-        let forgotten = forgotten
-            .map_err(|error| format!("the disk of {}: {error}", self.topology.name(node)))?;
-        let observed = match forgotten {
-            Forgotten::NOTHING => format!("{killed} with no unsynced data"),
-            Forgotten {
-                files,
-                bytes,
-                names,
-            } => format!(
-                "{killed}, losing unsynced data (bytes: {bytes}, files: {files}, \
-                 directory changes: {names})"
-            ),
-        };
+        let disk = &disks[node.0];
+        let losses = disk.lose_power(tear);
+        let losses =
+            losses.map_err(|error| format!("the disk of {}: {error}", self.topology.name(node)))?;
+        let discarded = Discarded::new(node, &losses);
         Ok(Some(PowerCut {
-            observed,
-            forgot: forgotten != Forgotten::NOTHING,
+            observed: match &discarded {
+                Some(discarded) => format!("{killed}, losing {discarded}"),
+                None => format!("{killed}, losing nothing"),
+            },
+            forgot: discarded.is_some(),
+            was_written: disk.take_was_written(),
+            discarded,
         }))
+    }
+
+    /// Decides how much a power cut can take of what the node wrote while the cluster started.
+    pub(super) fn sync_start(&self, node: NodeId) -> Result<(), String> {
+        // Strict power cuts test that the node has synced the names of its first files.
+        let Some(disk) = self.disks.of(node).filter(|it| !it.has_strict_names()) else {
+            return Ok(());
+        };
+        let synced = match self.target.description.container(node) {
+            _ if !self.target.whole_disk => disk.sync_all(),
+            // An image's entry point does what `init` does for other nodes.
+            Some(_) => disk.sync_closed(),
+            None => Ok(()),
+        };
+        synced.map_err(|error| {
+            format!(
+                "cannot sync the disk of {}: {error}",
+                self.topology.name(node)
+            )
+        })
+    }
+
+    pub(super) fn report_disk(&self, node: NodeId) -> DiskReport {
+        let disk = self.disks.of(node);
+        let health = disk.map(Disk::health);
+        let state = &self.members[node.0].lock().disk;
+        DiskReport {
+            errors: health.map_or(0, Health::met),
+            is_failing: health.is_some_and(Health::is_failing),
+            has_failed: health.is_some_and(Health::has_failed),
+            has_exited_after_error: state.has_exited_after_error,
+            is_damaged: state.is_damaged,
+            has_refused_to_run: state.has_refused_to_run,
+            defects: disk.map(Disk::defects).unwrap_or_default(),
+        }
     }
 }

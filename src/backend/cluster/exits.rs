@@ -67,7 +67,8 @@ impl Cluster {
                     let crashes = &mut self.members[node.0].lock().crashes;
                     crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then_some(noticed));
                 }
-                if self.target.description.restarts(node)
+                let may_go_on = is_excused && self.note_exit_for_disk(node);
+                if (may_go_on || self.target.description.restarts(node))
                     && let Err(error) = self.start_process(node, exit.process)
                 {
                     tracing::warn!("{error}");
@@ -78,15 +79,29 @@ impl Cluster {
         all
     }
 
+    /// Returns true if the node has exited after an I/O error, and its disk works again.
+    fn note_exit_for_disk(&self, node: NodeId) -> bool {
+        let report = self.report_disk(node);
+        let disk = &mut self.members[node.0].lock().disk;
+        disk.has_exited_after_error |= report.has_failed;
+        disk.has_refused_to_run |= report.is_damaged && !report.has_failed;
+        report.has_failed && !report.is_failing
+    }
+
     /// A node may exit with an error if its disk fails or it is no longer a member, but it may not
-    /// panic. Without memory it may end in any way, because many runtimes can only abort. With
-    /// `restart`, it may exit while the cluster starts, which is how many wait for another service.
+    /// panic. With damaged files it may also panic or abort, which is how many refuse them. Without
+    /// memory it may end in any way, because many runtimes can only abort. With `restart`, it may
+    /// exit while the cluster starts, which is how many wait for another service.
     fn is_excused(&self, node: NodeId, exit: &Exit, has_panicked: bool) -> bool {
-        let by_signal = exit.status.as_ref().is_ok_and(|it| it.signal().is_some());
+        let signal = exit.status.as_ref().ok().and_then(ExitStatusExt::signal);
+        let disk = self.report_disk(node);
+        if disk.is_damaged && signal.is_none_or(|it| it == libc::SIGABRT) {
+            return true;
+        }
         let is_retrying =
             self.target.description.restarts(node) && self.started_in.lock().is_zero();
-        let may_exit = self.disks.is_failing(node) || !self.is_member(node) || is_retrying;
-        self.members[node.0].lock().starved || may_exit && !has_panicked && !by_signal
+        let may_exit = disk.is_failing || disk.has_failed || !self.is_member(node) || is_retrying;
+        self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
     }
 
     /// The first panic, failed assertion or sanitizer report of each process, unless one of the
@@ -94,10 +109,11 @@ impl Cluster {
     pub(super) fn logged_failures(&self, crashes: &[Crash]) -> Vec<Crash> {
         let description = &self.target.description;
         let mut failures = Vec::new();
-        for node in self
-            .all()
-            .filter(|node| !self.members[node.0].lock().was_starved)
-        {
+        let must_not_fail = |node: &NodeId| {
+            let state = self.members[node.0].lock();
+            !state.was_starved && !state.disk.was_damaged
+        };
+        for node in self.all().filter(must_not_fail) {
             for process in 0..description.processes(node).len() {
                 let is_failure =
                     |line: &str| description.log.is_failure(line, log::is_failure(line));

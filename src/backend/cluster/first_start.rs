@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use super::Cluster;
+use super::{Cluster, supplied};
 use crate::topology::node::NodeId;
 
 /// This timeout is long because some `init` commands copy all data from another node.
@@ -36,12 +36,15 @@ impl Cluster {
             let path = data.join(name);
             fs::write(&path, self.target.render(text, &place))
                 .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+            self.members[node.0].lock().disk.supplied.insert(path);
         }
         if !kind.init.is_empty() {
             let mut task = self.task(node, &kind.init)?;
             task.user = self.user(node, process)?;
             task.within = INIT_TIMEOUT;
             task.run().map_err(|failed| failed.why)?;
+            let settings = supplied::settings_in(&data);
+            self.members[node.0].lock().disk.supplied.extend(settings);
         }
         // Sync the new files, because a real server would not lose power right after installation.
         self.disks.sync(node)

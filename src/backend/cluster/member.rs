@@ -57,6 +57,9 @@ pub struct State {
     paused: bool,
     /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
     ending: bool,
+    /// A fault has stopped the node, and will start it again.
+    pub is_held_down: bool,
+    pub disk: DiskState,
     /// A memory fault is active.
     pub starved: bool,
     /// A memory fault has been active.
@@ -69,6 +72,18 @@ pub struct State {
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<(Instant, Crash)>,
+}
+
+/// See [`DiskReport`](crate::faults::testbed::DiskReport).
+#[derive(Default)]
+pub struct DiskState {
+    /// The target's `files`, and the settings that `init` has written.
+    pub supplied: HashSet<PathBuf>,
+    pub has_exited_after_error: bool,
+    pub is_damaged: bool,
+    pub was_damaged: bool,
+    pub has_refused_to_run: bool,
+    pub is_left_out: bool,
 }
 
 impl Member {
@@ -162,7 +177,7 @@ impl State {
         Ok(pids.map_err(|error| error.to_string())?.concat())
     }
 
-    fn is_down(&self) -> bool {
+    pub fn is_down(&self) -> bool {
         self.processes.iter().all(Option::is_none)
     }
 

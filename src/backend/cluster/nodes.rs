@@ -191,7 +191,7 @@ pub(super) trait Nodes: Testbed {
     /// Waits until every node has caught up with the others. Fails on timeout.
     async fn until_caught_up(&self, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
-        for node in self.topology().servers() {
+        for node in self.topology().servers().filter(|it| self.is_member(*it)) {
             let location = self.monitor(node);
             let limit = location.with_handshake(Self::STATUS_WITHIN);
             let caught_up = || timeout(limit, self.target().has_caught_up(&location));

@@ -62,7 +62,9 @@ impl Cluster {
                     until_done(node).await?;
                     // The node may have copied data from nodes that started earlier. That copy
                     // survives even a strict power cut.
-                    self.disks.sync(node)?;
+                    if node != nodes[0] || !self.target.whole_disk {
+                        self.disks.sync(node)?;
+                    }
                 }
             }
             if process + 1 == processes.len() {

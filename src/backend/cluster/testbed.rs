@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::task::block_in_place;
 
 use super::nodes::Nodes;
 use super::{Cluster, disks};
@@ -16,8 +17,9 @@ use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::skew::Skew;
 use crate::faults::testbed::{
-    ClockSeen, Clocks, Contents, CustomFaults, Disks, Events, FaultStep, Files, Leaders, Links,
-    Membership, Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode, Testbed,
+    ClockSeen, Clocks, Contents, CustomFaults, DiskReport, Disks, Events, FaultStep, Files,
+    Leaders, Links, Membership, Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode,
+    Testbed,
 };
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -105,6 +107,17 @@ impl Processes for Cluster {
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
+        let mut state = self.members[node.0].lock();
+        state.is_held_down = false;
+        state.disk.has_refused_to_run &= state.disk.is_left_out;
+        drop(state);
+        self.revive(node)
+    }
+
+    fn revive(&self, node: NodeId) -> Result<(), String> {
+        if self.members[node.0].lock().is_held_down {
+            return Ok(());
+        }
         (0..self.target.description.processes(node).len())
             .try_for_each(|process| self.start_process(node, process))
     }
@@ -163,15 +176,23 @@ impl Leaders for Cluster {
     }
 }
 
-impl Restarts for Cluster {
-    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
-        self.watch();
+impl Cluster {
+    fn stop_node(&self, node: NodeId) -> Result<Option<String>, String> {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
             tripwires.release(true);
         }
         let container = self.target.description.container(node);
         let within = container.and_then(|container| container.stop_timeout);
         self.members[node.0].stop(within.unwrap_or(STOP_TIMEOUT))
+    }
+}
+
+impl Restarts for Cluster {
+    fn stop(&self, node: NodeId) -> Result<Option<String>, String> {
+        self.watch();
+        let stopped = self.stop_node(node)?;
+        self.members[node.0].lock().is_held_down |= stopped.is_some();
+        Ok(stopped)
     }
 
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
@@ -190,6 +211,7 @@ impl Restarts for Cluster {
 
 impl Disks for Cluster {
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
+        self.members[node.0].lock().disk.is_damaged = false;
         if let Some(replaced) = self.replace_container(node) {
             return replaced;
         }
@@ -212,7 +234,34 @@ impl Files for Cluster {
     }
 
     fn is_supplied(&self, node: NodeId, file: &Path) -> bool {
-        self.containers.is_supplied(node, file)
+        let is_written_for_it = self.members[node.0].lock().disk.supplied.contains(file);
+        is_written_for_it || self.containers.is_supplied(node, file)
+    }
+
+    fn note_damage(&self, node: NodeId) {
+        let disk = &mut self.members[node.0].lock().disk;
+        disk.is_damaged = true;
+        disk.was_damaged = true;
+    }
+
+    fn disk_report(&self, node: NodeId) -> DiskReport {
+        self.report_disk(node)
+    }
+
+    fn restart(&self, node: NodeId) -> bool {
+        self.watch();
+        let has_failed = self.report_disk(node).has_failed;
+        if !has_failed || self.members[node.0].lock().check_running().is_err() {
+            return false;
+        }
+        let restarted = block_in_place(|| self.stop_node(node)).and_then(|_| self.revive(node));
+        restarted
+            .inspect_err(|error| tracing::warn!("{error}"))
+            .is_ok()
+    }
+
+    fn leave_out(&self, node: NodeId) {
+        self.members[node.0].lock().disk.is_left_out = true;
     }
 
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {

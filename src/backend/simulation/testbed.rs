@@ -184,6 +184,8 @@ impl Disks for Cluster {
         Ok(forgotten.map(|forgotten| PowerCut {
             observed: observed(forgotten),
             forgot: forgotten.bytes > 0 || forgotten.name,
+            was_written: self.nodes.has_data(id(node)),
+            discarded: None,
         }))
     }
 }

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use nix::errno::Errno;
 
 use super::page::Page;
-use crate::host::fabric::Diversion;
-use crate::host::listener::Installer;
+use crate::host::listener::{Installer, Interceptors};
 use crate::host::refused::Refused;
 
 #[derive(Debug)]
@@ -32,7 +31,7 @@ impl Watch {
     pub(super) fn begin(
         _: &Arc<Page>,
         image: &Arc<Image>,
-        _: Option<Diversion>,
+        _: Interceptors,
     ) -> Result<Watch, Refused> {
         match **image {}
     }

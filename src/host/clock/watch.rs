@@ -15,8 +15,7 @@ use super::filter;
 use super::image::Image;
 use super::page::Page;
 use super::shim::PAGE;
-use crate::host::fabric::Diversion;
-use crate::host::listener::{self, Call, Installer, Listener};
+use crate::host::listener::{self, Call, Installer, Interceptors, Listener};
 use crate::host::refused::Refused;
 
 /// How long to wait for an exec's result before checking whether the process has exited.
@@ -31,42 +30,41 @@ pub(in crate::host) struct Watch {
     pipe: OwnedFd,
     /// The result of the first exec.
     first: Receiver<Result<(), Refused>>,
-    /// Whether connections are diverted too.
-    diverts: bool,
+    /// The calls that are intercepted for others.
+    others: Vec<libc::c_long>,
 }
 
 impl Watch {
     pub(super) fn begin(
         page: &Arc<Page>,
         image: &Arc<Image>,
-        diversion: Option<Diversion>,
+        interceptors: Interceptors,
     ) -> Result<Watch, Refused> {
         let meaning = "cannot set up a node's fake clock";
         let (reader, pipe) = listener::channel(meaning)?;
         let (sender, first) = channel();
-        let diverts = diversion.is_some();
+        let others = interceptors.calls();
         let tree = Tree {
             page: Arc::clone(page),
             image: Arc::clone(image),
             first: sender,
             has_begun: Arc::default(),
-            diversion,
+            interceptors,
         };
         spawn_named("clock-tree", move || tree.watch(reader))
             .map_err(|error| Refused::io("clone(CLONE_THREAD)", &error, meaning))?;
         Ok(Watch {
             pipe,
             first,
-            diverts,
+            others,
         })
     }
 
     /// Returns the filter installer. The child must run the installer just before exec, because the
     /// filter applies to all later system calls. Keep `self` alive until the installer has run.
     pub(in crate::host) fn installer(&self) -> Installer {
-        let others: &[_] = if self.diverts { &[libc::SYS_connect] } else { &[] };
         Installer {
-            program: filter::program(others),
+            program: filter::program(&self.others),
             parent: self.pipe.as_raw_fd(),
         }
     }
@@ -103,7 +101,7 @@ struct Tree {
     first: Sender<Result<(), Refused>>,
     /// Set after the first successful exec in the tree.
     has_begun: Arc<AtomicBool>,
-    diversion: Option<Diversion>,
+    interceptors: Interceptors,
 }
 
 impl Tree {
@@ -115,10 +113,7 @@ impl Tree {
             None => return,
         };
         while let Some(call) = listener.next() {
-            if let Some(diversion) = &self.diversion
-                && libc::c_long::from(call.number) == libc::SYS_connect
-            {
-                diversion.answer(call, &listener);
+            if self.interceptors.answer(call, &listener) {
                 continue;
             }
             if call.arguments[0] == PAGE {

@@ -1,62 +1,119 @@
-//! The FUSE file system. It forwards each operation to the backing directory and records changes in
-//! the undo log.
-//!
-//! The kernel handles caching and locks. Calls to `sync`, `syncfs` and `sync_file_range` never
-//! reach a FUSE file system, so they do not make data durable.
+//! The FUSE file system. It takes each operation past the triggers and the active fault to the
+//! backing directory. The kernel handles caching, locks and permissions.
 
 mod calls;
+mod replies;
 
 use std::collections::HashMap;
-use std::ffi::OsStr;
-use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use fuser::{FileAttr, FileHandle, INodeNo, Owner};
-use nix::fcntl::{AT_FDCWD, AtFlags};
-use nix::unistd::{Gid, Uid, fchownat};
-use parking_lot::{Mutex, MutexGuard};
+use fuser::{FileAttr, FopenFlags};
+use parking_lot::Mutex;
 
-use super::health::{FileOp, Health};
-use super::names::Names;
-use super::tripwires::Tripwires;
-use super::unsynced::Unsynced;
+use super::backing::{Backing, Listed, NewInode};
+use super::health::{Effect, FileOp, Health};
+use super::model::{Change, Inode, Link};
+use super::tripwires::{Release, Tripwires};
+use crate::faults::disk_fault::Defects;
 use crate::faults::trigger::{Operation, Side};
 
-/// A passthrough file system over a host directory.
-#[derive(Clone)]
-pub struct Files {
-    root: Arc<Path>,
-    names: Arc<Mutex<Names>>,
-    open: Arc<Mutex<Open>>,
-    unsynced: Arc<Mutex<Unsynced>>,
-    health: Arc<Health>,
-    tripwires: Arc<Tripwires>,
+/// What outlasts the mounts of a disk.
+pub struct Shared {
+    pub backing: Mutex<Backing>,
+    pub health: Health,
+    pub tripwires: Arc<Tripwires>,
+    pub defects: Mutex<Defects>,
+    /// Whether reads are events for triggers.
+    pub watches_reads: AtomicBool,
 }
 
-/// Open files by FUSE handle.
+/// One mount.
+pub struct Files {
+    shared: Arc<Shared>,
+    listings: Mutex<Listings>,
+    /// Whether the kernel can map a file whose reads go around its cache.
+    maps_uncached_files: bool,
+}
+
+/// The entries of each open directory, as they were when the node began to list it. A position in
+/// a listing therefore keeps its meaning while the directory changes.
 #[derive(Default)]
-struct Open {
-    files: HashMap<u64, Arc<File>>,
+struct Listings {
+    by_handle: HashMap<u64, Vec<Listed>>,
     opened: u64,
 }
 
+/// An operation that faults and triggers can apply to.
+struct Call {
+    event: Operation,
+    op: FileOp,
+    /// The files that triggers know it by. With none, no trigger sees it.
+    paths: Vec<PathBuf>,
+}
+
+impl Shared {
+    /// Works on the backing directory, and notes the errors that are not the node's doing.
+    fn on_host<T>(
+        &self,
+        call: &str,
+        work: impl FnOnce(&mut Backing) -> io::Result<T>,
+    ) -> io::Result<T> {
+        use libc::{EACCES, EDQUOT, EIO, EMFILE, ENFILE, ENOMEM, ENOSPC, EROFS, ETXTBSY};
+        let result = work(&mut self.backing.lock());
+        result.inspect_err(|error| match error.raw_os_error() {
+            Some(libc::EOPNOTSUPP) => self.refuse(call),
+            Some(EACCES | EDQUOT | EIO | EMFILE | ENFILE | ENOMEM | ENOSPC | EROFS | ETXTBSY)
+            | None => {
+                let failed = &mut self.defects.lock().failed;
+                failed.get_or_insert_with(|| format!("`{call}`: {error}"));
+            }
+            Some(_) => {}
+        })
+    }
+
+    fn refuse(&self, call: &str) {
+        self.defects
+            .lock()
+            .refused
+            .get_or_insert_with(|| call.to_owned());
+    }
+
+    fn path(&self, inode: Inode) -> Option<PathBuf> {
+        self.backing.lock().name(inode)
+    }
+
+    fn path_of(&self, link: &Link) -> Option<PathBuf> {
+        Some(self.path(link.dir)?.join(&link.name))
+    }
+}
+
 impl Files {
-    pub fn new(
-        root: &Path,
-        unsynced: Arc<Mutex<Unsynced>>,
-        health: Arc<Health>,
-        tripwires: Arc<Tripwires>,
-    ) -> Files {
+    pub fn new(shared: Arc<Shared>) -> Files {
         Files {
-            root: root.into(),
-            names: Arc::new(Mutex::new(Names::new(root))),
-            open: Arc::default(),
-            unsynced,
-            health,
-            tripwires,
+            shared,
+            listings: Mutex::default(),
+            maps_uncached_files: false,
+        }
+    }
+
+    fn on_file(&self, event: Operation, op: FileOp, file: Inode) -> Call {
+        Call {
+            event,
+            op,
+            paths: self.shared.path(file).into_iter().collect(),
+        }
+    }
+
+    fn on_names(&self, event: Operation, links: &[&Link]) -> Call {
+        let op = if event == Operation::Remove { FileOp::Remove } else { FileOp::Name };
+        let paths = links.iter().filter_map(|link| self.shared.path_of(link));
+        Call {
+            event,
+            op,
+            paths: paths.collect(),
         }
     }
 
@@ -64,133 +121,81 @@ impl Files {
     /// case this returns early and the rest happens on another thread.
     fn watched<T: Send + 'static>(
         &self,
-        operation: Operation,
-        paths: impl IntoIterator<Item = io::Result<PathBuf>>,
-        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
+        Call { event, op, paths }: Call,
+        work: impl FnOnce(&mut Backing, Effect) -> io::Result<T> + Send + 'static,
         reply: impl FnOnce(io::Result<T>) + Send + 'static,
     ) {
-        let relative = |path: PathBuf| {
-            let below = path.strip_prefix(&self.root).ok()?.to_string_lossy();
-            Some(if below.is_empty() { ".".to_owned() } else { below.into_owned() })
+        let text = |path: PathBuf| match path.to_string_lossy() {
+            root if root.is_empty() => ".".to_owned(),
+            below => below.into_owned(),
         };
-        let paths: Arc<[String]> = paths.into_iter().flatten().filter_map(relative).collect();
-        let (files, later) = (self.clone(), Arc::clone(&paths));
-        let rest = move |goes_on| {
-            let failed = || Err(io::Error::from_raw_os_error(libc::EIO));
-            match if goes_on { work(&files) } else { failed() } {
+        let paths: Arc<[String]> = paths.into_iter().map(text).collect();
+        let shared = Arc::clone(&self.shared);
+        let later = Arc::clone(&paths);
+        let rest = move |release| {
+            let effect = match release {
+                Release::Abandoned => Err(io::Error::from_raw_os_error(libc::EIO)),
+                _ => shared.health.effect(op, release == Release::AfterHold),
+            };
+            let done = effect.and_then(|it| shared.on_host(event.name(), |host| work(host, it)));
+            match done {
                 Err(error) => reply(Err(error)),
                 // The kernel's caches must learn what was done, even if the node never does.
-                done => files
+                done => shared
                     .tripwires
-                    .pass((Side::After, operation), &later, |_| reply(done)),
+                    .pass((Side::After, event), &later, |_| reply(done)),
             }
         };
-        self.tripwires.pass((Side::Before, operation), &paths, rest);
+        self.shared
+            .tripwires
+            .pass((Side::Before, event), &paths, rest);
     }
 
-    fn names(&self) -> MutexGuard<'_, Names> {
-        self.names.lock()
+    fn create_inode(
+        &self,
+        at: Link,
+        new: NewInode,
+        reply: impl FnOnce(io::Result<FileAttr>) + Send + 'static,
+    ) {
+        let call = self.on_names(Operation::Create, &[&at]);
+        self.watched(call, move |host, _| host.create(at, &new), reply);
     }
 
-    fn unsynced(&self) -> MutexGuard<'_, Unsynced> {
-        self.unsynced.lock()
+    fn remove_name(&self, at: Link, reply: impl FnOnce(io::Result<()>) + Send + 'static) {
+        let call = self.on_names(Operation::Remove, &[&at]);
+        self.watched(call, move |host, _| host.remove(at), reply);
     }
 
-    fn path(&self, ino: INodeNo) -> io::Result<PathBuf> {
-        let path = self.names().path(ino);
-        path.ok_or_else(|| io::ErrorKind::NotFound.into())
-    }
-
-    /// Applies any disk fault, then returns the path of the entry to create, rename or remove.
-    fn change(&self, ask: FileOp, parent: INodeNo, name: &OsStr) -> io::Result<PathBuf> {
-        self.health.pass(ask)?;
-        self.child(parent, name)
-    }
-
-    fn child(&self, parent: INodeNo, name: &OsStr) -> io::Result<PathBuf> {
-        Ok(self.path(parent)?.join(name))
-    }
-
-    /// Returns a file's attributes and records that the kernel has looked up the file.
-    fn entry(&self, path: PathBuf) -> io::Result<FileAttr> {
-        let attr = attributes(&fs::symlink_metadata(&path)?)?;
-        self.names().record_lookup(attr.ino, path);
-        Ok(attr)
-    }
-
-    /// Records a newly created file or directory and sets its owner.
-    fn made(&self, path: PathBuf, owner: Owner) -> io::Result<FileAttr> {
-        self.unsynced().made(&path);
-        own(&path, Some(owner.uid), Some(owner.gid))?;
-        self.entry(path)
-    }
-
-    fn keep_open(&self, file: File) -> FileHandle {
-        let mut open = self.open.lock();
-        open.opened += 1;
-        let handle = open.opened;
-        open.files.insert(handle, Arc::new(file));
-        FileHandle(handle)
-    }
-
-    fn close(&self, handle: FileHandle) -> io::Result<()> {
-        let mut open = self.open.lock();
-        let file = open.files.remove(&handle.0);
-        drop(open);
-        file.map_or(Ok(()), |file| self.unsynced().closed(&file))
-    }
-
-    fn file(&self, handle: FileHandle) -> io::Result<Arc<File>> {
-        let open = self.open.lock();
-        let file = open.files.get(&handle.0).cloned();
-        file.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
-    }
-
-    /// Reads attributes by path, or through an open handle if the file was unlinked.
-    fn attributes(&self, ino: INodeNo) -> io::Result<FileAttr> {
-        if let Ok(path) = self.path(ino) {
-            return attributes(&fs::symlink_metadata(path)?);
-        }
-        let open = self.open.lock();
-        let mut metadata = open.files.values().filter_map(|file| file.metadata().ok());
-        let found = metadata.find(|metadata| metadata.ino() == ino.0);
-        attributes(&found.ok_or(io::ErrorKind::NotFound)?)
-    }
-
-    fn resize(&self, ino: INodeNo, handle: Option<FileHandle>, bytes: u64) -> io::Result<()> {
-        let file = match handle {
-            Some(handle) => self.file(handle)?,
-            None => Arc::new(open_for_writing(&self.path(ino)?)?),
+    fn sync_file(&self, file: Inode, reply: impl FnOnce(io::Result<()>) + Send + 'static) {
+        let sync = move |host: &mut Backing, effect| {
+            host.record(match effect {
+                Effect::Ignored => Change::IgnoredSync(file),
+                Effect::Dropped => Change::FailedSync(file),
+                Effect::Whole | Effect::Short => Change::Sync(file),
+            });
+            Ok(effect)
         };
-        self.health.pass(FileOp::Write)?;
-        self.unsynced().before_resize(&file, bytes)?;
-        file.set_len(bytes)
+        let reply = |synced: io::Result<Effect>| match synced {
+            Ok(Effect::Dropped) => reply(Err(io::Error::from_raw_os_error(libc::EIO))),
+            other => reply(other.map(drop)),
+        };
+        self.watched(
+            self.on_file(Operation::Sync, FileOp::Sync, file),
+            sync,
+            reply,
+        );
     }
 
-    fn synced(&self, handle: FileHandle) -> io::Result<()> {
-        let ino = self.file(handle)?.metadata()?.ino();
-        if self.health.pass(FileOp::Sync)? {
-            self.unsynced().synced(ino);
+    fn watches_reads(&self) -> bool {
+        self.shared.watches_reads.load(Ordering::Relaxed)
+    }
+
+    /// A trigger cannot see a read that the kernel answers from its cache.
+    fn open_flags(&self) -> FopenFlags {
+        match self.watches_reads() {
+            false => FopenFlags::FOPEN_KEEP_CACHE,
+            true if self.maps_uncached_files => FopenFlags::FOPEN_DIRECT_IO,
+            true => FopenFlags::empty(),
         }
-        Ok(())
     }
-}
-
-fn attributes(metadata: &Metadata) -> io::Result<FileAttr> {
-    FileAttr::try_from(metadata)
-}
-
-/// Also requests read access, so that the undo log can save the data that a write overwrites.
-fn open_for_writing(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).open(path)
-}
-
-fn own(path: &Path, uid: Option<u32>, gid: Option<u32>) -> io::Result<()> {
-    let there = fs::symlink_metadata(path)?;
-    if uid.is_none_or(|uid| uid == there.uid()) && gid.is_none_or(|gid| gid == there.gid()) {
-        return Ok(());
-    }
-    let (uid, gid) = (uid.map(Uid::from_raw), gid.map(Gid::from_raw));
-    let flags = AtFlags::AT_SYMLINK_NOFOLLOW;
-    Ok(fchownat(AT_FDCWD, path, uid, gid, flags)?)
 }

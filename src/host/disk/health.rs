@@ -1,71 +1,136 @@
 //! Applies the active disk fault to file operations and counts the affected operations.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::faults::disk_fault::DiskFault;
+use crate::faults::disk_fault::{DiskFault, Failure};
 
 /// A disk's active fault, if any.
 #[derive(Debug, Default)]
-pub struct Health {
-    pub(crate) trouble: Mutex<Option<DiskFault>>,
-    met: AtomicU64,
+pub struct Health(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    fault: Option<DiskFault>,
+    /// A fault that strikes once waits for the operation that a trigger holds.
+    is_aimed: bool,
+    has_struck: bool,
+    met: u64,
+    has_failed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileOp {
     Read,
     Write,
+    /// The kernel writes what the node has changed in a memory map.
+    WriteBack,
+    Resize,
     /// Creates or renames a directory entry.
     Name,
     Remove,
     Sync,
+    /// Syncs a directory, or the whole disk.
+    SyncDirectory,
+}
+
+impl FileOp {
+    fn needs_room(self) -> bool {
+        matches!(
+            self,
+            FileOp::Write | FileOp::WriteBack | FileOp::Resize | FileOp::Name
+        )
+    }
+
+    fn is_sync(self) -> bool {
+        matches!(self, FileOp::Sync | FileOp::SyncDirectory)
+    }
+}
+
+/// How much of an operation happens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect {
+    Whole,
+    /// A sync does nothing, and reports success.
+    Ignored,
+    /// See [`Failure::ShortWrite`].
+    Short,
+    /// See [`Failure::DropPages`].
+    Dropped,
 }
 
 impl Health {
-    pub fn set(&self, trouble: Option<DiskFault>) {
-        *self.trouble.lock() = trouble;
+    pub fn set(&self, fault: Option<DiskFault>) {
+        self.aim(fault, false);
+    }
+
+    pub(super) fn aim(&self, fault: Option<DiskFault>, at_held_operation: bool) {
+        let mut state = self.0.lock();
+        state.fault = fault;
+        state.is_aimed = at_held_operation;
+        state.has_struck = false;
+    }
+
+    pub fn fault(&self) -> Option<DiskFault> {
+        self.0.lock().fault
     }
 
     /// Whether a fault makes operations return errors.
     pub fn is_failing(&self) -> bool {
-        let trouble = *self.trouble.lock();
         !matches!(
-            trouble,
+            self.fault(),
             None | Some(DiskFault::Slow(_) | DiskFault::LyingSync)
         )
     }
 
-    /// The number of file operations affected by faults so far.
-    pub fn met(&self) -> u64 {
-        self.met.load(Ordering::Relaxed)
+    /// Whether a fault has failed an operation since [`Health::forget_failures`].
+    pub fn has_failed(&self) -> bool {
+        self.0.lock().has_failed
     }
 
-    /// Applies the active fault before an operation. Returns the injected error, or `Ok(false)` if
-    /// the operation should silently do nothing.
-    pub fn pass(&self, ask: FileOp) -> io::Result<bool> {
-        let trouble = *self.trouble.lock();
-        let Some(trouble) = trouble else {
-            return Ok(true);
-        };
-        let needs_room = matches!(ask, FileOp::Write | FileOp::Name);
-        let of_content = matches!(ask, FileOp::Read | FileOp::Write | FileOp::Sync);
-        let result = match trouble {
-            DiskFault::Full if needs_room => Err(libc::ENOSPC),
-            DiskFault::ReadOnly if needs_room || ask == FileOp::Remove => Err(libc::EROFS),
-            DiskFault::Errors(share) if of_content && rand::random_bool(share.fraction()) => {
+    pub fn forget_failures(&self) {
+        self.0.lock().has_failed = false;
+    }
+
+    /// The number of file operations affected by faults so far.
+    pub fn met(&self) -> u64 {
+        self.0.lock().met
+    }
+
+    /// Applies the active fault before an operation, which a trigger may have held.
+    pub(super) fn effect(&self, op: FileOp, was_held: bool) -> io::Result<Effect> {
+        let mut state = self.0.lock();
+        state.is_aimed &= !was_held;
+        let of_content = !matches!(op, FileOp::Name | FileOp::Remove);
+        let fault = state.fault;
+        let result = match fault {
+            Some(DiskFault::Full) if op.needs_room() => Err(libc::ENOSPC),
+            Some(DiskFault::ReadOnly) if op.needs_room() || op == FileOp::Remove => {
+                Err(libc::EROFS)
+            }
+            Some(DiskFault::Errors(share)) if of_content && rand::random_bool(share.fraction()) => {
                 Err(libc::EIO)
             }
-            DiskFault::Slow(by) if of_content => {
-                std::thread::sleep(by);
-                Ok(true)
-            }
-            DiskFault::LyingSync if ask == FileOp::Sync => Ok(false),
-            _ => return Ok(true),
+            Some(DiskFault::Slow(_)) if of_content => Ok(Effect::Whole),
+            Some(DiskFault::LyingSync) if op.is_sync() => Ok(Effect::Ignored),
+            Some(DiskFault::Once(failure)) if !state.is_aimed && !state.has_struck => match failure
+            {
+                Failure::Io => Err(libc::EIO),
+                Failure::NoSpace if op.needs_room() || op.is_sync() => Err(libc::ENOSPC),
+                Failure::ShortWrite if op == FileOp::Write => Ok(Effect::Short),
+                Failure::DropPages if op == FileOp::Sync => Ok(Effect::Dropped),
+                _ => return Ok(Effect::Whole),
+            },
+            _ => return Ok(Effect::Whole),
         };
-        self.met.fetch_add(1, Ordering::Relaxed);
+        state.met += 1;
+        state.has_struck = true;
+        state.has_failed |= !matches!(result, Ok(Effect::Whole | Effect::Ignored));
+        drop(state);
+        if let Some(DiskFault::Slow(by)) = fault {
+            std::thread::sleep(by);
+        }
         result.map_err(io::Error::from_raw_os_error)
     }
 }
@@ -86,9 +151,9 @@ mod tests {
         ];
         let passes = |trouble| {
             health.set(trouble);
-            asks.map(|ask| health.pass(ask).ok())
+            asks.map(|ask| health.effect(ask, false).ok())
         };
-        let well = Some(true);
+        let well = Some(Effect::Whole);
         assert_eq!(passes(None), [well; 5]);
         assert_eq!(
             passes(Some(DiskFault::Full)),
@@ -99,7 +164,22 @@ mod tests {
         let all = DiskFault::Errors("100%".parse().unwrap());
         assert_eq!(passes(Some(all)), [None, None, well, well, None]);
         let lying = passes(Some(DiskFault::LyingSync));
-        assert_eq!(lying, [well, well, well, well, Some(false)]);
+        assert_eq!(lying, [well, well, well, well, Some(Effect::Ignored)]);
         assert_eq!(health.met(), 2 + 3 + 3 + 1);
+    }
+
+    #[test]
+    fn one_operation_fails_and_a_held_one_comes_first() {
+        let health = Health::default();
+        let fails = |op, was_held| health.effect(op, was_held).ok() != Some(Effect::Whole);
+        health.aim(Some(DiskFault::Once(Failure::Io)), true);
+        assert_eq!(
+            [false, true, false].map(|it| fails(FileOp::Write, it)),
+            [false, true, false]
+        );
+        health.set(Some(DiskFault::Once(Failure::DropPages)));
+        let ops = [FileOp::Write, FileOp::Sync, FileOp::Sync];
+        assert_eq!(ops.map(|op| fails(op, false)), [false, true, false]);
+        assert_eq!(health.met(), 2);
     }
 }

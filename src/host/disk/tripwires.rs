@@ -18,8 +18,17 @@ use crate::text::pattern::{file_class, matches_path};
 /// after keys has any number of them.
 const CLASSES_MAX: usize = 256;
 
-/// The rest of an operation. If it is called with `false`, it has no further effect.
-type Rest = Box<dyn FnOnce(bool) + Send>;
+/// The rest of an operation.
+type Rest = Box<dyn FnOnce(Release) + Send>;
+
+/// How an operation gets past the wires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Release {
+    AtOnce,
+    AfterHold,
+    /// It must have no further effect.
+    Abandoned,
+}
 
 #[derive(Default)]
 pub struct Tripwires(Mutex<State>);
@@ -69,7 +78,7 @@ impl Drop for WireGuard {
     fn drop(&mut self) {
         let wire = self.0.0.lock().wires.remove(&self.1);
         if let Some(rest) = wire.and_then(|wire| wire.held) {
-            rest(true);
+            rest(Release::AfterHold);
         }
     }
 }
@@ -101,7 +110,7 @@ impl Tripwires {
         &self,
         (side, operation): (Side, Operation),
         paths: &[String],
-        rest: impl FnOnce(bool) + Send + 'static,
+        rest: impl FnOnce(Release) + Send + 'static,
     ) {
         let mut state = self.0.lock();
         if let Some(path) = paths.first().filter(|_| state.is_running) {
@@ -124,7 +133,13 @@ impl Tripwires {
             }
         }
         drop(state);
-        rest(true);
+        rest(Release::AtOnce);
+    }
+
+    /// Whether an operation is held before it has taken effect.
+    pub(super) fn holds_one_back(&self) -> bool {
+        let holds = |wire: &Wire| wire.held.is_some() && wire.event.side == Side::Before;
+        self.0.lock().wires.values().any(holds)
     }
 
     pub fn start(&self) {
@@ -143,7 +158,8 @@ impl Tripwires {
     pub fn release(&self, goes_on: bool) {
         let take = |wire: &mut Wire| wire.held.take();
         let held = Vec::from_iter(self.0.lock().wires.values_mut().filter_map(take));
-        held.into_iter().for_each(|rest| rest(goes_on));
+        let release = if goes_on { Release::AfterHold } else { Release::Abandoned };
+        held.into_iter().for_each(|rest| rest(release));
     }
 
     pub fn begin_activity(&self, activity: Name) {
@@ -221,7 +237,7 @@ mod tests {
         for file in files {
             let (sender, file) = (sender.clone(), (*file).to_owned());
             let paths = [file.clone()];
-            let rest = move |goes_on| drop(sender.send((file, goes_on)));
+            let rest = move |release| drop(sender.send((file, release != Release::Abandoned)));
             wires.pass((side, Operation::Sync), &paths, rest);
         }
         ended

@@ -25,7 +25,6 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
 pub use diversion::Diversion;
-pub(in crate::host) use diversion::Diverted;
 
 use super::control::Control;
 use super::link::{Links, Port};

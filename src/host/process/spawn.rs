@@ -18,8 +18,9 @@ use super::user::User;
 use super::{Process, ProcessError};
 use crate::host::clock::Clock;
 use crate::host::container::{self, Inside, Steps};
-use crate::host::fabric::{Diversion, Diverted};
-use crate::host::listener::Installer;
+use crate::host::disk::Syncs;
+use crate::host::fabric::Diversion;
+use crate::host::listener::{Installer, Intercepted, Interceptors};
 
 /// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
 /// `env` adds or overrides variables.
@@ -39,6 +40,8 @@ pub struct Spawn<'a> {
     pub clock: Option<&'a Clock>,
     /// Redirects the process's connections on the loopback fabric.
     pub diversion: Option<Diversion>,
+    /// The virtual disk that the process's `sync` and `syncfs` reach.
+    pub syncs: Option<Syncs>,
     /// The user that the process appears to run as; the current user if `None`.
     pub user: Option<User>,
 }
@@ -55,6 +58,7 @@ impl<'a> Spawn<'a> {
             stderr: None,
             clock: None,
             diversion: None,
+            syncs: None,
             user: None,
         }
     }
@@ -132,12 +136,14 @@ impl<'a> Spawn<'a> {
         let steps = steps.map_err(cannot_start)?;
         let network = self.namespace.map(|fd| fd.as_raw_fd());
         let common = tree.namespace().map(|fd| fd.as_raw_fd());
-        let watch = self.clock.map(|clock| clock.watch(self.diversion.clone()));
+        let interceptors = Interceptors::default()
+            .with(self.diversion.clone())
+            .with(self.syncs.clone());
+        let watch = self.clock.map(|clock| clock.watch(interceptors.clone()));
         let watch = watch.transpose()?;
-        let diversion = self.diversion.as_ref().filter(|_| watch.is_none());
-        let diverted = diversion.map(Diversion::begin).transpose()?;
+        let intercepted = if watch.is_none() { interceptors.begin()? } else { None };
         let by_watch = watch.as_ref().map(|watch| watch.installer());
-        let installer = by_watch.or_else(|| diverted.as_ref().map(Diverted::installer));
+        let installer = by_watch.or_else(|| intercepted.as_ref().map(Intercepted::installer));
         let user = self.user.clone().filter(|_| inside.is_none());
         let prepare = move || {
             prepare(network, common, has_terminal)?;
@@ -171,9 +177,7 @@ impl<'a> Spawn<'a> {
             // Report a clock error first, because it explains why the exec failed.
             watch.first_program(|| started.as_ref().is_ok_and(has_ended))?;
         }
-        if let Some(diverted) = diverted {
-            diverted.answer_for()?;
-        }
+        intercepted.map_or(Ok(()), Intercepted::answer_for)?;
         started.map_err(cannot_start)
     }
 

@@ -123,6 +123,7 @@ impl RunSpec {
             nemesis: Vec::new(),
             mixed: false,
             simulated: self.simulated,
+            whole_disk: false,
             virtual_time: self.virtual_time.clone(),
             concurrency: 1,
             rate_per_s: 1,

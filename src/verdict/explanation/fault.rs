@@ -15,25 +15,81 @@ const FAULT_CHARS_MAX: usize = 160;
 
 impl Context<'_> {
     /// Names the most relevant fault, and then the others from the finding's time. Faults after
-    /// `detected_ns` are irrelevant. Returns `None` if the history lacks faults or timestamps.
+    /// the finding are irrelevant. Returns `None` if the history lacks faults or timestamps.
     pub(super) fn fault_sentence(
         &self,
         operations: &[Operation],
-        detected_ns: Option<i64>,
+        finding: &Finding,
     ) -> Option<String> {
         let (begin, end) = whole_span(operations)?;
         let whole = (
             begin,
-            detected_ns.map_or(end, |time| time.clamp(begin, end.max(begin))),
+            finding
+                .time
+                .map_or(end, |time| time.clamp(begin, end.max(begin))),
         );
         let mut named = Vec::new();
-        let sentence = self.most_relevant(operations, whole, &mut named)?;
+        let sentence = self.before_the_loss(operations, finding, &mut named);
+        let mut sentence =
+            sentence.or_else(|| self.most_relevant(operations, whole, &mut named))?;
         let windows = self.statistics.windows.iter();
         let others = windows.filter(|it| overlaps(it, whole) && !named.contains(&it.fault));
-        Some(match list(others) {
-            Some(others) => format!("{sentence} Also between these calls: {others}."),
-            None => sentence,
-        })
+        let told = named
+            .iter()
+            .copied()
+            .chain(others.clone().map(|it| it.fault));
+        let discarded = told
+            .filter_map(|fault| self.discarded(fault, operations))
+            .next();
+        if let Some(others) = list(others) {
+            sentence += &format!(" Also between these calls: {others}.");
+        }
+        Some(sentence + &discarded.unwrap_or_default())
+    }
+
+    /// For an element that was there and then was gone, names the fault that stopped a node in
+    /// between. A write to an isolated node was in doubt from the start, and is left to the caller.
+    fn before_the_loss(
+        &self,
+        operations: &[Operation],
+        finding: &Finding,
+        named: &mut Vec<u64>,
+    ) -> Option<String> {
+        let seen = finding.details["last_seen_ns"].as_i64();
+        let known = finding.details["known_ns"].as_i64();
+        let span = (seen.max(known)?, finding.time?);
+        let was_isolated = operations
+            .iter()
+            .any(|op| op.wrong && self.isolation(op).is_some());
+        let between = |is_harsh: fn(&FaultRecord) -> bool| {
+            let mut windows = self.statistics.windows.iter();
+            windows.find(|it| {
+                (span.0..=span.1).contains(&it.begin) && self.record(it).is_some_and(is_harsh)
+            })
+        };
+        let stop = || between(|it| !it.stopped.is_empty()).filter(|_| !was_isolated);
+        let window = between(|it| !it.discarded.is_empty()).or_else(stop);
+        let window = window.filter(|_| finding.anomaly == "lost")?;
+        named.push(window.fault);
+        let good = if seen.is_some() { "the last good read" } else { "the write" };
+        Some(format!(
+            "Fault between {good} and the first bad read: {}.",
+            describe(window)
+        ))
+    }
+
+    /// What a power cut took from the node of a wrong answer, or else from its first node.
+    fn discarded(&self, fault: u64, operations: &[Operation]) -> Option<String> {
+        let record = self.faults.iter().find(|it| u64::from(it.id) == fault)?;
+        let is_wrong = |node| {
+            operations
+                .iter()
+                .any(|op| op.wrong && self.contains(&[node], op.node.as_deref()))
+        };
+        let of_wrong = record.discarded.iter().find(|it| is_wrong(it.node));
+        let discarded = of_wrong.or(record.discarded.first())?;
+        let node = self.topology.name(discarded.node);
+        Some(format!(" On {node}, the power cut discarded {discarded}."))
     }
 
     /// Adds the faults that the sentence names to `named`.
@@ -95,10 +151,13 @@ impl Context<'_> {
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
         let when = format!("the problem appeared at {:.2} s", whole.1 as f64 / 1e9);
         match earlier.max_by_key(|window| window.end) {
-            Some(window) => Some(format!(
-                "No fault was active when {when}. The previous fault was {}.",
-                describe(window)
-            )),
+            Some(window) => {
+                named.push(window.fault);
+                let previous = describe(window);
+                Some(format!(
+                    "No fault was active when {when}. The previous fault was {previous}."
+                ))
+            }
             None => (!windows.is_empty())
                 .then(|| format!("No fault was involved: {when}, before the first fault.")),
         }

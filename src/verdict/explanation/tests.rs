@@ -54,6 +54,7 @@ fn explained_among(
     statistics.windows.extend(others);
     let record = FaultRecord {
         when: None,
+        discarded: Vec::new(),
         maintenance: false,
         nodes: Vec::new(),
         id: 1,

@@ -1,7 +1,7 @@
 //! Where containers keep their files.
 //!
-//! What disk faults should reach is in the node's data directory: its volumes, or its whole root if
-//! it has none. Everything else is in the directory `container` beside it.
+//! What disk faults should reach is in the node's data directory: its volumes, and its root if it has
+//! no volumes or a virtual disk. Everything else is in the directory `container` beside it.
 //!
 //! The cache and the sources of bind mounts are never written to. A root is an overlay or a copy,
 //! and a writable bind mount is a copy.
@@ -84,12 +84,14 @@ impl Storage {
             // A bind mount may hold only settings, so it does not count.
             let is_own =
                 |it: &Stored| it.is_on_disk_of(node) && !matches!(it.origin, Origin::Bind(_));
+            let is_writable = recipes[node.0].as_ref().is_some_and(|it| !it.read_only);
+            let has_whole_disk = target.whole_disk && is_writable && disks.of(node).is_some();
             Dirs {
                 name: member.name(),
                 data: member.data(),
                 direct: disks.backing(node).unwrap_or_else(|| member.data()),
                 container: member.dir().join("container"),
-                root_is_data: !has_data && !volumes.iter().any(is_own),
+                root_is_data: !has_data && (has_whole_disk || !volumes.iter().any(is_own)),
                 overlay: Mutex::default(),
             }
         };

@@ -1,78 +1,74 @@
 //! FUSE request handlers.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, OpenOptions};
-use std::io;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt, symlink};
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::sync::Arc;
+use std::time::SystemTime;
+use std::{fs, io};
 
-use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, Filesystem, FopenFlags, Generation, INodeNo,
-    LockOwner, OpenAccMode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
-    ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow,
-    WriteFlags,
-};
-use nix::fcntl::{AT_FDCWD, FallocateFlags, fallocate};
-use nix::sys::stat::{Mode, SFlag, UtimensatFlags, mknod, utimensat};
+use fuser::*;
+use nix::fcntl::FallocateFlags;
 use nix::sys::statvfs::statvfs;
-use nix::sys::time::TimeSpec;
+use rustix::fs::{SeekFrom, XattrFlags, seek};
 
-use super::{FileOp, Files, attributes, open_for_writing, own};
+use super::replies::{self, answer};
+use super::{Call, Files};
 use crate::faults::trigger::Operation;
+use crate::host::disk::backing::{Backing, Kind, NewAttributes, NewInode, ROOT};
+use crate::host::disk::health::{Effect, FileOp};
+use crate::host::disk::model::{Change, Inode, Link};
 
-/// How long the kernel may cache replies. Caching is safe because only we modify the files.
-const TTL: Duration = Duration::from_secs(3600);
+/// The size of an access control list that says no more than a mode does. `cp -p` tries to set one,
+/// and falls back to `chmod`.
+const PLAIN_ACL_BYTES: usize = 28;
+/// The type of the `ioctl` requests that ext4 answers, such as those of `chattr`.
+const FILE_SYSTEM_IOCTL: u8 = b'f';
 
-const GENERATION: Generation = Generation(0);
-
-fn time(time: Option<TimeOrNow>) -> TimeSpec {
-    match time {
-        None => TimeSpec::UTIME_OMIT,
-        Some(TimeOrNow::Now) => TimeSpec::UTIME_NOW,
-        Some(TimeOrNow::SpecificTime(time)) => {
-            let since = time.duration_since(SystemTime::UNIX_EPOCH);
-            since.unwrap_or_default().into()
-        }
+fn link(dir: INodeNo, name: &OsStr) -> Link {
+    Link {
+        dir: Inode(dir.0),
+        name: name.to_owned(),
     }
 }
 
-macro_rules! answer {
-    ($reply:expr, $result:expr, |$value:pat_param| $ok:expr) => {
-        match $result {
-            Ok($value) => $ok,
-            Err(error) => $reply.error(Errno::from(error)),
-        }
-    };
+fn new_inode(kind: Kind, mode: u32, Owner { uid, gid }: Owner) -> NewInode {
+    NewInode {
+        kind,
+        mode,
+        uid,
+        gid,
+    }
 }
 
-fn empty(reply: ReplyEmpty) -> impl FnOnce(io::Result<()>) {
-    |done| answer!(reply, done, |()| reply.ok())
-}
-
-fn entry(reply: ReplyEntry) -> impl FnOnce(io::Result<FileAttr>) {
-    |made| answer!(reply, made, |attr| reply.entry(&TTL, &attr, GENERATION))
+fn is_acl(name: &OsStr) -> bool {
+    name.as_encoded_bytes().starts_with(b"system.posix_acl_")
 }
 
 impl Filesystem for Files {
-    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let found = self.child(parent, name).and_then(|path| self.entry(path));
-        answer!(reply, found, |attr| reply.entry(&TTL, &attr, GENERATION));
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // Without this, the kernel asks for a file's capabilities before every write.
+        let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        let mapping = config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP);
+        self.maps_uncached_files = mapping.is_ok();
+        Ok(())
     }
 
-    fn forget(&self, _: &Request, ino: INodeNo, times: u64) {
-        self.names().forget(ino, times);
+    fn lookup(&self, _: &Request, dir: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        replies::entry(reply)(
+            self.shared
+                .on_host("lookup", |host| host.look_up(&link(dir, name))),
+        );
     }
 
-    fn getattr(&self, _: &Request, ino: INodeNo, handle: Option<FileHandle>, reply: ReplyAttr) {
-        let attr = match handle {
-            Some(handle) => self
-                .file(handle)
-                .and_then(|file| attributes(&file.metadata()?)),
-            None => self.attributes(ino),
-        };
-        answer!(reply, attr, |attr| reply
-            .attr(&TTL, &FileAttr { ino, ..attr }));
+    fn forget(&self, _: &Request, ino: INodeNo, lookups: u64) {
+        self.shared.backing.lock().forget(Inode(ino.0), lookups);
+    }
+
+    fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        replies::attributes(reply)(
+            self.shared
+                .on_host("stat", |host| host.attributes(Inode(ino.0))),
+        );
     }
 
     fn setattr(
@@ -83,56 +79,50 @@ impl Filesystem for Files {
         uid: Option<u32>,
         gid: Option<u32>,
         size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
+        accessed: Option<TimeOrNow>,
+        modified: Option<TimeOrNow>,
         _: Option<SystemTime>,
-        handle: Option<FileHandle>,
+        _: Option<FileHandle>,
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<BsdFileFlags>,
-        _: bool,
+        drops_privileges: bool,
         reply: ReplyAttr,
     ) {
-        let set = move |files: &Files| {
-            if let Some(bytes) = size {
-                files.resize(ino, handle, bytes)?;
-            }
-            let Ok(path) = files.path(ino) else {
-                // The file was unlinked while open, so its mode and times do not matter.
-                return files.attributes(ino);
-            };
-            if let Some(mode) = mode {
-                fs::set_permissions(&path, fs::Permissions::from_mode(mode))?;
-            }
-            own(&path, uid, gid)?;
-            if atime.is_some() || mtime.is_some() {
-                let flags = UtimensatFlags::NoFollowSymlink;
-                utimensat(AT_FDCWD, &path, &time(atime), &time(mtime), flags)?;
-            }
-            attributes(&fs::symlink_metadata(&path)?)
+        let inode = Inode(ino.0);
+        let new = NewAttributes {
+            mode,
+            uid,
+            gid,
+            accessed,
+            modified,
+            drops_privileges,
         };
-        self.watched(
-            Operation::Truncate,
-            size.map(|_| self.path(ino)),
-            set,
-            move |set| {
-                answer!(reply, set, |attr| reply
-                    .attr(&TTL, &FileAttr { ino, ..attr }));
-            },
-        );
+        let set = move |host: &mut Backing| {
+            size.map_or(Ok(()), |size| host.resize(inode, size))?;
+            host.set_attributes(inode, &new)?;
+            host.attributes(inode)
+        };
+        if size.is_none() {
+            return replies::attributes(reply)(self.shared.on_host("setattr", set));
+        }
+        let call = self.on_file(Operation::Truncate, FileOp::Resize, inode);
+        self.watched(call, move |host, _| set(host), replies::attributes(reply));
     }
 
     fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
-        let target = self.path(ino).and_then(fs::read_link);
-        answer!(reply, target, |target| reply
-            .data(target.as_os_str().as_encoded_bytes()));
+        let target = self
+            .shared
+            .on_host("readlink", |host| fs::read_link(host.path(Inode(ino.0))));
+        answer!(reply, target, |it| reply
+            .data(it.as_os_str().as_encoded_bytes()));
     }
 
     fn mknod(
         &self,
         _: &Request,
-        parent: INodeNo,
+        dir: INodeNo,
         name: &OsStr,
         mode: u32,
         _: u32,
@@ -140,133 +130,41 @@ impl Filesystem for Files {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let make = || {
-            let path = self.change(FileOp::Name, parent, name)?;
-            let kind = SFlag::from_bits_truncate(mode & libc::S_IFMT);
-            mknod(&path, kind, Mode::from_bits_truncate(mode), device.into())?;
-            self.made(path, owner)
-        };
-        answer!(reply, make(), |attr| reply.entry(&TTL, &attr, GENERATION));
+        let new = new_inode(Kind::Other { device }, mode, owner);
+        self.create_inode(link(dir, name), new, replies::entry(reply));
     }
 
     fn mkdir(
         &self,
         _: &Request,
-        parent: INodeNo,
+        dir: INodeNo,
         name: &OsStr,
         mode: u32,
         _: u32,
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let (paths, name) = ([self.child(parent, name)], name.to_owned());
-        let make = move |files: &Files| {
-            let path = files.change(FileOp::Name, parent, &name)?;
-            fs::DirBuilder::new().mode(mode).create(&path)?;
-            files.made(path, owner)
-        };
-        self.watched(Operation::Create, paths, make, entry(reply));
-    }
-
-    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let (paths, name) = ([self.child(parent, name)], name.to_owned());
-        let remove = move |files: &Files| {
-            let path = files.change(FileOp::Remove, parent, &name)?;
-            files.unsynced().remove(&path)?;
-            files.names().removed(&path);
-            Ok(())
-        };
-        self.watched(Operation::Remove, paths, remove, empty(reply));
-    }
-
-    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let (paths, name) = ([self.child(parent, name)], name.to_owned());
-        let remove = move |files: &Files| {
-            let path = files.change(FileOp::Remove, parent, &name)?;
-            files.unsynced().remove_dir(&path)
-        };
-        self.watched(Operation::Remove, paths, remove, empty(reply));
+        let new = new_inode(Kind::Directory, mode, owner);
+        self.create_inode(link(dir, name), new, replies::entry(reply));
     }
 
     fn symlink(
         &self,
         _: &Request,
-        parent: INodeNo,
+        dir: INodeNo,
         name: &OsStr,
         target: &Path,
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let make = || {
-            let path = self.change(FileOp::Name, parent, name)?;
-            symlink(target, &path)?;
-            self.made(path, owner)
-        };
-        answer!(reply, make(), |attr| reply.entry(&TTL, &attr, GENERATION));
-    }
-
-    fn rename(
-        &self,
-        _: &Request,
-        parent: INodeNo,
-        name: &OsStr,
-        new_parent: INodeNo,
-        new_name: &OsStr,
-        flags: RenameFlags,
-        _: Option<Owner>,
-        reply: ReplyEmpty,
-    ) {
-        let paths = [self.child(parent, name), self.child(new_parent, new_name)];
-        let (name, new_name) = (name.to_owned(), new_name.to_owned());
-        let rename = move |files: &Files| {
-            let from = files.change(FileOp::Name, parent, &name)?;
-            let to = files.change(FileOp::Name, new_parent, &new_name)?;
-            let exists = fs::symlink_metadata(&to).is_ok();
-            if flags.contains(RenameFlags::RENAME_NOREPLACE) && exists {
-                return Err(io::ErrorKind::AlreadyExists.into());
-            }
-            if !(flags - RenameFlags::RENAME_NOREPLACE).is_empty() {
-                return Err(io::Error::from_raw_os_error(libc::EINVAL));
-            }
-            files.unsynced().rename(&from, &to)?;
-            files.names().moved(&from, &to);
-            Ok(())
-        };
-        self.watched(Operation::Rename, paths, rename, empty(reply));
-    }
-
-    fn link(
-        &self,
-        _: &Request,
-        ino: INodeNo,
-        new_parent: INodeNo,
-        new_name: &OsStr,
-        reply: ReplyEntry,
-    ) {
-        let (paths, new_name) = ([self.child(new_parent, new_name)], new_name.to_owned());
-        let link = move |files: &Files| {
-            let path = files.change(FileOp::Name, new_parent, &new_name)?;
-            fs::hard_link(files.path(ino)?, &path)?;
-            files.unsynced().made(&path);
-            files.entry(path)
-        };
-        self.watched(Operation::Create, paths, link, entry(reply));
-    }
-
-    fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
-        let opened = self.path(ino).and_then(|path| match flags.acc_mode() {
-            OpenAccMode::O_RDONLY => File::open(path),
-            _ => open_for_writing(&path),
-        });
-        answer!(reply, opened, |file| {
-            reply.opened(self.keep_open(file), FopenFlags::FOPEN_KEEP_CACHE)
-        });
+        let new = new_inode(Kind::Symlink(target.to_owned()), 0, owner);
+        self.create_inode(link(dir, name), new, replies::entry(reply));
     }
 
     fn create(
         &self,
         _: &Request,
-        parent: INodeNo,
+        dir: INodeNo,
         name: &OsStr,
         mode: u32,
         _: u32,
@@ -275,54 +173,128 @@ impl Filesystem for Files {
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        let (paths, name) = ([self.child(parent, name)], name.to_owned());
-        let create = move |files: &Files| {
-            let path = files.change(FileOp::Name, parent, &name)?;
-            let mut options = OpenOptions::new();
-            options.read(true).write(true).create_new(true).mode(mode);
-            let file = options.open(&path)?;
-            Ok((files.made(path, owner)?, file))
+        let new = new_inode(Kind::Other { device: 0 }, mode, owner);
+        let reply = replies::created(reply, Arc::clone(&self.shared), self.open_flags());
+        self.create_inode(link(dir, name), new, reply);
+    }
+
+    fn tmpfile(
+        &self,
+        _: &Request,
+        dir: INodeNo,
+        mode: u32,
+        _: u32,
+        _: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let new = new_inode(Kind::Other { device: 0 }, mode, owner);
+        let create = move |host: &mut Backing, _| host.create_unnamed(Inode(dir.0), &new);
+        let reply = replies::created(reply, Arc::clone(&self.shared), self.open_flags());
+        self.watched(self.on_names(Operation::Create, &[]), create, reply);
+    }
+
+    fn link(&self, _: &Request, ino: INodeNo, dir: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        let at = link(dir, name);
+        let call = self.on_names(Operation::Create, &[&at]);
+        self.watched(
+            call,
+            move |host, _| host.link(Inode(ino.0), at),
+            replies::entry(reply),
+        );
+    }
+
+    fn unlink(&self, _: &Request, dir: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.remove_name(link(dir, name), replies::empty(reply));
+    }
+
+    fn rmdir(&self, _: &Request, dir: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.remove_name(link(dir, name), replies::empty(reply));
+    }
+
+    fn rename(
+        &self,
+        _: &Request,
+        dir: INodeNo,
+        name: &OsStr,
+        new_dir: INodeNo,
+        new_name: &OsStr,
+        flags: RenameFlags,
+        _: Option<Owner>,
+        reply: ReplyEmpty,
+    ) {
+        if flags.contains(RenameFlags::RENAME_WHITEOUT) {
+            self.shared.refuse("rename with RENAME_WHITEOUT");
+            return reply.error(Errno::EINVAL);
+        }
+        let from = link(dir, name);
+        let to = link(new_dir, new_name);
+        let call = self.on_names(Operation::Rename, &[&from, &to]);
+        let rename = move |host: &mut Backing, _| match flags.contains(RenameFlags::RENAME_EXCHANGE)
+        {
+            true => host.exchange(from, to),
+            false => host.rename(from, to),
         };
-        let files = self.clone();
-        self.watched(Operation::Create, paths, create, move |created| {
-            answer!(reply, created, |(attr, file)| {
-                let handle = files.keep_open(file);
-                reply.created(&TTL, &attr, GENERATION, handle, FopenFlags::empty())
-            });
-        });
+        self.watched(call, rename, replies::empty(reply));
+    }
+
+    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
+        self.shared.backing.lock().open(Inode(ino.0));
+        reply.opened(FileHandle(0), self.open_flags());
+    }
+
+    /// After this answer the kernel does not ask again.
+    fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
+        reply.error(Errno::ENOSYS);
+    }
+
+    fn release(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        self.shared.backing.lock().close(Inode(ino.0));
+        reply.ok();
     }
 
     fn read(
         &self,
         _: &Request,
-        _: INodeNo,
-        handle: FileHandle,
+        ino: INodeNo,
+        _: FileHandle,
         offset: u64,
-        size: u32,
+        bytes: u32,
         _: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let mut bytes = vec![0; size as usize];
-        let read = self.file(handle).and_then(|file| {
-            self.health.pass(FileOp::Read)?;
-            let mut length = 0;
-            while length < bytes.len() {
-                match file.read_at(&mut bytes[length..], offset + length as u64)? {
-                    0 => break,
-                    more => length += more,
-                }
-            }
-            Ok(length)
+        let file = Inode(ino.0);
+        let path = self
+            .watches_reads()
+            .then(|| self.shared.path(file))
+            .flatten();
+        let call = Call {
+            event: Operation::Read,
+            op: FileOp::Read,
+            paths: Vec::from_iter(path),
+        };
+        let read = move |host: &mut Backing, _| host.read(file, offset, bytes as usize);
+        self.watched(call, read, |read| {
+            answer!(reply, read, |it| reply.data(&it))
         });
-        answer!(reply, read, |length| reply.data(&bytes[..length]));
     }
 
     fn write(
         &self,
         _: &Request,
         ino: INodeNo,
-        handle: FileHandle,
+        _: FileHandle,
         offset: u64,
         data: &[u8],
         flags: WriteFlags,
@@ -330,18 +302,25 @@ impl Filesystem for Files {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let (data, bytes) = (data.to_vec(), data.len() as u32);
-        let write = move |files: &Files| {
-            let file = files.file(handle)?;
-            files.health.pass(FileOp::Write)?;
-            files.unsynced().before_write(&file, offset, bytes.into())?;
-            file.write_all_at(&data, offset)
-        };
+        let file = Inode(ino.0);
+        let mut call = self.on_file(Operation::Write, FileOp::Write, file);
         // The node has made such a write through a memory map, and a kill cannot take it back.
-        let is_written_back = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
-        let paths = (!is_written_back).then(|| self.path(ino));
-        self.watched(Operation::Write, paths, write, move |written| {
-            answer!(reply, written, |()| reply.written(bytes));
+        if flags.contains(WriteFlags::FUSE_WRITE_CACHE) {
+            call.paths.clear();
+            call.op = FileOp::WriteBack;
+        }
+        let mut data = data.to_vec();
+        let write = move |host: &mut Backing, effect| {
+            if effect == Effect::Short {
+                data.truncate(data.len().div_ceil(2));
+            }
+            if flags.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID) {
+                host.drop_privileges(file)?;
+            }
+            host.write(file, offset, &data).map(|()| data.len() as u32)
+        };
+        self.watched(call, write, |it| {
+            answer!(reply, it, |bytes| reply.written(bytes))
         });
     }
 
@@ -349,99 +328,161 @@ impl Filesystem for Files {
         &self,
         _: &Request,
         ino: INodeNo,
-        handle: FileHandle,
+        _: FileHandle,
         offset: u64,
-        length: u64,
+        bytes: u64,
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let allocate = move |files: &Files| {
-            let file = files.file(handle)?;
-            files.health.pass(FileOp::Write)?;
-            let flags = FallocateFlags::from_bits_retain(mode);
-            let end = offset.saturating_add(length);
-            if !flags.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE) && end > file.metadata()?.len()
-            {
-                files.unsynced().before_resize(&file, end)?;
-            }
-            files.unsynced().before_write(&file, offset, length)?;
-            Ok(fallocate(&*file, flags, offset as i64, length as i64)?)
-        };
-        self.watched(
-            Operation::Truncate,
-            [self.path(ino)],
-            allocate,
-            empty(reply),
-        );
+        let file = Inode(ino.0);
+        let flags = FallocateFlags::from_bits_retain(mode);
+        let allocate =
+            move |host: &mut Backing, _| host.allocate(file, offset..offset + bytes, flags);
+        let call = self.on_file(Operation::Truncate, FileOp::Resize, file);
+        self.watched(call, allocate, replies::empty(reply));
     }
 
-    fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
-        reply.ok();
-    }
-
-    fn release(
+    /// The kernel asks only for `SEEK_DATA` and `SEEK_HOLE`.
+    fn lseek(
         &self,
         _: &Request,
-        _: INodeNo,
-        handle: FileHandle,
-        _: OpenFlags,
-        _: Option<LockOwner>,
-        _: bool,
-        reply: ReplyEmpty,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: i64,
+        whence: i32,
+        reply: ReplyLseek,
     ) {
-        let closed = self.close(handle);
-        answer!(reply, closed, |()| reply.ok());
+        let from = if whence == libc::SEEK_DATA { SeekFrom::Data } else { SeekFrom::Hole };
+        let find =
+            |host: &mut Backing| Ok(seek(host.descriptor(Inode(ino.0))?, from(offset as u64))?);
+        answer!(reply, self.shared.on_host("lseek", find), |it| reply
+            .offset(it as i64));
     }
 
-    fn fsync(&self, _: &Request, ino: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
-        let sync = move |files: &Files| files.synced(handle);
-        self.watched(Operation::Sync, [self.path(ino)], sync, empty(reply));
+    fn fsync(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.sync_file(Inode(ino.0), replies::empty(reply));
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        let sync = move |files: &Files| {
-            let dir = files.path(ino)?;
-            if files.health.pass(FileOp::Sync)? {
-                files.unsynced().dir_synced(&dir);
+        let dir = Inode(ino.0);
+        let sync = move |host: &mut Backing, effect| {
+            if effect == Effect::Whole {
+                host.record(Change::SyncDirectory(dir));
             }
             Ok(())
         };
-        self.watched(Operation::Sync, [self.path(ino)], sync, empty(reply));
+        let call = self.on_file(Operation::Sync, FileOp::SyncDirectory, dir);
+        self.watched(call, sync, replies::empty(reply));
+    }
+
+    fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        let mut listings = self.listings.lock();
+        listings.opened += 1;
+        reply.opened(FileHandle(listings.opened), FopenFlags::empty());
     }
 
     fn readdir(
         &self,
         _: &Request,
         ino: INodeNo,
-        _: FileHandle,
+        handle: FileHandle,
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let listed = self.path(ino).and_then(fs::read_dir).and_then(|entries| {
-            for (next, entry) in (1..).zip(entries).skip(offset as usize) {
-                let entry = entry?;
-                let attr = attributes(&entry.metadata()?)?;
-                if reply.add(attr.ino, next, attr.kind, entry.file_name()) {
-                    break;
-                }
+        let mut listings = self.listings.lock();
+        let listing = listings.by_handle.entry(handle.0).or_default();
+        if offset == 0 || listing.is_empty() {
+            match self
+                .shared
+                .on_host("readdir", |host| host.list(Inode(ino.0)))
+            {
+                Ok(listed) => *listing = listed,
+                Err(error) => return reply.error(error.into()),
             }
-            Ok(())
-        });
-        answer!(reply, listed, |()| reply.ok());
+        }
+        for (at, it) in listing.iter().enumerate().skip(offset as usize) {
+            if reply.add(INodeNo(it.inode.0), at as u64 + 1, it.kind, &it.name) {
+                break;
+            }
+        }
+        reply.ok();
+    }
+
+    fn releasedir(
+        &self,
+        _: &Request,
+        _: INodeNo,
+        handle: FileHandle,
+        _: OpenFlags,
+        reply: ReplyEmpty,
+    ) {
+        self.listings.lock().by_handle.remove(&handle.0);
+        reply.ok();
+    }
+
+    fn getxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, room: u32, reply: ReplyXattr) {
+        // A host without extended attributes refuses only those who set one.
+        let value = self.shared.backing.lock().extended(Inode(ino.0), name);
+        replies::extended(reply, room, value);
+    }
+
+    fn listxattr(&self, _: &Request, ino: INodeNo, room: u32, reply: ReplyXattr) {
+        let names = self.shared.backing.lock().extended_names(Inode(ino.0));
+        replies::extended(reply, room, names);
+    }
+
+    fn setxattr(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        name: &OsStr,
+        value: &[u8],
+        flags: i32,
+        _: u32,
+        reply: ReplyEmpty,
+    ) {
+        if is_acl(name) {
+            if value.len() > PLAIN_ACL_BYTES {
+                self.shared.refuse("setxattr of an access control list");
+            }
+            return reply.error(Errno::EOPNOTSUPP);
+        }
+        let flags = XattrFlags::from_bits_retain(flags as u32);
+        let set = |host: &mut Backing| host.set_extended(Inode(ino.0), name, Some(value), flags);
+        replies::empty(reply)(self.shared.on_host("setxattr", set));
+    }
+
+    fn removexattr(&self, _: &Request, ino: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        let removed =
+            self.shared
+                .backing
+                .lock()
+                .set_extended(Inode(ino.0), name, None, XattrFlags::empty());
+        replies::empty(reply)(removed);
+    }
+
+    fn ioctl(
+        &self,
+        _: &Request,
+        _: INodeNo,
+        _: FileHandle,
+        _: IoctlFlags,
+        request: u32,
+        input: &[u8],
+        _: u32,
+        reply: ReplyIoctl,
+    ) {
+        // Programs read flags just in case, but may depend on those that they set.
+        if request.to_le_bytes()[1] == FILE_SYSTEM_IOCTL && !input.is_empty() {
+            self.shared.refuse(&format!("ioctl {request:#x}"));
+        }
+        reply.error(Errno::ENOTTY);
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        let root = self.path(INodeNo::ROOT);
-        let of_host = root.and_then(|root| Ok(statvfs(&root)?));
-        answer!(reply, of_host, |of| reply.statfs(
-            of.blocks(),
-            of.blocks_free(),
-            of.blocks_available(),
-            of.files(),
-            of.files_free(),
-            of.block_size() as u32,
-            of.name_max() as u32,
-            of.fragment_size() as u32,
-        ));
+        let of_host = self
+            .shared
+            .on_host("statfs", |host| Ok(statvfs(&host.path(ROOT))?));
+        replies::space(reply, of_host);
     }
 }

@@ -6,22 +6,16 @@ use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
-use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF, sock_filter};
 use nix::errno::Errno;
 use parking_lot::Mutex;
 
 use super::Network;
-use crate::host::bpf::{end, jump, load};
-use crate::host::listener::{self, Call, Installer, Listener};
-use crate::host::refused::Refused;
+use crate::host::listener::{Call, Interceptor, Listener};
 use crate::topology::node::NodeId;
-
-const MEANING: &str = "cannot redirect a node's connections through the fabric";
 
 #[derive(Clone)]
 pub struct Diversion {
@@ -37,25 +31,12 @@ impl fmt::Debug for Diversion {
     }
 }
 
-/// The diversion of a process tree that is about to start.
-pub(in crate::host) struct Diverted {
-    diversion: Diversion,
-    ours: OwnedFd,
-    child_end: OwnedFd,
-}
-
-impl Diversion {
-    pub(in crate::host) fn begin(&self) -> Result<Diverted, Refused> {
-        let (ours, child_end) = listener::channel(MEANING)?;
-        Ok(Diverted {
-            diversion: self.clone(),
-            ours,
-            child_end,
-        })
+impl Interceptor for Diversion {
+    fn calls(&self) -> &'static [libc::c_long] {
+        &[libc::SYS_connect]
     }
 
-    /// Handles an intercepted `connect(2)`.
-    pub(in crate::host) fn answer(&self, call: Call, listener: &Listener) {
+    fn answer(&self, call: Call, listener: &Listener) {
         // Replying fails only if the caller is gone.
         let _ = match self.divert(call, listener) {
             Ok(()) => listener.let_pass(call),
@@ -68,7 +49,9 @@ impl Diversion {
             }
         };
     }
+}
 
+impl Diversion {
     /// If the call connects to another node, replaces the destination with a gate's address.
     fn divert(&self, call: Call, listener: &Listener) -> io::Result<()> {
         let [fd, place, length, ..] = call.arguments;
@@ -95,56 +78,6 @@ impl Diversion {
         Ok(())
     }
 }
-
-impl Diverted {
-    /// Returns the installer for the child to run just before exec. Keep `self` alive until then.
-    pub(in crate::host) fn installer(&self) -> Installer {
-        Installer {
-            program: PROGRAM.to_vec(),
-            parent: self.child_end.as_raw_fd(),
-        }
-    }
-
-    /// Starts handling the tree's connections. Call this after spawning, even if spawning failed.
-    /// If the child could not install the filter, the program never started and this call fails.
-    pub(in crate::host) fn answer_for(self) -> Result<(), Refused> {
-        let Diverted {
-            diversion,
-            ours,
-            child_end,
-        } = self;
-        // Close our copy, so that the next read sees EOF if the child exits.
-        drop(child_end);
-        let Some(listener) = Listener::of_child(ours, MEANING).transpose()? else {
-            return Ok(());
-        };
-        let answer = move || {
-            while let Some(call) = listener.next() {
-                diversion.answer(call, &listener);
-            }
-        };
-        let builder = std::thread::Builder::new().name("connections".to_owned());
-        builder
-            .spawn(answer)
-            .map(drop)
-            .map_err(|error| Refused::io("clone", &error, MEANING))
-    }
-}
-
-#[cfg(target_arch = "x86_64")]
-const ARCHITECTURE: u32 = 0xc000_003e;
-#[cfg(target_arch = "aarch64")]
-const ARCHITECTURE: u32 = 0xc000_00b7;
-
-/// Intercepts `connect(2)`. Ignores programs of other ABIs, whose system call numbers differ.
-const PROGRAM: [sock_filter; 6] = [
-    load(4),
-    jump(libc::BPF_JEQ, ARCHITECTURE, 0, 2),
-    load(0),
-    jump(libc::BPF_JEQ, libc::SYS_connect as u32, 1, 0),
-    end(SECCOMP_RET_ALLOW),
-    end(SECCOMP_RET_USER_NOTIF),
-];
 
 /// Only TCP is redirected. UDP sockets also call `connect(2)`, for example in `getaddrinfo(3)`.
 fn is_tcp(thread: i32, fd: u64) -> bool {

@@ -1,0 +1,301 @@
+//! Walks through all crash states of small histories.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::contents::{PAGE_BYTES, Patch, SECTOR_BYTES};
+use super::*;
+
+const SECTOR: usize = SECTOR_BYTES as usize;
+const PAGE: usize = PAGE_BYTES as usize;
+const ROOT: Inode = Inode(1);
+const OTHER: Inode = Inode(2);
+
+/// Files in memory. A name with a `/` is in a second directory.
+struct Memory {
+    model: Model,
+    names: BTreeMap<String, Inode>,
+    data: BTreeMap<Inode, Vec<u8>>,
+}
+
+fn link(name: &str) -> Link {
+    Link {
+        dir: if name.contains('/') { OTHER } else { ROOT },
+        name: name.into(),
+    }
+}
+
+impl Memory {
+    fn new(rules: Rules) -> Memory {
+        Memory {
+            model: Model::new(rules),
+            names: BTreeMap::new(),
+            data: BTreeMap::new(),
+        }
+    }
+
+    /// Has the durable file `f`.
+    fn with_old(bytes: usize) -> Memory {
+        let mut disk = Memory::new(Rules::Ext4);
+        disk.write("f", 0, b'A', bytes);
+        disk.model.record(Change::SyncAll);
+        disk
+    }
+
+    fn open(&mut self, name: &str) -> Inode {
+        *self.names.entry(name.to_owned()).or_insert_with(|| {
+            let inode = Inode(10 + self.data.len() as u64);
+            self.data.insert(inode, Vec::new());
+            self.model.record(Change::Names(Relink::Create {
+                inode,
+                at: link(name),
+            }));
+            inode
+        })
+    }
+
+    /// Without bytes, resizes the file to `start`.
+    fn write(&mut self, name: &str, start: usize, byte: u8, bytes: usize) {
+        let file = self.open(name);
+        let data = self.data.get_mut(&file).unwrap();
+        let end = start + bytes;
+        let taken = if bytes == 0 { usize::MAX } else { bytes };
+        let edit = Edit {
+            range: start as u64..end as u64,
+            size_before: data.len() as u64,
+            replaced: data.iter().skip(start).take(taken).copied().collect(),
+        };
+        data.resize(if bytes == 0 { end } else { end.max(data.len()) }, 0);
+        data[start..end].fill(byte);
+        self.model.record(Change::Data { file, edit });
+    }
+
+    fn resize(&mut self, name: &str, size: usize) {
+        self.write(name, size, 0, 0);
+    }
+
+    fn call(&mut self, change: fn(Inode) -> Change, name: &str) {
+        let file = self.open(name);
+        self.model.record(change(file));
+    }
+
+    fn rename(&mut self, from: &str, to: &str) {
+        let inode = self.names.remove(from).unwrap();
+        self.model.record(Change::Names(Relink::Rename {
+            inode,
+            is_directory: false,
+            from: link(from),
+            to: link(to),
+            replaced: self.names.insert(to.to_owned(), inode),
+            removed_bytes: 0,
+        }));
+    }
+
+    /// Describes each file by its runs of equal bytes, as in `f=A200,B3`.
+    fn after(&self, state: &CrashState) -> String {
+        let mut data = self.data.clone();
+        for file in &state.files {
+            let data = data.get_mut(&file.file).unwrap();
+            for repair in &file.repairs {
+                match repair {
+                    Repair::Resize(size) => data.resize(*size as usize, 0),
+                    Repair::Overwrite(Patch { offset, bytes }) => {
+                        let old = data.iter_mut().skip(*offset as usize);
+                        old.zip(bytes).for_each(|(old, new)| *old = *new);
+                    }
+                }
+            }
+        }
+        let mut names = self.names.clone();
+        for entry in &state.undone {
+            let Entry::Names(relink) = entry else {
+                continue;
+            };
+            let name = |link: &Link| link.name.to_string_lossy().into_owned();
+            for it in relink.moves() {
+                assert_eq!(
+                    it.after.map(|at| names.remove(&name(at)).unwrap()),
+                    it.after.map(|_| it.inode)
+                );
+            }
+            names.extend(
+                relink
+                    .moves()
+                    .iter()
+                    .filter_map(|it| Some((name(it.before?), it.inode))),
+            );
+        }
+        let run = |run: &[u8]| format!("{}{}", char::from(run[0].max(b'.')), run.len());
+        let runs = |inode| Vec::from_iter(data[inode].chunk_by(u8::eq).map(run)).join(",");
+        Vec::from_iter(
+            names
+                .iter()
+                .map(|(name, inode)| format!("{name}={}", runs(inode))),
+        )
+        .join(" ")
+    }
+
+    fn clean(&self) -> String {
+        self.after(&self.model.crash(&mut |_| 0))
+    }
+
+    fn reasons(&self) -> Vec<(u64, Reason)> {
+        let files = self.model.crash(&mut |_| 0).files.into_iter();
+        files.map(|it| (it.lost_bytes, it.reason)).collect()
+    }
+
+    /// Counts through all sequences of answers.
+    fn states(&self) -> BTreeSet<String> {
+        let mut states = BTreeSet::new();
+        let mut prefix = Vec::new();
+        loop {
+            let mut asked = Vec::new();
+            states.insert(self.after(&self.model.crash(&mut |n| {
+                let answer = prefix.get(asked.len()).copied().unwrap_or(0);
+                asked.push((answer, n));
+                answer
+            })));
+            let Some(last) = asked.iter().rposition(|(answer, n)| answer + 1 < *n) else {
+                return states;
+            };
+            prefix = asked[..=last].iter().map(|(answer, _)| *answer).collect();
+            prefix[last] += 1;
+        }
+    }
+
+    #[track_caller]
+    fn assert_states(&self, expected: &[&str]) {
+        assert_eq!(
+            self.states(),
+            expected.iter().map(|it| it.to_string()).collect()
+        );
+    }
+}
+
+#[test]
+fn a_prefix_of_appended_data_survives() {
+    let mut disk = Memory::with_old(5);
+    disk.write("f", 5, b'B', 1);
+    disk.write("f", 6, b'C', 2);
+    disk.assert_states(&["f=A5", "f=A5,B1", "f=A5,B1,C1", "f=A5,B1,C2"]);
+    assert_eq!(disk.reasons(), [(3, Reason::NotSynced)]);
+    disk.call(Change::Sync, "f");
+    disk.assert_states(&["f=A5,B1,C2"]);
+}
+
+#[test]
+fn each_sector_holds_one_of_its_versions() {
+    let mut disk = Memory::with_old(2 * SECTOR);
+    disk.write("f", 0, b'B', 2 * SECTOR);
+    disk.write("f", SECTOR, b'C', SECTOR);
+    disk.assert_states(&[
+        "f=A1024",
+        "f=A512,B512",
+        "f=A512,C512",
+        "f=B512,A512",
+        "f=B1024",
+        "f=B512,C512",
+    ]);
+    assert_eq!(disk.clean(), "f=A1024");
+}
+
+#[test]
+fn appended_data_brings_the_rest_of_its_sector() {
+    let mut disk = Memory::with_old(4);
+    disk.write("f", 0, b'B', 2);
+    disk.write("f", 4, b'C', 1);
+    disk.assert_states(&["f=A4", "f=B2,A2", "f=B2,A2,C1"]);
+}
+
+#[test]
+fn a_truncated_file_never_mixes_old_and_new_data() {
+    let mut disk = Memory::with_old(3);
+    disk.resize("f", 0);
+    disk.write("f", 0, b'B', 2);
+    disk.assert_states(&["f=A3", "f=", "f=B1", "f=B2"]);
+    disk.call(Change::Close, "f");
+    disk.assert_states(&["f=A3", "f=B2"]);
+}
+
+#[test]
+fn only_a_rename_that_replaces_a_file_flushes_the_data() {
+    let mut disk = Memory::with_old(3);
+    disk.write("tmp", 0, b'B', 2);
+    disk.rename("tmp", "f");
+    disk.model.record(Change::SyncDirectory(ROOT));
+    disk.assert_states(&["f=B2"]);
+    disk.write("g.tmp", 0, b'C', 2);
+    assert_eq!(disk.reasons(), [(2, Reason::NeverSynced)]);
+    disk.rename("g.tmp", "g");
+    disk.model.record(Change::SyncDirectory(ROOT));
+    assert_eq!(disk.clean(), "f=B2 g=");
+    assert_eq!(
+        disk.reasons(),
+        [(
+            2,
+            Reason::RenamedFirst {
+                from: "g.tmp".into()
+            }
+        )]
+    );
+}
+
+#[test]
+fn any_sync_commits_all_names_and_sizes() {
+    let mut disk = Memory::with_old(9);
+    disk.resize("f", 4);
+    disk.write("f", 4, b'B', 2);
+    disk.write("g", 0, b'C', 2);
+    assert_eq!(disk.clean(), "f=A9");
+    disk.call(Change::Sync, "log");
+    assert_eq!(disk.clean(), "f=A4 g= log=");
+}
+
+#[test]
+fn an_append_does_not_overtake_an_earlier_name() {
+    let mut disk = Memory::with_old(1);
+    disk.open("g");
+    disk.write("f", 1, b'B', 1);
+    disk.assert_states(&["f=A1", "f=A1 g=", "f=A1,B1 g="]);
+}
+
+#[test]
+fn posix_keeps_a_name_only_if_its_directory_was_synced() {
+    let mut disk = Memory::new(Rules::Posix);
+    disk.write("lost", 0, b'A', 1);
+    disk.call(Change::Sync, "lost");
+    disk.write("tmp", 0, b'B', 1);
+    disk.call(Change::Sync, "tmp");
+    assert_eq!(disk.clean(), "");
+    disk.rename("tmp", "new/x");
+    disk.model.record(Change::SyncDirectory(OTHER));
+    disk.assert_states(&["new/x=B1", "lost=A1 new/x=B1"]);
+}
+
+#[test]
+fn dropped_pages_are_lost_unless_they_are_written_again() {
+    let mut disk = Memory::with_old(PAGE);
+    disk.write("f", 0, b'B', 2 * PAGE + 2);
+    disk.call(Change::FailedSync, "f");
+    disk.call(Change::Sync, "f");
+    disk.assert_states(&["f=A4096,.4098"]);
+    disk.write("f", 2 * PAGE + 2, b'C', 1);
+    disk.call(Change::Sync, "f");
+    disk.assert_states(&["f=A4096,.4096,B2,C1"]);
+    assert_eq!(disk.reasons(), [(2 * PAGE_BYTES, Reason::SyncFailed)]);
+}
+
+#[test]
+fn a_long_history_stays_within_the_limits() {
+    let mut disk = Memory::with_old(1);
+    disk.write("small", 0, b'B', 1);
+    for _ in 0..CHANGES_MAX + 1 {
+        disk.write("f", 0, b'C', 1);
+    }
+    assert!(disk.model.edits < 10, "{}", disk.model.edits);
+    assert_eq!(disk.clean(), "f=C1 small=");
+    for _ in 0..CHANGES_MAX / 2 + 1 {
+        disk.rename("f", "g");
+        disk.rename("g", "f");
+    }
+    assert!(disk.model.journal.len() < 10);
+}

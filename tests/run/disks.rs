@@ -1,0 +1,158 @@
+//! Disk faults find a store's mistakes, name the file, and allow the correct reactions.
+
+use std::fs;
+
+use crate::blame::{expect, with_disks};
+use crate::lab::Ended;
+use crate::real;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    [slow]
+    a_cut_that_finds_everything_synced_is_passed,
+    a_finding_names_the_file_and_the_fault_before_the_loss,
+    what_the_start_never_synced_is_lost_except_in_old_plans,
+    a_retried_sync_loses_its_pages,
+    a_store_may_exit_or_refuse_after_an_error,
+    a_short_write_must_be_noticed,
+    a_read_can_fail,
+    damage_may_be_refused_but_not_skipped,
+    damage_spares_the_supplied_files,
+    the_end_of_a_disk_fault_does_not_undo_a_power_cut,
+];
+
+const TARGET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/journal.toml");
+/// A trigger makes sure that writes have been acknowledged, however slow the machine is.
+const CUT: &str = "power:clean when write:journal #40 for 200ms";
+
+fn options(habit: &str, schedule: &str) -> Vec<String> {
+    let fixed = "--workload set --rate 100 --time-limit 6s --op-timeout 10s".split(' ');
+    let habit = format!("habit={habit}");
+    let chosen = ["--target", TARGET, "--with", &habit, "--schedule", schedule];
+    fixed.chain(chosen).map(str::to_owned).collect()
+}
+
+/// Runs the store, and expects an exit code and some text.
+#[track_caller]
+fn gives(habit: &str, schedule: &str, code: i32, text: &str) -> Result<Ended, Skipped> {
+    with_disks()?;
+    let lab = real::lab(&["python3"])?;
+    let options = options(habit, schedule);
+    let run = lab.run(&Vec::from_iter(options.iter().map(String::as_str)));
+    expect(&run, code, text);
+    // A valid run leaves no data.
+    if code != 0 {
+        let settings = fs::read_to_string(lab.latest().join("nodes/n1/data/settings.txt"));
+        assert_eq!(settings.unwrap(), "faults must leave this file alone");
+    }
+    Ok(run)
+}
+
+fn a_cut_that_finds_everything_synced_is_passed() -> Outcome {
+    gives("exits", CUT, 0, "1 observed fault").map(drop)
+}
+
+fn a_finding_names_the_file_and_the_fault_before_the_loss() -> Outcome {
+    let schedule = format!("delay=1ms:clients/n1 at 0s for 300ms; {CUT}");
+    let run = gives(
+        "never-syncs",
+        &schedule,
+        1,
+        "of `journal`, which was never synced",
+    )?;
+    expect(&run, 1, "and the first bad read: power:clean n1");
+    Ok(())
+}
+
+fn what_the_start_never_synced_is_lost_except_in_old_plans() -> Outcome {
+    gives(
+        "unsynced-header",
+        CUT,
+        1,
+        "9 bytes of `header`, which was never synced",
+    )?;
+    let lab = with_disks()?;
+    let options = options("unsynced-header", CUT);
+    let words = ["plan", "--seed", "1"]
+        .into_iter()
+        .chain(options.iter().map(String::as_str));
+    let plan = lab.faultbench(&Vec::from_iter(words)).stdout;
+    let old = plan
+        .replace("\"whole_disk\":true,", "")
+        .replace("\"whole_disk\": true,", "");
+    assert_ne!(old, plan);
+    fs::write(lab.path("old.json"), old).unwrap();
+    expect(
+        &lab.faultbench(&["replay", "old.json", "--store", &lab.store()]),
+        0,
+        "1 observed fault",
+    );
+    Ok(())
+}
+
+fn a_retried_sync_loses_its_pages() -> Outcome {
+    let schedule = format!("disk:fail-once=drop-pages when sync:journal #10 for 1ms; {CUT}");
+    gives(
+        "retries-sync",
+        &schedule,
+        1,
+        "4096 bytes of `journal` that a failed sync had dropped",
+    )
+    .map(drop)
+}
+
+fn a_store_may_exit_or_refuse_after_an_error() -> Outcome {
+    let fails = |how| format!("disk:fail-once={how} when write:journal #10 for 1ms");
+    gives(
+        "exits",
+        &fails("enospc"),
+        0,
+        "After an I/O error, n1 exited",
+    )?;
+    gives(
+        "refuses",
+        &fails("eio"),
+        0,
+        "n1 took no updates until a restart",
+    )
+    .map(drop)
+}
+
+fn a_short_write_must_be_noticed() -> Outcome {
+    let schedule = format!("disk:fail-once=short-write when write:journal #10 for 1ms; {CUT}");
+    gives("exits", &schedule, 0, "After an I/O error, n1 exited")?;
+    gives("trusts-write", &schedule, 3, "is damaged").map(drop)
+}
+
+fn a_read_can_fail() -> Outcome {
+    let schedule = format!("{CUT}; disk:fail-once=eio when read:journal #3 for 1ms");
+    gives("exits", &schedule, 0, "After an I/O error, n1 exited").map(drop)
+}
+
+fn damage_may_be_refused_but_not_skipped() -> Outcome {
+    let schedule = "corrupt-file:zero-block=journal when write:journal #40 for 200ms";
+    gives(
+        "exits",
+        schedule,
+        0,
+        "With damaged files, n1 refused to run",
+    )?;
+    gives("skips-damage", schedule, 1, "Lost write").map(drop)
+}
+
+fn damage_spares_the_supplied_files() -> Outcome {
+    let schedule = "corrupt-file:flip-bit=*.txt#3 at 1s for 200ms";
+    gives(
+        "exits",
+        schedule,
+        4,
+        "no non-empty file of the node's own matches *.txt",
+    )
+    .map(drop)
+}
+
+fn the_end_of_a_disk_fault_does_not_undo_a_power_cut() -> Outcome {
+    let schedule =
+        "disk:slow=1ms when write:journal #10 for 1s; power:clean when write:journal #15 for 3s";
+    gives("exits", schedule, 0, "2 observed faults").map(drop)
+}
