@@ -46,10 +46,8 @@ printf '[weights]\n' >"$work/fsx.toml"
 printf '%s = 1\n' close_open invalidate fsync fdatasync posix_fallocate punch_hole sendfile \
     posix_fadvise copy_file_range >>"$work/fsx.toml"
 cat >"$work/suites.toml" <<END
-nodes = 1
-workloads = ["health"]
 recovery-deadline = "20m"
-[[process]]
+[role.suites]
 command = ["$(realpath "$0")", "--as-node", "$work/disk"]
 ready.command = ["test", "-e", "$work/disk/done"]
 END

@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties tests packages selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties tests packages disk selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -65,6 +65,15 @@ check_packages() {
     use_release
     ci/test-packages.sh busybox
     ci/action/test.py
+}
+
+# The virtual disk passes the file system tests of others, and more of its own random ones.
+check_disk() {
+    install_packages libacl1-dev
+    cargo install --debug --root target/suites pjdfstest@0.2.2 fsx@0.3.2
+    use_release
+    PATH=$PWD/target/suites/bin:$PATH ci/disk.sh
+    PROPTEST_CASES=1000 cargo test --workspace --locked --test host disk::
 }
 
 # Runs a gate as two parallel shards, because one run leaves half of the machine idle.

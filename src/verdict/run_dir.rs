@@ -145,7 +145,7 @@ impl RunDir {
     pub fn remove_data(&self) -> io::Result<()> {
         for node in fs::read_dir(self.nodes())? {
             let node = node?.path();
-            // A node with a virtual disk keeps its files in `disk`.
+            // A virtual disk that was not unmounted in order has left its files in `disk`.
             for data in ["data", "disk", "container"].map(|name| node.join(name)) {
                 if data.exists() {
                     fs::remove_dir_all(data)?;
