@@ -7,7 +7,7 @@
 mod arming;
 pub mod choice;
 mod clock;
-mod corrupt_file;
+pub mod corrupt_file;
 mod cpu;
 mod custom;
 mod disk;
@@ -50,15 +50,20 @@ pub use crate::compat::faults::*;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 pub use clock::{FAMILY as CLOCK, JUMP as CLOCK_JUMP};
+pub use disk::{FAMILY as DISK, fail_once};
 use evidence::{Injected, Injection};
 pub use kill::FAMILY as KILL;
 use link_fault::Effect;
+pub use lose_disk::FAMILY as LOSE_DISK;
 pub use membership::{GROW, REPLACE, SHRINK};
 pub use packets::DELAY;
 pub use partition::FAMILY as PARTITION;
 pub use pause::FAMILY as PAUSE;
 use plain::Inject;
-pub use power::{CLEAN as POWER_CLEAN, FAMILY as POWER};
+pub use power::{
+    CLEAN as POWER_CLEAN, FAMILY as POWER, STRICT as STRICT_POWER, TORN as POWER_TORN,
+};
+pub use restart::FAMILY as RESTART;
 use selector::{NodeSelector, SelectedNodes};
 pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
@@ -176,6 +181,11 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
 
     /// Returns this action at half strength, or `None` if the action cannot be weakened.
     fn milder(&self) -> Option<Arc<dyn Action>> {
+        None
+    }
+
+    /// Returns this action with another seed, or `None` if it has none that a campaign varies.
+    fn reseeded(&self, _seed: u64) -> Option<Arc<dyn Action>> {
         None
     }
 

@@ -29,5 +29,6 @@ pub mod process;
 pub mod refused;
 pub mod sandbox;
 pub mod sdk;
+pub mod space;
 pub mod terminal;
 pub mod uml;

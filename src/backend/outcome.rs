@@ -111,6 +111,14 @@ impl FinishedRun {
             warnings,
             faults: self.facts.faults,
             file_operations: self.facts.file_operations,
+            file_classes: self.facts.disks.kept,
+            disk_reactions: self
+                .facts
+                .disks
+                .reactions
+                .iter()
+                .map(|(_, it)| *it)
+                .collect(),
             interrupted: self.facts.interrupted,
             network: self.network,
             machine: machine::describe(),

@@ -38,8 +38,8 @@ const VIRTUAL_HELP: &str =
 
 /// Search a target for bugs, and write one report
 ///
-/// Runs single faults, random mixes of faults, maintenance and settings, and a crash at each kind
-/// of file operation. Goes on after a finding, groups the findings, and shrinks one of each kind.
+/// Tries every class of fault, alone, in sequences and at each kind of file operation, and says
+/// which of them the store tolerates. Groups the findings, and shrinks one of each kind.
 #[derive(Args)]
 #[command(mut_arg("with", |arg| arg.help(WITH_HELP)))]
 #[command(mut_arg("rate", |arg| arg.help(RATE_HELP)))]
@@ -49,10 +49,11 @@ const VIRTUAL_HELP: &str =
 Examples:
   faultbench campaign etcd
   faultbench campaign consul --binary consul=./consul/bin/consul
+  faultbench campaign redis --binary redis-server=old/redis-server --upgrade-to redis-server=new/redis-server
   faultbench campaign ./mystore.toml --only crash-points
   faultbench campaign patroni --with synchronous-mode=on --time-limit 1h --resume
 
-The worst finding sets the exit code, as for `run`.")]
+The worst finding under a promised fault sets the exit code, as for `run`.")]
 pub struct CampaignArgs {
     #[command(flatten)]
     run: RunOptions<CampaignArgs>,
@@ -68,6 +69,11 @@ pub struct CampaignArgs {
     /// Run only these faults, one in each run; comma-separated
     #[arg(long, value_delimiter = ',', value_name = "FAULT[:NODES]")]
     nemesis: Vec<String>,
+
+    /// Count losses under these faults too, as if the target file promised to survive them;
+    /// comma-separated, or `all`
+    #[arg(long, value_delimiter = ',', value_name = "FAULT")]
+    survives: Vec<String>,
 
     /// Use only these strategies, comma-separated. Crash points alone end when each was tried
     #[arg(
@@ -113,9 +119,9 @@ pub struct CampaignArgs {
 enum Only {
     /// One long fault in each run
     Single,
-    /// Random mixes of faults, maintenance, settings and loads
+    /// Sequences of faults of every class, with varied maintenance, settings and loads
     Swarm,
-    /// A crash at each kind of file operation
+    /// A crash or an error at each kind of file operation, and damage to each kind of file
     CrashPoints,
 }
 
@@ -127,6 +133,7 @@ impl Offer for CampaignArgs {
             "target",
             "with",
             "binary",
+            "upgrade-to",
             "image",
             "ids",
             "op-timeout",
@@ -214,6 +221,7 @@ impl CampaignArgs {
             given: more.over(self.run.spec()?),
             workloads: self.workload.clone(),
             faults: self.nemesis.clone(),
+            survives: self.survives.clone(),
             strategies: self.only.iter().map(strategy).collect(),
             seeds: self.seeds.as_ref().map_or(Vec::new(), |it| it.0.clone()),
         })

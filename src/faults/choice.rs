@@ -6,7 +6,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Scope;
 use super::in_place::InPlace;
-use super::selector::NodeSelector;
+use super::selector::{NodeSelector, Part};
 pub use crate::compat::choice::*;
 use crate::text::names::same;
 use crate::topology::Topology;
@@ -47,6 +47,9 @@ pub const CHOICES: &[NodeChoice] = &[
     RECOVERED,
     SPARED,
     SAME,
+    FIRST_LEADER,
+    FIRST_FOLLOWERS,
+    OTHER_FOLLOWERS,
     MAJORITY_RING,
     BRIDGE,
     ONE_WAY,
@@ -134,6 +137,27 @@ pub const SAME: NodeChoice = NodeChoice {
     about: "in a schedule, the node at which the event after `when` happened",
     nodes_min: 1,
     victims: Victims::State(NodeSelector::Same),
+};
+
+pub const FIRST_LEADER: NodeChoice = NodeChoice {
+    name: "first-leader",
+    about: "the node that led when the run first needed it; the first node if none did",
+    nodes_min: 1,
+    victims: Victims::State(NodeSelector::Part(Part::FirstLeader)),
+};
+
+pub const FIRST_FOLLOWERS: NodeChoice = NodeChoice {
+    name: "first-followers",
+    about: "half of the nodes beside first-leader, the same throughout the run",
+    nodes_min: 3,
+    victims: Victims::State(NodeSelector::Part(Part::FirstFollowers)),
+};
+
+pub const OTHER_FOLLOWERS: NodeChoice = NodeChoice {
+    name: "other-followers",
+    about: "the other half of those nodes",
+    nodes_min: 3,
+    victims: Victims::State(NodeSelector::Part(Part::OtherFollowers)),
 };
 
 pub const MAJORITY_RING: NodeChoice = NodeChoice {

@@ -10,12 +10,14 @@ use rand_chacha::ChaCha8Rng;
 
 use super::evidence::{Evidence, Injected, Injection};
 use super::kill::Down;
+use super::request::Request;
 use super::selector::SelectedNodes;
-use super::testbed::Testbed;
+use super::testbed::{Files, Testbed};
 use super::{Action, Family, Mode, Outage, Scope, Strength};
 use crate::text::pattern::matches_path;
 use crate::topology::node::NodeId;
-use damage::Harm;
+pub use damage::Harm;
+use damage::Victim;
 
 /// A mode that does one harm to one of the files that a pattern names.
 macro_rules! aimed {
@@ -96,6 +98,28 @@ impl Aim {
     }
 }
 
+/// The request for one harm to one of the files that the pattern names.
+pub fn aimed(harm: Harm, pattern: &str, seed: u64) -> Request {
+    // These characters would end the pattern in a schedule.
+    let pattern = pattern.replace([':', ';', '=', '#', ' ', '\'', '"'], "*");
+    Request::of_action(Aim::action(harm, &pattern, seed))
+}
+
+/// The same aimed damage in another place. Any other request stays as it is.
+pub fn reseeded(request: &Request, seed: u64) -> Request {
+    let action = request.only_action().and_then(|it| it.reseeded(seed));
+    action.map_or_else(|| request.clone(), Request::of_action)
+}
+
+/// The files that the node itself has written, and that are not empty.
+pub fn own_files(files: &dyn Files, node: NodeId) -> Result<Vec<Victim>, String> {
+    let data = files.data(node)?;
+    let all = damage::victims(&data);
+    let mut all = all.map_err(|error| format!("cannot list {}: {error}", data.display()))?;
+    all.retain(|it| !files.is_supplied(node, &it.path));
+    Ok(all)
+}
+
 fn seed(text: &str) -> Result<u64, String> {
     text.parse()
         .map_err(|_| "expected a non-negative integer".to_owned())
@@ -120,6 +144,11 @@ impl Action for CorruptFile {
 
     fn outage(&self) -> Outage {
         Outage::Nodes
+    }
+
+    fn reseeded(&self, seed: u64) -> Option<Arc<dyn Action>> {
+        let aim = self.aim.as_ref()?;
+        Some(Aim::action(aim.harm, &aim.pattern, seed))
     }
 
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
@@ -156,13 +185,10 @@ impl CorruptFile {
         let files = testbed.files()?;
         let data = files.data(node)?;
         let cannot = |error| format!("cannot damage a file in {}: {error}", data.display());
-        let mut victims = damage::victims(&data).map_err(cannot)?;
-        victims.retain(|it| {
-            self.aim
-                .as_ref()
-                .is_none_or(|aim| matches_path(&aim.pattern, &it.name))
-                && !files.is_supplied(node, &it.path)
-        });
+        let mut victims = own_files(files, node)?;
+        if let Some(aim) = &self.aim {
+            victims.retain(|it| matches_path(&aim.pattern, &it.name));
+        }
         if !victims.is_empty() {
             files.note_damage(node);
         }

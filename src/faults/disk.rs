@@ -11,6 +11,7 @@ use std::time::Duration;
 use rand::Rng;
 
 use super::evidence::{Evidence, Injection, active};
+use super::request::Request;
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, Mode, Scope, Strength};
@@ -99,6 +100,11 @@ pub const FAMILY: Family = Family {
 
 #[derive(Debug)]
 struct DiskAction(DiskFault);
+
+/// The request for one operation that fails in this way.
+pub fn fail_once(failure: Failure) -> Request {
+    Request::of_action(once(failure))
+}
 
 fn once(failure: Failure) -> Arc<dyn Action> {
     Arc::new(DiskAction(DiskFault::Once(failure)))

@@ -1,6 +1,11 @@
 //! Chooses victims by what has happened to them in this run.
 
-use super::selector::NodeSelector;
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+
+use super::selector::{NodeSelector, Part, leader};
+use super::testbed::Testbed;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -11,6 +16,38 @@ pub struct Past {
     hit: Vec<NodeId>,
     /// Like `hit`, in the order in which the faults ended.
     recovered: Vec<NodeId>,
+    /// By role.
+    first_leaders: BTreeMap<Option<String>, NodeId>,
+}
+
+/// Asks for the leader, if the selector is the first to need a [`Part`] of its role.
+pub async fn find_first_leader(past: &Mutex<Past>, selector: &NodeSelector, testbed: &dyn Testbed) {
+    let role = selector.within().map(str::to_owned);
+    if !matches!(selector.inner(), NodeSelector::Part(_))
+        || past.lock().first_leaders.contains_key(&role)
+    {
+        return;
+    }
+    let group = selector.group(&testbed.topology());
+    let node = leader(testbed, &group).await.ok().or(group.nodes().next());
+    if let Some(node) = node {
+        past.lock().first_leaders.entry(role).or_insert(node);
+    }
+}
+
+/// The followers count from the node after the leader. Of an even number, one node is in no part.
+fn nodes_of(part: Part, leader: Option<NodeId>, group: &Topology) -> Vec<NodeId> {
+    let mut nodes = Vec::from_iter(group.nodes());
+    nodes.rotate_left(leader.and_then(|it| group.position(it)).unwrap_or_default());
+    let half = nodes.len().saturating_sub(1) / 2;
+    let range = match part {
+        Part::FirstLeader => 0..1,
+        Part::FirstFollowers => 1..1 + half,
+        Part::OtherFollowers => 1 + half..1 + 2 * half,
+    };
+    let mut nodes = nodes.get(range).unwrap_or_default().to_vec();
+    nodes.sort();
+    nodes
 }
 
 impl Past {
@@ -50,6 +87,14 @@ impl Past {
                 let least_hit = nodes.min_by_key(|node| times(&self.hit, node));
                 least_hit.ok_or("every node is in a fault")?
             }
+            NodeSelector::Part(part) => {
+                let leader = self
+                    .first_leaders
+                    .get(&selector.within().map(str::to_owned));
+                let nodes = Some(nodes_of(*part, leader.copied(), &group));
+                let nodes = nodes.filter(|it| !it.is_empty()).map(NodeSelector::Nodes);
+                return nodes.ok_or(format!("there are too few nodes for {selector}"));
+            }
             _ => return Ok(selector.clone()),
         };
         Ok(NodeSelector::Nodes(vec![node]))
@@ -59,6 +104,18 @@ impl Past {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_parts_count_from_the_first_leader() {
+        let parts = [
+            Part::FirstLeader,
+            Part::FirstFollowers,
+            Part::OtherFollowers,
+        ];
+        let five = Topology::of(5);
+        let names = parts.map(|part| five.names(&nodes_of(part, Some(NodeId(3)), &five)));
+        assert_eq!(names, ["n4", "n1 n5", "n2 n3"]);
+    }
 
     #[test]
     fn victims_follow_the_faults() {

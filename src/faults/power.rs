@@ -20,29 +20,28 @@ pub const CLEAN: Mode = Mode {
     strength: Strength::Only(|| cut(&FAMILY, "clean", None)),
 };
 
+pub const TORN: Mode = Mode {
+    name: "torn",
+    about: "unsynced writes partly survive: some sectors, and part of the appended data",
+    is_usual: true,
+    strength: Strength::Drawn {
+        example: "7 (a seed that selects the surviving data)",
+        draw: |rng| {
+            let seed = rng.random_range(0..1000);
+            cut(&FAMILY, "torn", Some(seed))
+        },
+        parse: |text| match text.parse() {
+            Ok(seed) => Ok(cut(&FAMILY, "torn", Some(seed))),
+            Err(_) => Err("expected a non-negative integer".to_owned()),
+        },
+    },
+};
+
 pub const FAMILY: Family = Family {
     name: "power",
     about: "kill nodes and discard their unsynced writes, then restart them",
     strikes: Scope::Nodes,
-    modes: &[
-        CLEAN,
-        Mode {
-            name: "torn",
-            about: "unsynced writes partly survive: some sectors, and part of the appended data",
-            is_usual: true,
-            strength: Strength::Drawn {
-                example: "7 (a seed that selects the surviving data)",
-                draw: |rng| {
-                    let seed = rng.random_range(0..1000);
-                    cut(&FAMILY, "torn", Some(seed))
-                },
-                parse: |text| match text.parse() {
-                    Ok(seed) => Ok(cut(&FAMILY, "torn", Some(seed))),
-                    Err(_) => Err("expected a non-negative integer".to_owned()),
-                },
-            },
-        },
-    ],
+    modes: &[CLEAN, TORN],
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };

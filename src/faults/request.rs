@@ -22,7 +22,7 @@ use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::places::{Aim, Places};
 use super::plain::Plain;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Strength};
+use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength};
 use crate::text::names::{self, same};
 use crate::topology::Topology;
 
@@ -73,6 +73,14 @@ impl Request {
         }
     }
 
+    /// A request for exactly this action, anywhere.
+    pub fn of_action(action: Arc<dyn Action>) -> Request {
+        Request {
+            action: Some(Arc::clone(&action)),
+            ..Request::of(action.family())
+        }
+    }
+
     /// `mode` must be one of the family's.
     #[must_use]
     pub fn in_mode(mut self, mode: &'static Mode) -> Request {
@@ -102,6 +110,30 @@ impl Request {
     #[must_use]
     pub fn opened(&self) -> Request {
         Request::of(self.family)
+    }
+
+    pub fn places(&self) -> Option<&Places> {
+        self.on.as_ref()
+    }
+
+    #[must_use]
+    pub fn anywhere(&self) -> Request {
+        Request {
+            on: None,
+            ..self.clone()
+        }
+    }
+
+    pub fn scope(&self) -> Scope {
+        self.family.strikes
+    }
+
+    /// Whether the request allows this action, or this narrower request, whatever its seed.
+    pub fn covers(&self, narrower: &dyn fmt::Display) -> bool {
+        let own = self.anywhere().to_string();
+        let narrower = narrower.to_string();
+        let rest = narrower.strip_prefix(own.split('#').next().unwrap_or_default());
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '=', '#']))
     }
 
     pub fn family(&self) -> &'static str {

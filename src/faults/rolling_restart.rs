@@ -75,7 +75,7 @@ async fn roll(
 }
 
 /// The part of `now` that differs from `before`, found by removing their common prefix and suffix.
-fn changed<'a>(before: &[String], now: &'a [String]) -> &'a [String] {
+pub(super) fn changed<'a>(before: &[String], now: &'a [String]) -> &'a [String] {
     let same = |(a, b): &(&String, &String)| a == b;
     let begin = before.iter().zip(now).take_while(same).count();
     let ends = before[begin..].iter().rev().zip(now[begin..].iter().rev());

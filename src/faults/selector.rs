@@ -29,6 +29,8 @@ pub enum NodeSelector {
     Spared,
     /// The node at which the fault's trigger fired.
     Same,
+    /// One of three parts that stay the same throughout a run.
+    Part(Part),
     /// Links between distant nodes on a ring. Cutting them gives each node a different majority.
     MajorityRing(Vec<NodeId>),
     /// Links between two sides, which stay connected only through `bridge`.
@@ -51,6 +53,16 @@ pub enum NodeSelector {
     },
 }
 
+/// The nodes, divided by who led when a run first asked. Any two parts of an odd number of nodes
+/// are a majority.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Part {
+    FirstLeader,
+    FirstFollowers,
+    OtherFollowers,
+}
+
 /// A pattern for the selectors that are resolved at run time.
 macro_rules! roles {
     () => {
@@ -61,6 +73,7 @@ macro_rules! roles {
             | NodeSelector::Recovered
             | NodeSelector::Spared
             | NodeSelector::Same
+            | NodeSelector::Part(_)
             | NodeSelector::Within { .. }
     };
 }
@@ -161,6 +174,9 @@ impl NodeSelector {
         match self.inner() {
             NodeSelector::Followers => self.group(topology).size().saturating_sub(1),
             NodeSelector::MajoritySide => self.group(topology).majority(),
+            NodeSelector::Part(Part::FirstFollowers | Part::OtherFollowers) => {
+                self.group(topology).minority()
+            }
             other => usize::from(other.is_role()),
         }
     }
@@ -253,6 +269,9 @@ impl NodeSelector {
             NodeSelector::Recovered => "the node that recovered last".to_owned(),
             NodeSelector::Spared => "the node that was hit least".to_owned(),
             NodeSelector::Same => "the node of the event".to_owned(),
+            NodeSelector::Part(Part::FirstLeader) => "the first leader".to_owned(),
+            NodeSelector::Part(Part::FirstFollowers) => "the first followers".to_owned(),
+            NodeSelector::Part(Part::OtherFollowers) => "the other followers".to_owned(),
             NodeSelector::Within { role, on } => format!("{on} of {role}"),
             NodeSelector::MajorityRing(ring) => {
                 let pairs = if ring.len() <= 5 { "non-neighbours" } else { "distant nodes" };
@@ -277,7 +296,7 @@ impl NodeSelector {
     }
 }
 
-async fn leader(testbed: &dyn Testbed, group: &Topology) -> Result<NodeId, String> {
+pub(super) async fn leader(testbed: &dyn Testbed, group: &Topology) -> Result<NodeId, String> {
     let leader = match testbed.leaders() {
         Some(leaders) => leaders.leader_of(group).await,
         None => None,

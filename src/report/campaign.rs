@@ -1,7 +1,8 @@
-//! The result of a campaign, for the terminal and as a page: the findings, and then what was
-//! exercised.
+//! The result of a campaign, for the terminal and as a page: what the store tolerates, the
+//! findings, and what was exercised.
 
 mod page;
+mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -44,13 +45,10 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
         word(campaign.exit()),
         headline(campaign)
     ));
+    out.push_str(&tolerance::text(campaign));
     for (number, finding) in (1..).zip(campaign.findings.distinct()) {
         let best = &finding.runs[0];
-        let _ = writeln!(
-            out,
-            "\nFinding {number}, {}. {}",
-            finding.signature, best.text
-        );
+        let _ = writeln!(out, "\nFinding {number}, {}. {}", title(finding), best.text);
         field(&mut out, "seen", &seen(finding));
         let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
         match dir.as_ref().map(RunDir::smallest).filter(|it| it.exists()) {
@@ -108,12 +106,32 @@ fn headline(campaign: &Campaign) -> String {
     let version = version
         .map(|version| format!(" {}", number(version)))
         .unwrap_or_default();
-    let findings = match campaign.findings.distinct().len() {
+    let distinct = campaign.findings.distinct();
+    let findings = match distinct.iter().filter(|it| it.is_promised).count() {
         0 => String::new(),
         count => format!(" {} in", counted(count, "finding")),
     };
-    let tally = Exit::tally(&Vec::from_iter(campaign.runs().map(Record::exit)));
-    format!("{}{version},{findings} {tally}", campaign.target)
+    let excused = Vec::from_iter(campaign.excused());
+    let others = campaign.runs().filter(|run| !excused.contains(run));
+    let mut tally = Exit::tally(&Vec::from_iter(others.map(Record::exit)));
+    if !excused.is_empty() {
+        let counts = tally
+            .split_once(": ")
+            .map(|(_, counts)| format!("{counts}, "));
+        tally = format!(
+            "{}: {}{} failed under faults that are not promised",
+            counted(campaign.runs().count(), "run"),
+            counts.unwrap_or_default(),
+            excused.len()
+        );
+    }
+    let lost = tolerance::lost(campaign);
+    format!("{}{version},{findings} {tally}{lost}", campaign.target)
+}
+
+fn title(finding: &Finding) -> String {
+    let promise = if finding.is_promised { "" } else { " (not promised)" };
+    format!("{}{promise}", finding.signature)
 }
 
 /// How often and in which runs a finding showed. Different causes can have one symptom.
@@ -187,21 +205,25 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         lines.push(("log messages", text));
     }
     let control = |it: &Combination| {
-        let has_failed = it.runs.iter().any(Record::is_finding);
-        let result = if has_failed { "failed, as expected" } else { "showed nothing" };
-        format!("{} {result}", it.setting.as_ref().unwrap_or(&it.workload))
+        let result = if campaign.is_exposed(it) { "failed, as expected" } else { "showed nothing" };
+        format!("{} {result}", it.weakness())
     };
-    lines.push((
-        "controls",
-        Vec::from_iter(controls(campaign).map(control)).join("; "),
-    ));
+    let controls = BTreeSet::from_iter(controls(campaign).map(control));
+    lines.push(("controls", Vec::from_iter(controls).join("; ")));
     lines.retain(|(_, text)| !text.is_empty());
     lines
 }
 
 /// Says what the campaign did not test, and whether a longer one would.
 fn notes(campaign: &Campaign) -> Vec<String> {
-    let single = campaign.combinations.iter().filter(|it| !it.is_drawn());
+    // A control's later faults are needless once it has failed.
+    let is_needless = |it: &Combination| {
+        it.strategy == Strategy::Control && it.runs.is_empty() && campaign.is_exposed(it)
+    };
+    let single = campaign
+        .combinations
+        .iter()
+        .filter(|it| !it.is_drawn() && !is_needless(it));
     let (all, untested) = (
         single.clone().count(),
         single.filter(|it| it.runs.is_empty()),
@@ -220,7 +242,7 @@ fn notes(campaign: &Campaign) -> Vec<String> {
         notes.push(coverage);
     }
     let points = &campaign.crash_points;
-    let untried = points.untried();
+    let untried = points.untried(&campaign.tolerance);
     let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();
     let new = messages[3] - messages[2];
     let workloads = campaign

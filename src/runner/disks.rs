@@ -15,8 +15,10 @@ use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use super::worker::{Unserved, Worker};
+use crate::faults::corrupt_file::own_files;
 use crate::faults::disk_fault::Defects;
 use crate::faults::testbed::{DiskReport, Files};
+use crate::text::pattern::file_class;
 use crate::topology::node::NodeId;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -24,6 +26,8 @@ const POLL: Duration = Duration::from_millis(100);
 const PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
 pub enum Reaction {
     WentOn,
     Exited,
@@ -33,8 +37,20 @@ pub enum Reaction {
     RefusedToServe,
 }
 
+/// Files whose names differ only in numbers or random parts.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FileClass {
+    /// The node's role, if the target has roles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// A pattern for the files, relative to the data directory.
+    pub files: String,
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct DiskFacts {
+    pub kept: BTreeSet<FileClass>,
     pub reactions: BTreeSet<(NodeId, Reaction)>,
     /// So many nodes refuse because of damage that the others need not serve.
     pub lacks_majority: bool,
@@ -213,5 +229,22 @@ pub(super) fn facts(context: &RunContext) -> DiskFacts {
         reactions: context.reactions.seen.lock().clone(),
         lacks_majority,
         defects,
+        kept: kept_files(context),
     }
+}
+
+fn kept_files(context: &RunContext) -> BTreeSet<FileClass> {
+    let mut kept = BTreeSet::new();
+    let Some(files) = context.files().filter(|_| context.plan.watches_files()) else {
+        return kept;
+    };
+    for node in context.topology.nodes() {
+        let role = context.topology.role_of(node);
+        let own = own_files(files, node).unwrap_or_default();
+        kept.extend(own.iter().map(|it| FileClass {
+            role: role.map(|it| it.name.clone()),
+            files: file_class(&it.name),
+        }));
+    }
+    kept
 }

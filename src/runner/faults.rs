@@ -22,7 +22,7 @@ use super::sdk::Inbox;
 use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
-use crate::faults::past::Past;
+use crate::faults::past::{Past, find_first_leader};
 use crate::faults::selector::{SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::trigger::{Armed, Event, Fired, Trigger};
@@ -326,6 +326,7 @@ async fn inject(
     same: Option<NodeId>,
     past: &Mutex<Past>,
 ) -> Result<Active, String> {
+    find_first_leader(past, &planned.fault.on, &**testbed).await;
     let on = past
         .lock()
         .apply(&planned.fault.on, same, &testbed.topology())?;

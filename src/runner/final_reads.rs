@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use faultbench_workloads::Call;
@@ -28,6 +29,8 @@ struct Reading {
     acknowledged: HashSet<Element>,
     shown_anywhere: Mutex<HashSet<Element>>,
     spreads_within: Duration,
+    /// The reads whose first answer has yet to come. It may show what the others lack.
+    unanswered: AtomicUsize,
 }
 
 /// Returns each read that never succeeded, and why it failed.
@@ -42,6 +45,7 @@ pub(super) async fn make(
         start: Instant::now(),
         acknowledged: context.answers.take_published(),
         shown_anywhere: Mutex::default(),
+        unanswered: AtomicUsize::new(0),
         // Such nodes have had their time while the cluster settled.
         spreads_within: match context.workload.converges() {
             true => APPEARS_WITHIN,
@@ -93,18 +97,25 @@ impl Reading {
         let owed = self.acknowledged.iter().copied();
         let owed = owed.filter(|it| call.covers(*it) && !matches!(call, Call::Watch { .. }));
         let mut owed: HashSet<Element> = owed.collect();
+        self.unanswered.fetch_add(1, Ordering::Relaxed);
+        let mut is_first = true;
         loop {
-            let deadline = Instant::now() + patience;
-            let shown = HashSet::from_iter(reader.read_until_ok(call, deadline).await?);
+            // An answer may be as old as its call.
+            let asked_after = self.start.elapsed();
+            let shown = reader.read_until_ok(call, Instant::now() + patience).await;
+            if std::mem::take(&mut is_first) {
+                self.unanswered.fetch_sub(1, Ordering::Relaxed);
+            }
+            let shown = HashSet::from_iter(shown?);
             let missing = &owed - &shown;
             let is_spreading = {
                 let mut anywhere = self.shown_anywhere.lock();
                 anywhere.extend(&shown);
-                !missing.is_disjoint(&anywhere)
+                !missing.is_disjoint(&anywhere) || self.unanswered.load(Ordering::Relaxed) > 0
             };
             let within = if is_spreading { self.spreads_within } else { APPEARS_WITHIN };
             let is_delivering = call.is_stream() && missing.len() < owed.len();
-            let is_late = self.start.elapsed() >= within || context.recorder.has_failed();
+            let is_late = asked_after >= within || context.recorder.has_failed();
             if missing.is_empty() || is_late && !is_delivering {
                 return Ok(());
             }

@@ -1,20 +1,26 @@
 //! A campaign searches a target for bugs, knowing only its target file.
 //!
-//! Its runs come from three strategies: [single faults](Matrix), random mixes (`swarm`), and
-//! [crash points](CrashPoints). `space` holds what they can choose from, and `search` divides the
-//! time among them. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
+//! Its runs come from three strategies: [single faults](Matrix), sequences of faults (`swarm`), and
+//! [crash points](CrashPoints). `space` holds what they can choose from, `classes` is its fault
+//! model, and `search` divides the time. [`Tolerance`] is the answer for each class. Every run is a
+//! [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
+mod classes;
 mod crash_points;
 mod exercised;
 pub(crate) mod findings;
 mod matrix;
+mod obstacles;
 mod planning;
+mod pruning;
+mod repeats;
 mod resume;
 mod search;
 mod shrinking;
 mod space;
 mod swarm;
+mod tolerance;
 
 use std::collections::BTreeSet;
 
@@ -28,6 +34,7 @@ use crate::series::spec::{RunSpec, Schedule};
 use crate::text::names;
 use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
+use classes::ClassId;
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use exercised::Exercised;
 pub use findings::{Finding, Findings};
@@ -37,6 +44,7 @@ pub use resume::Earlier;
 pub use search::Exploration;
 pub use shrinking::{Shrinker, Turn};
 pub use space::Space;
+pub use tolerance::{Answer, Row, Tolerance};
 
 /// Where a combination comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -60,6 +68,12 @@ pub struct Combination {
     /// For crash points, the nodes' activity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during: Option<String>,
+    /// Whether the store promises to survive all faults that its runs have had.
+    #[serde(rename = "promised", skip_deserializing)]
+    pub is_promised: bool,
+    /// The classes of those faults.
+    #[serde(skip)]
+    classes: BTreeSet<ClassId>,
     #[serde(skip, default = "no_case")]
     pub case: Case,
     pub runs: Vec<Record>,
@@ -68,6 +82,7 @@ pub struct Combination {
 #[derive(Default, Serialize)]
 pub struct Campaign {
     pub target: String,
+    pub tolerance: Tolerance,
     pub findings: Findings,
     pub exercised: Exercised,
     #[serde(skip_serializing_if = "Assertions::is_empty")]
@@ -86,6 +101,9 @@ pub struct Campaign {
     pub only: Vec<Strategy>,
     #[serde(skip)]
     pub skips_single_faults: bool,
+    /// The user has named the faults, so the other classes are of no interest.
+    #[serde(skip)]
+    pub has_named_faults: bool,
 }
 
 fn no_case() -> Case {
@@ -112,6 +130,11 @@ impl Combination {
             .any(|it| it.request.family() == family)
     }
 
+    /// The setting or the workload that a control is for.
+    pub fn weakness(&self) -> &str {
+        self.setting.as_ref().unwrap_or(&self.workload)
+    }
+
     /// Whether the search made this combination for one run.
     pub fn is_drawn(&self) -> bool {
         matches!(self.strategy, Strategy::Swarm | Strategy::CrashPoints)
@@ -119,14 +142,37 @@ impl Combination {
 }
 
 impl Campaign {
-    /// The runs that count, which are all but the controls.
+    /// All runs but the controls.
     pub fn runs(&self) -> impl Iterator<Item = &Record> + Clone {
-        self.counted().flat_map(|combination| &combination.runs)
+        self.tests().flat_map(|combination| &combination.runs)
     }
 
-    fn counted(&self) -> impl Iterator<Item = &Combination> + Clone {
+    /// The runs that have failed under a fault that is not promised.
+    pub fn excused(&self) -> impl Iterator<Item = &Record> {
+        let runs = self
+            .tests()
+            .filter(|it| !it.is_promised)
+            .flat_map(|it| &it.runs);
+        runs.filter(|run| run.is_finding())
+    }
+
+    fn tests(&self) -> impl Iterator<Item = &Combination> + Clone {
         let all = self.combinations.iter();
         all.filter(|it| it.strategy != Strategy::Control)
+    }
+
+    /// The combinations that set the exit code.
+    fn counted(&self) -> impl Iterator<Item = &Combination> + Clone {
+        self.tests().filter(|it| it.is_promised)
+    }
+
+    /// Whether a control with the same weak setting or workload as this one has failed.
+    pub fn is_exposed(&self, control: &Combination) -> bool {
+        self.combinations.iter().any(|it| {
+            it.strategy == Strategy::Control
+                && it.weakness() == control.weakness()
+                && it.runs.iter().any(Record::is_finding)
+        })
     }
 
     /// How much more a kind of run deserves for the rare assertions that it has reached.
@@ -143,13 +189,16 @@ impl Campaign {
 
     /// Whether a single fault can be skipped because of earlier results.
     pub fn is_settled(&self, next: &Combination) -> bool {
+        if next.strategy == Strategy::Control {
+            return self.is_exposed(next);
+        }
         let is_broken = |setting: &str| self.broken_settings().contains(setting);
         next.runs.iter().any(Record::is_finding) || next.setting.as_deref().is_some_and(is_broken)
     }
 
     /// What no run has tested, of what the user named, of faults as such, and of assertions.
     pub fn untested(&self) -> Vec<&str> {
-        let tested = self.counted().filter(|it| it.runs.iter().any(is_decided));
+        let tested = self.tests().filter(|it| it.runs.iter().any(is_decided));
         let is_tested = |name| {
             tested
                 .clone()
@@ -160,9 +209,9 @@ impl Campaign {
         let strategies = self.only.iter().filter_map(|strategy| match strategy {
             Strategy::CrashPoints if points.tried() == 0 => Some("crash points"),
             // Alone, this strategy promises to try each point.
-            Strategy::CrashPoints => {
-                (self.only.len() == 1 && points.untried() > 0).then_some("some crash points")
-            }
+            Strategy::CrashPoints => (self.only.len() == 1
+                && points.lacks_promised(&self.tolerance))
+            .then_some("some crash points"),
             _ if tested.clone().any(|it| it.strategy == *strategy) => None,
             Strategy::Swarm => Some("the swarm"),
             Strategy::Single | Strategy::Control => Some("single faults"),
@@ -191,13 +240,17 @@ impl Campaign {
         }
     }
 
-    /// The runs that served no call even in a second try, although others of their size did.
+    /// The runs that served no call even in a second try, although others of their size did. An
+    /// older version may lack a setting that promises more.
     fn failed_starts(&self) -> impl Iterator<Item = &Record> {
         let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
         let served = self.counted().filter(move |it| has_served(it));
         let sizes = BTreeSet::from_iter(served.map(|it| it.case.spec.nodes));
         let failed = self.counted().filter(move |it| {
-            it.runs.len() > 1 && !has_served(it) && sizes.contains(&it.case.spec.nodes)
+            it.runs.len() > 1
+                && !has_served(it)
+                && sizes.contains(&it.case.spec.nodes)
+                && !self.tolerance.has_unusable_setting(it)
         });
         failed.flat_map(|it| &it.runs)
     }
@@ -211,11 +264,10 @@ impl Campaign {
             let runs = combination.runs.iter();
             runs.filter(move |run| decided.clone().all(|other| other.seed != run.seed))
         });
-        let decided = self.runs().filter(|run| is_decided(run)).count();
+        let runs = self.counted().flat_map(|it| &it.runs);
+        let decided = runs.clone().filter(|run| is_decided(run)).count();
         let is_thin = undecided.clone().count() >= decided || !self.untested().is_empty();
-        let failed = self
-            .runs()
-            .filter(|run| run.is_finding() || run.exit() == Exit::Harness);
+        let failed = runs.filter(|run| run.is_finding() || run.exit() == Exit::Harness);
         let exits = failed
             .chain(self.failed_starts())
             .chain(undecided.filter(|_| is_thin))
@@ -320,6 +372,17 @@ mod tests {
         assert_eq!(campaign.exit(), Exit::Valid);
         campaign.combinations[1].strategy = Strategy::Control;
         assert_eq!(campaign.exit(), Exit::Coverage);
+    }
+
+    #[test]
+    fn only_promised_faults_set_the_exit_code() {
+        let mut campaign = campaign(&[&[Exit::Safety], &[Exit::Valid]]);
+        assert_eq!(campaign.exit(), Exit::Safety);
+        campaign.combinations[0].is_promised = false;
+        assert_eq!(
+            (campaign.exit(), campaign.excused().count()),
+            (Exit::Valid, 1)
+        );
     }
 
     #[test]

@@ -20,6 +20,7 @@ mod process;
 pub mod role;
 mod security;
 pub mod suites;
+mod survives;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -52,6 +53,7 @@ pub use nodes::Nodes;
 pub use options::Choices;
 pub use process::{On, Probe, ProcessKind, Start};
 pub use security::{LoginSettings, TlsSettings};
+pub use survives::Survives;
 
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -187,7 +189,7 @@ pub struct Description {
     /// Routine work that the store must tolerate at any time. It is scheduled like a fault.
     #[serde(default)]
     pub maintenance: BTreeMap<String, Maintenance>,
-    /// The faults that the store promises to survive although they lose data, such as `power`.
+    /// The faults that the store promises to survive beyond the usual ones, such as `power`.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub survives: Vec<String>,

@@ -72,6 +72,12 @@ pub const TARGETS: &[TargetKind] = &[
         driver: Some(etcd::driver),
     },
     TargetKind {
+        name: "redis",
+        about: "one Redis or Valkey server with its append-only file",
+        description: include_str!("files/redis.toml"),
+        driver: None,
+    },
+    TargetKind {
         name: "redis-sentinel",
         about: "Redis with a sentinel on every node; a failover loses unreplicated writes",
         description: include_str!("files/redis-sentinel.toml"),

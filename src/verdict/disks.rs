@@ -30,6 +30,19 @@ pub fn doubt(facts: &RunFacts, topology: &Topology, is_violation: bool) -> Optio
     })
 }
 
+/// What the last power cut took from the first node that did not recover, with a leading full stop.
+pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
+    let discarded = facts.faults.iter().flat_map(|fault| &fault.discarded);
+    let mut failed = facts.recovery.iter().filter(|(_, served)| served.is_err());
+    let loss = failed.find_map(|(node, _)| discarded.clone().rfind(|it| it.node == *node));
+    loss.map_or(String::new(), |loss| {
+        format!(
+            ". On {}, the last power cut had discarded {loss}",
+            topology.name(loss.node)
+        )
+    })
+}
+
 /// The sentences that say how nodes reacted, each with a leading full stop.
 pub fn reactions(facts: &RunFacts, topology: &Topology) -> String {
     let mut nodes = BTreeMap::<Reaction, Vec<String>>::new();

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::faults::trigger::FileCount;
 use crate::plan::Setting;
+use crate::runner::disks::{FileClass, Reaction};
 use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
@@ -68,6 +69,12 @@ pub struct Results {
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub file_operations: Vec<FileCount>,
+    /// The files that the nodes had written and kept at the end of such a run.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub file_classes: BTreeSet<FileClass>,
+    /// How nodes reacted to I/O errors and to damaged files.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub disk_reactions: BTreeSet<Reaction>,
     /// Whether the load phase was stopped early.
     pub interrupted: bool,
     /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback`, `simulated` or

@@ -155,6 +155,17 @@ impl RunDir {
         Ok(())
     }
 
+    /// Removes the history, the page and all files of the nodes. The plan and the results stay.
+    pub fn remove_records(&self) -> io::Result<()> {
+        for file in [self.history(), self.page()]
+            .iter()
+            .filter(|it| it.exists())
+        {
+            fs::remove_file(file)?;
+        }
+        fs::remove_dir_all(self.nodes())
+    }
+
     pub fn copy(&self, to: &Path) -> io::Result<()> {
         copy_dir(&self.path, to)
     }

@@ -24,6 +24,7 @@ pub fn of_run(
 ) -> String {
     let reactions = match verdict.exit() {
         Exit::Valid | Exit::Safety => disks::reactions(facts, &setting.topology()),
+        Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),
     };
     outcome(setting, verdict, report, facts) + &reactions

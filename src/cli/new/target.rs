@@ -37,12 +37,15 @@ serves = "app"
 workloads = ["register"]
 # Reads a number with GET and writes it with PUT. For other protocols, see `faultbench new client`.
 client.http = "http://{ip}:{port}/kv/{key}"
+# A campaign tries every fault. Beyond partitions, crashes and clocks, only these can fail it.
+survives = ["power"]
 
 # A role is a group of nodes that do the same job. Each node has its own address, {ip}, and runs in
 # its own directory, {data}.
 [role.db]
 port = 6379
-command = ["redis-server", "--bind", "{ip}", "--protected-mode", "no", "--appendonly", "yes"]
+command = ["redis-server", "--bind", "{ip}", "--protected-mode", "no", "--appendonly", "yes",
+    "--appendfsync", "always"]
 # To run a container instead of this machine's program:
 # image = "redis:7"
 
@@ -184,6 +187,8 @@ fn proposal(role: &Role, store: &Known) -> String {
          # See `faultbench list workloads`.\nworkloads = {workloads}\n",
         Value::from(role.name)
     );
+    text += "# A campaign tries every fault. Beyond partitions, crashes and clocks, only these can fail it.\n\
+             survives = [\"power\"]\n";
     if !store.remark.is_empty() {
         text += &format!("# {}\n", store.remark);
     }

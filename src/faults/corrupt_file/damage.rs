@@ -45,7 +45,10 @@ pub fn victims(top: &Path) -> io::Result<Vec<Victim>> {
     while let Some(dir) = dirs.pop() {
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            let metadata = entry.metadata()?;
+            // A running node may have removed the file since.
+            let Ok(metadata) = entry.metadata() else {
+                continue;
+            };
             let path = entry.path();
             if metadata.is_dir() {
                 dirs.push(path);

@@ -41,21 +41,24 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
     ];
     let findings = campaign.findings.distinct().into_iter().zip(&texts.seen);
     let exercised = texts.exercised.iter().map(|(name, text)| row(name, [text]));
+    let lines = super::tolerance::lines(campaign).into_iter();
+    let tolerated = lines.map(|it| row(it.title, [it.promise, &it.answer]));
     let points = &campaign.crash_points.all;
     let points_head = [
         "Event",
         "Nodes",
         "During",
-        "Crash",
+        "Fault",
         "Crashes",
         "In failed runs",
     ];
     let body = html! {
         main {
             h1 { (texts.title) }
+            (table(Some("tolerance"), &["Faults", "Promise", "Answer"], tolerated))
             @for (number, (finding, seen)) in (1..).zip(findings) {
                 @let best = &finding.runs[0];
-                h2 { "Finding " (number) ": " (finding.signature) }
+                h2 { "Finding " (number) ": " (super::title(finding)) }
                 p.said { (best.text) }
                 p { "Seen " (seen) (links(best.dir.as_deref())) }
                 details { summary { "Command" } code { (best.command) } }
@@ -81,7 +84,7 @@ fn point(point: &CrashPoint) -> Markup {
     let cells = [
         if point.alone { "one" } else { "several" },
         &point.during,
-        if point.power { "power cut" } else { "kill" },
+        &point.fault.to_string(),
         &point.crashes.to_string(),
         &point.failures.to_string(),
     ];
@@ -111,6 +114,7 @@ fn combination((combination, worst): (&Combination, &Record)) -> Markup {
             td { @if let Some(ms) = outage { (format!("{ms:.0} ms")) } }
             td {
                 @if combination.strategy == Strategy::Control { "Control. " }
+                @else if !combination.is_promised { "Not promised. " }
                 b.(class(worst.exit())) { (worst.exit().word()) } ": " (result)
                 @for warning in &worst.warnings { br; "Warning: " (warning) }
                 (links(worst.dir.as_deref()))

@@ -1,43 +1,35 @@
-//! Crashes a node once at each kind of file operation, without knowing the store.
+//! Strikes a node at each kind of file operation and of file, without knowing the store.
 //!
 //! Recording runs take the nodes through every activity: start-up, load, recovery, catch-up and
-//! maintenance. Each class of file operation in an activity gives crash points. A later run repeats
-//! one activity several times, and crashes a node at another point in each round.
+//! maintenance. Each class of file operation in an activity gives points for a kill, power cuts and
+//! errors, and each class of file gives points for damage. A later run repeats one activity several
+//! times, and tries another point of one class of faults in each round.
 
+mod recording;
 mod rounds;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
+use super::classes::ClassId;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space, weight};
-use super::{Combination, is_decided};
+use super::{Answer, Combination, Tolerance, is_decided};
+use crate::faults::corrupt_file;
 use crate::faults::request::Request;
-use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, START_UP, Side};
-use crate::faults::{KILL, POWER, POWER_CLEAN};
+use crate::faults::selector::{NodeSelector, Part};
+use crate::faults::trigger::{Event, LOAD, Operation, START_UP};
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::Record;
+use crate::topology::Topology;
 use crate::verdict::results::Results;
+use recording::Recording;
 use rounds::Timing;
 pub use rounds::{Crash, Rounds};
-
-/// Where a crash leaves a state of its own, and whether it takes a power cut to see that.
-const MOMENTS: [(Operation, Side, bool); 9] = [
-    (Operation::Create, Side::After, false),
-    (Operation::Write, Side::Before, false),
-    (Operation::Truncate, Side::After, false),
-    (Operation::Sync, Side::Before, true),
-    (Operation::Sync, Side::After, false),
-    (Operation::Rename, Side::Before, false),
-    (Operation::Rename, Side::After, false),
-    (Operation::Rename, Side::After, true),
-    (Operation::Remove, Side::After, false),
-];
 
 /// An activity gets this many times its share while it has untried points that no other one has.
 const URGENCY: u64 = 6;
@@ -56,7 +48,12 @@ pub struct CrashPoint {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     pub during: String,
+    /// For damage, this only names the files.
     pub event: Event,
+    pub fault: Request,
+    /// For damage, whether it hits the leader or a follower.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_leader: Option<bool>,
     /// Whether the crash loses unsynced data.
     pub power: bool,
     pub crashes: u32,
@@ -64,6 +61,11 @@ pub struct CrashPoint {
     pub failures: u32,
     /// The runs that waited for this point in vain.
     pub misses: u32,
+    #[serde(skip)]
+    class: ClassId,
+    /// It is more likely than others of its class to reveal a bug.
+    #[serde(skip)]
+    is_telling: bool,
     /// How often it was drawn, including the runs in progress.
     #[serde(skip)]
     drawn: u32,
@@ -86,15 +88,50 @@ pub struct CrashPoints {
     recordings: usize,
     #[serde(skip)]
     timing: Timing,
-    /// The planned time of the runs so far, times their [`weight`], by [`CrashPoint::activity`].
+    /// The planned time of the runs so far, times their [`weight`].
     #[serde(skip)]
-    spent_ms: BTreeMap<(bool, Option<String>, String), u64>,
+    spent_ms: BTreeMap<Activity, u64>,
+}
+
+/// What the points of one run have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Activity {
+    class: ClassId,
+    alone: bool,
+    role: Option<String>,
+    during: String,
+    on_leader: Option<bool>,
 }
 
 impl CrashPoint {
-    /// What the points of one run have in common.
-    fn activity(&self) -> (bool, Option<String>, String) {
-        (self.alone, self.role.clone(), self.during.clone())
+    fn activity(&self) -> Activity {
+        Activity {
+            class: self.class,
+            alone: self.alone,
+            role: self.role.clone(),
+            during: self.during.clone(),
+            on_leader: self.on_leader,
+        }
+    }
+
+    fn is_untried(&self) -> bool {
+        self.crashes == 0 && self.misses < MISSES_MAX
+    }
+
+    /// Whether a fault of a run in this point's activity is at this point.
+    fn is_at(&self, planned: &PlannedFault, topology: &Topology) -> bool {
+        let on = &planned.fault.on;
+        let node = planned.nodes().first().copied();
+        let role = node.and_then(|it| topology.role_of(it)).map(|it| &*it.name);
+        let is_placed = match &planned.when {
+            Some(trigger) => trigger.event == self.event && self.on_leader.is_none(),
+            None => self.on_leader == Some(*on.inner() == NodeSelector::Part(Part::FirstLeader)),
+        };
+        is_placed
+            && role
+                .or(on.within())
+                .is_none_or(|it| self.role.as_deref() == Some(it))
+            && self.fault.covers(&planned.fault.action)
     }
 
     fn is_new(&self) -> bool {
@@ -133,9 +170,31 @@ impl CrashPoints {
         (self.crashes() as f64 / (2 * self.all.len().max(1)) as f64).max(1.0)
     }
 
-    /// The points that more runs would try.
-    pub fn untried(&self) -> usize {
-        self.all.len() - self.tried() - self.unreached()
+    /// The points that more runs would try, without those of faults that are known to be too much.
+    pub fn untried(&self, tolerance: &Tolerance) -> usize {
+        let is_open = |it: &&CrashPoint| {
+            let row = &tolerance.0[it.class.0];
+            it.is_untried()
+                && (row.is_promised || matches!(row.answer, Answer::Holds | Answer::NotTested))
+        };
+        self.all.iter().filter(is_open).count()
+    }
+
+    pub(super) fn lacks_promised(&self, tolerance: &Tolerance) -> bool {
+        (self.all.iter()).any(|it| it.is_untried() && tolerance.0[it.class.0].is_promised)
+    }
+
+    /// Gives less time to an activity that has again led to a known finding.
+    pub(super) fn note_repeat(&mut self, combination: &Combination) {
+        let alone = combination.case.spec.nodes == Some(1);
+        for (activity, spent_ms) in &mut self.spent_ms {
+            if combination.during.as_ref() == Some(&activity.during)
+                && activity.alone == alone
+                && combination.classes.contains(&activity.class)
+            {
+                *spent_ms = spent_ms.saturating_mul(2).min(u32::MAX.into());
+            }
+        }
     }
 
     /// The next recording run, while there is one.
@@ -156,18 +215,23 @@ impl CrashPoints {
         Some(rounds::recording(space, workload, nodes, settings))
     }
 
-    /// The next run with crashes. Without `repeats`, only of points that have had none.
+    /// The next run with crashes. Without `repeats`, only of points that have had none. `appeal`
+    /// has the share of each class.
     pub(super) fn draw(
         &mut self,
         space: &Space,
+        appeal: &[f64],
         repeats: bool,
         rng: &mut ChaCha8Rng,
     ) -> Option<Rounds> {
         let mut order = self.order(repeats);
+        let class = self.least_served(&order, appeal)?;
+        order.retain(|at| self.all[*at].class == class);
         let spent = |at: &usize| {
             let point = &self.all[*at];
             let spent = self.spent_ms.get(&point.activity());
-            let is_urgent = point.is_new() && point.activities == 1 && point.during != START_UP;
+            let is_rare = point.activities == 1 && point.during != START_UP;
+            let is_urgent = point.is_new() && point.is_telling && is_rare;
             spent.copied().unwrap_or_default() / if is_urgent { URGENCY } else { 1 }
         };
         let first = self.all[order.iter().copied().min_by_key(spent)?].clone();
@@ -182,21 +246,23 @@ impl CrashPoints {
         });
         let workloads = workloads(space, &first.during);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
-        let mut rounds = Rounds::new(space, &self.timing, &first.during, workload, nodes);
-        let victims = space.target.nodes_of(first.role.as_deref(), nodes);
-        rounds.victims = victims.into_iter().map(|it| space.place(it)).collect();
+        let mut rounds = Rounds::new(space, &self.timing, &first, workload, nodes);
         // Stress can also hide a bug, for example by writing data sooner.
         rounds.draft.settings = match (first.is_new(), first.is_plain) {
             (true, true) if (first.during == LOAD) == (first.misses == 0) => Vec::new(),
             (true, _) => space.full_stress(workload),
             (false, _) => space.stress(workload, 0.8, rng),
         };
+        rounds
+            .draft
+            .settings
+            .extend(space.classes[class].setting.clone());
         if !first.is_new() {
             rounds.draft.load = load(space, &first.during, rng);
         }
         let rate = space.rate(rounds.draft.load);
         for at in order.into_iter().take(rounds.room()) {
-            rounds.crashes.push(crash(&self.all[at], space, rate, rng));
+            rounds.crashes.push(crash(&self.all[at], rate, rng));
             self.all[at].drawn += 1;
         }
         let spent = self.spent_ms.entry(first.activity()).or_default();
@@ -208,6 +274,20 @@ impl CrashPoints {
         };
         *spent += (rounds.cost_ms() as f64 * price) as u64;
         Some(rounds)
+    }
+
+    /// The class among these points that is furthest behind its share.
+    fn least_served(&self, points: &[usize], appeal: &[f64]) -> Option<ClassId> {
+        let classes = BTreeSet::from_iter(points.iter().map(|at| self.all[*at].class));
+        let served = |class: &ClassId| {
+            let own = self.spent_ms.iter().filter(|(it, _)| it.class == *class);
+            // The first run of a class waits for its share too, unless sequences cannot try it.
+            let is_of_start = |it: &CrashPoint| it.class == *class && it.during == START_UP;
+            let wait_ms = if self.all.iter().any(is_of_start) { 0 } else { rounds::RUN_MS / 2 };
+            (wait_ms + own.map(|(_, ms)| ms).sum::<u64>()) as f64 / appeal[class.0]
+        };
+        let open = classes.into_iter().filter(|it| appeal[it.0] > 0.0);
+        open.min_by(|a, b| served(a).total_cmp(&served(b)))
     }
 
     /// The points that can be drawn, the most promising first. New points come before repeats, and
@@ -222,6 +302,7 @@ impl CrashPoints {
                 matches!(&point.event, Event::File(it) if it.operation == Operation::Rename);
             (
                 (100.0 * wear) as u64,
+                !point.is_telling,
                 point.activities,
                 !is_rename,
                 point.count(),
@@ -244,7 +325,12 @@ impl CrashPoints {
             if run.ok_ops == 0 {
                 return;
             }
-            self.add(space, results, combination.setting.is_none());
+            let recording = Recording {
+                space,
+                results,
+                is_plain: combination.setting.is_none(),
+            };
+            recording.add_to(self);
             return self.count_activities();
         };
         for seen in &results.file_operations {
@@ -261,28 +347,21 @@ impl CrashPoints {
         }
         let topology = results.setting.topology();
         for planned in faults {
-            let role = planned
-                .nodes()
-                .first()
-                .and_then(|node| topology.role_of(*node));
             let is_point = |point: &&mut CrashPoint| {
-                (point.alone, &point.during) == (alone, during)
-                    && role.is_none_or(|role| point.role.as_ref() == Some(&role.name))
-                    && planned
-                        .when
-                        .as_ref()
-                        .is_some_and(|it| it.event == point.event)
-                    && point.power == (planned.fault.family() != "kill")
+                (point.alone, &point.during) == (alone, during) && point.is_at(planned, &topology)
             };
             let Some(point) = self.all.iter_mut().find(is_point) else {
                 continue;
             };
-            let mut records = results.faults.iter();
-            let has_fired = records.any(|it| it.id == planned.id && it.was_injected());
+            let record = results.faults.iter().find(|it| it.id == planned.id);
+            let is_damage = point.on_leader.is_some();
+            let was_injected = record.is_some_and(|it| it.was_injected());
+            let has_fired =
+                if is_damage { record.is_some_and(|it| it.observed()) } else { was_injected };
             if has_fired && is_decided(run) {
                 point.crashes += 1;
                 point.failures += u32::from(run.is_finding());
-            } else if run.is_finding() {
+            } else if run.is_finding() || is_damage && !was_injected && is_decided(run) {
                 // An earlier crash may have kept the node from getting here.
                 point.drawn = point.drawn.saturating_sub(1);
             } else if point.crashes == 0 {
@@ -290,71 +369,6 @@ impl CrashPoints {
             }
             // A campaign that is resumed has not drawn its earlier runs.
             point.drawn = point.drawn.max(point.crashes + point.misses);
-        }
-    }
-
-    /// Adds the points that a recording run has shown.
-    fn add(&mut self, space: &Space, results: &Results, is_plain: bool) {
-        let alone = results.setting.nodes == 1;
-        let has_power = !power_cuts(space, alone).is_empty();
-        // A file that is created and removed without ever being filled is tried in one activity.
-        let is_marker = |files: &str| {
-            let all = results
-                .file_operations
-                .iter()
-                .filter(|it| it.files == files);
-            let operations = BTreeSet::from_iter(all.map(|it| it.operation));
-            operations == [Operation::Create, Operation::Remove].into()
-        };
-        let all = &results.file_operations;
-        for seen in all
-            .iter()
-            .filter(|seen| has_effect(seen, all) && is_fair(space, seen))
-        {
-            let Some(may_cut_power) = rounds::may_cut_power(space, &seen.during) else {
-                continue;
-            };
-            for (operation, side, power) in MOMENTS.into_iter().filter(|it| it.0 == seen.operation)
-            {
-                let pattern = seen.files.clone();
-                let event = Event::File(FileEvent {
-                    side,
-                    operation,
-                    pattern,
-                });
-                let power = power && has_power && may_cut_power;
-                let is_twin = |it: &CrashPoint| {
-                    (it.alone, &it.role, &it.event) == (alone, &seen.role, &event)
-                        && it.during != seen.during
-                };
-                if is_marker(&seen.files) && self.all.iter().any(is_twin) {
-                    continue;
-                }
-                let key = (alone, &seen.role, &seen.during, &event, power);
-                let known = self
-                    .all
-                    .iter()
-                    .position(|it| (it.alone, &it.role, &it.during, &it.event, it.power) == key);
-                let at = known.unwrap_or(self.all.len());
-                self.all.extend(known.is_none().then(|| CrashPoint {
-                    alone,
-                    role: seen.role.clone(),
-                    during: seen.during.clone(),
-                    event,
-                    power,
-                    crashes: 0,
-                    failures: 0,
-                    misses: 0,
-                    drawn: 0,
-                    counts: BTreeMap::new(),
-                    activities: 1,
-                    is_plain,
-                }));
-                self.all[at].is_plain |= is_plain;
-                self.all[at]
-                    .counts
-                    .insert(results.setting.rate_per_s, seen.count);
-            }
         }
     }
 
@@ -375,33 +389,6 @@ impl CrashPoints {
     pub(super) fn resume_after_recordings(&mut self, recordings: usize) {
         self.recordings = recordings;
     }
-}
-
-/// False for a role that is exempt from faults, and for the start-up of a role that others wait
-/// for. Their own first start, such as a migration, need not survive its crash.
-fn is_fair(space: &Space, seen: &FileCount) -> bool {
-    let layout = &space.target.layout;
-    let mut awaited = layout.iter().flat_map(|node| &node.after);
-    let is_awaited = awaited.any(|(node, _)| seen.role.as_ref() == Some(&layout[node.0].role));
-    let mut exempt = layout.iter().filter(|it| it.exempt == Some(true));
-    !(is_awaited && seen.during == START_UP)
-        && exempt.all(|it| seen.role.as_ref() != Some(&it.role))
-}
-
-/// False for the sync of a file or a directory that has not changed in the same activity. Some
-/// stores sync all their files when they start.
-fn has_effect(seen: &FileCount, all: &[FileCount]) -> bool {
-    let changes = |other: &FileCount| match other.operation {
-        Operation::Sync => false,
-        Operation::Write | Operation::Truncate => other.files == seen.files,
-        _ => Path::new(&other.files).parent() == Some(Path::new(&seen.files)),
-    };
-    // A write through a memory map is not seen, but then the syncs repeat.
-    seen.operation != Operation::Sync
-        || seen.count > 2
-        || all
-            .iter()
-            .any(|other| other.during == seen.during && changes(other))
 }
 
 /// One node and the smallest cluster with a minority, as far as the target has them.
@@ -445,30 +432,15 @@ fn load(space: &Space, during: &str, rng: &mut ChaCha8Rng) -> Load {
     if rng.random_bool(0.7) { other } else { Load::Usual }
 }
 
-/// A promise such as `power:minority` says nothing about a node that is alone.
-fn power_cuts(space: &Space, alone: bool) -> Vec<Request> {
-    let all = space.survived().into_iter();
-    let all = all.filter(|request| !alone || request.is_open());
-    let cuts = all.filter(|request| request.family().ends_with("power"));
-    cuts.map(|request| request.opened()).collect()
-}
-
-fn crash(point: &CrashPoint, space: &Space, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
+fn crash(point: &CrashPoint, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
     // An operation that comes with the calls is rarer at a lower rate.
     let scaled = |(at, count): (&u32, &u32)| {
         (u64::from(*count) * u64::from(rate.max(at / 4)) / u64::from(*at)) as u32
     };
     let nearest = point.counts.iter().min_by_key(|(at, _)| at.abs_diff(rate));
     let count = nearest.map_or(1, scaled).max(1);
-    let fault = power_cuts(space, point.alone)
-        .choose(rng)
-        .cloned()
-        .filter(|_| point.power);
     Crash {
-        fault: match fault {
-            Some(cut) if cut.is_of(&POWER) && point.is_new() => cut.in_mode(&POWER_CLEAN),
-            other => other.unwrap_or(Request::of(&KILL)),
-        },
+        fault: corrupt_file::reseeded(&point.fault, rng.random_range(0..1000)),
         event: point.event.clone(),
         nth: match point.is_new() {
             true if point.misses > 0 => 1,

@@ -1,10 +1,11 @@
-//! Groups the failed runs of a campaign by their symptoms.
+//! Groups the failed runs of a campaign by their symptoms, and blames each on a class of faults.
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use super::Combination;
+use super::classes::ClassId;
 use crate::series::record::Record;
 use crate::verdict::Symptom;
 use crate::verdict::results::Results;
@@ -15,6 +16,9 @@ pub struct Finding {
     pub symptom: Symptom,
     /// The symptom in words.
     pub signature: String,
+    /// Whether it showed under faults that the store promises to survive.
+    #[serde(rename = "promised")]
+    pub is_promised: bool,
     /// The run that is easiest to understand comes first.
     pub runs: Vec<Sighting>,
 }
@@ -36,11 +40,46 @@ pub struct Sighting {
     /// The successful calls. There are none if the cluster failed as it started.
     #[serde(skip)]
     pub calls: u64,
+    /// The class that it is blamed on.
+    #[serde(skip)]
+    pub(super) blamed: ClassId,
+    /// It had only faults that the store promises to survive.
+    #[serde(rename = "promised")]
+    pub is_promised: bool,
+    #[serde(skip)]
+    pub(super) classes: BTreeSet<ClassId>,
+    #[serde(skip)]
+    is_alone: bool,
+    #[serde(skip)]
+    symptom: Symptom,
 }
 
 #[derive(Debug, Default, Serialize)]
 #[serde(transparent)]
 pub struct Findings(pub Vec<Finding>);
+
+impl Sighting {
+    /// The harshest class of its own faults.
+    pub(super) fn harshest(&self) -> ClassId {
+        self.classes.last().copied().unwrap_or(ClassId(0))
+    }
+
+    /// Whether the same went wrong in this run, with no other classes of fault than in `other`.
+    fn explains(&self, other: &Sighting) -> bool {
+        has_same_cause(&self.symptom, &other.symptom)
+            && (self.is_alone == other.is_alone || self.symptom.detail().is_some())
+            && self.classes.is_subset(&other.classes)
+    }
+}
+
+/// A node that dies with the same words has the same problem, whether or not it had started.
+fn has_same_cause(a: &Symptom, b: &Symptom) -> bool {
+    a == b
+        || a.is_of_liveness()
+            && b.is_of_liveness()
+            && a.detail().is_some()
+            && a.detail() == b.detail()
+}
 
 impl Findings {
     /// Adds a run with a finding. Returns whether it shows a symptom in new circumstances.
@@ -50,34 +89,80 @@ impl Findings {
         (run, results): (&Record, Option<&Results>),
         found_after_s: f64,
     ) -> bool {
-        let circumstances = format!("{}, {}", combination.workload, combination.fault);
+        let mut all = Vec::from_iter(self.0.drain(..).flat_map(|it| it.runs));
         let mut is_new = false;
         for (n, symptom) in symptoms(run, results).into_iter().enumerate() {
-            let text = describe(&symptom, run, results);
-            let known = self.0.iter().position(|it| it.symptom == symptom);
-            let at = known.unwrap_or(self.0.len());
-            self.0.extend(known.is_none().then(|| Finding {
-                signature: symptom.to_string(),
-                symptom,
-                runs: Vec::new(),
-            }));
-            let runs = &mut self.0[at].runs;
-            is_new |= runs
+            let mut earlier = all
                 .iter()
-                .all(|it| !it.circumstances.ends_with(&combination.fault));
-            runs.push(Sighting {
-                text,
-                circumstances: circumstances.clone(),
+                .filter(|it| has_same_cause(&it.symptom, &symptom));
+            is_new |= earlier.all(|it| !it.circumstances.ends_with(&combination.fault));
+            all.push(Sighting {
+                text: describe(&symptom, run, results),
+                circumstances: format!("{}, {}", combination.workload, combination.fault),
                 command: run.command(),
                 dir: run.dir.clone(),
                 found_after_s,
                 is_main: n == 0,
                 faults: results.map_or(usize::MAX, |it| it.faults.len()),
                 calls: run.ok_ops,
+                blamed: ClassId(0),
+                is_promised: combination.is_promised,
+                classes: combination.classes.clone(),
+                is_alone: combination.case.spec.nodes == Some(1),
+                symptom,
             });
-            runs.sort_by_key(|it| (!it.is_main, it.faults, it.calls));
         }
+        all.sort_by(|a, b| a.found_after_s.total_cmp(&b.found_after_s));
+        self.group(&all);
         is_new
+    }
+
+    /// A run is blamed on the harshest class of the mildest run that explains it. The promised
+    /// classes share one finding for each symptom, and each other class has its own.
+    fn group(&mut self, all: &[Sighting]) {
+        for sighting in all {
+            let explaining = all.iter().filter(|it| it.explains(sighting));
+            let mildest = explaining.min_by_key(|it| (!it.is_promised, it.harshest()));
+            let mildest = mildest.unwrap_or(sighting);
+            let blamed = mildest.harshest();
+            let known = self.0.iter().position(|it| {
+                has_same_cause(&it.symptom, &sighting.symptom)
+                    && it.is_promised == mildest.is_promised
+                    && (it.is_promised || it.runs[0].blamed == blamed)
+            });
+            let at = known.unwrap_or(self.0.len());
+            self.0.extend(known.is_none().then(|| Finding {
+                signature: sighting.symptom.to_string(),
+                symptom: sighting.symptom.clone(),
+                is_promised: mildest.is_promised,
+                runs: Vec::new(),
+            }));
+            self.0[at].runs.push(Sighting {
+                blamed,
+                ..sighting.clone()
+            });
+        }
+        for finding in &mut self.0 {
+            (finding.runs).sort_by_key(|it| (!it.is_promised, !it.is_main, it.faults, it.calls));
+        }
+        self.0.sort_by_key(|it| !it.is_promised);
+    }
+
+    /// The class that this run is blamed on, if no other run with its symptom is.
+    pub(super) fn first_blamed_by(&self, run: &Record) -> Option<ClassId> {
+        let command = run.command();
+        self.0.iter().find_map(|finding| {
+            let own = finding
+                .runs
+                .iter()
+                .find(|it| it.is_main && it.command == command)?;
+            let alike = finding.runs.iter().filter(|it| it.blamed == own.blamed);
+            (alike.count() == 1).then_some(own.blamed)
+        })
+    }
+
+    pub fn has_promised(&self) -> bool {
+        self.0.iter().any(|it| it.is_promised)
     }
 
     /// The findings, without those that only ever came with an earlier or a main one.
@@ -145,6 +230,22 @@ mod tests {
             grouped(runs.map(|anomalies| record(Exit::Safety, anomalies)).into()),
             [("lost".to_owned(), 2), ("G2-item".to_owned(), 1)]
         );
+    }
+
+    #[test]
+    fn a_class_is_not_blamed_for_what_happens_without_it() {
+        let mut combination = Space::of_built_in("raft").singles(&[1]).remove(0);
+        let mut findings = Findings::default();
+        let mut add = |classes: &[usize], is_promised| {
+            combination.classes = classes.iter().map(|it| ClassId(*it)).collect();
+            combination.is_promised = is_promised;
+            findings.add(&combination, (&record(Exit::Safety, &["lost"]), None), 0.0);
+            let blamed = |it: &Finding| Vec::from_iter(it.runs.iter().map(|run| run.blamed.0));
+            Vec::from_iter(findings.0.iter().map(blamed))
+        };
+        assert_eq!(add(&[2, 9], false), [[9]]);
+        assert_eq!(add(&[8], false), [[9], [8]]);
+        assert_eq!(add(&[2], true), [&[2, 2][..], &[8]]);
     }
 
     #[test]

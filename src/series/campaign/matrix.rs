@@ -4,11 +4,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use faultbench_checkers::consistency::Model;
+use faultbench_checkers::registry::model_named;
+use faultbench_workloads::workload_named;
+
 use super::Strategy;
 use crate::faults::choice::{ALL, LEADER, ONE};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{DELAY, KILL, PARTITION, PAUSE};
+use crate::faults::{DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, Scope};
 use crate::plan::script::Entry;
 use crate::targets::description::{Choices, Description};
 use crate::topology::{Role, Topology};
@@ -29,6 +33,8 @@ const SLOW_LINK: &str = "150ms";
 
 /// The controls come after the combinations of this rank.
 const CONTROL_RANK: usize = 2;
+/// A control's next fault comes this many ranks later.
+const CONTROL_RANK_STEP: usize = 2;
 
 /// A value that the campaign has chosen for a target option.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,21 +82,27 @@ pub struct Matrix {
     /// Each runs once, as a control.
     pub weak_workloads: Vec<String>,
     pub faults: Vec<SingleFault>,
-    /// The fault for weak settings. By default, the first of `faults`.
-    pub control_fault: Option<SingleFault>,
+    /// A weak setting runs under each of these in turn, until one exposes it.
+    pub control_faults: Vec<SingleFault>,
+    /// The options that the user has set.
+    pub(super) pinned: BTreeMap<String, String>,
     /// The options that the user has left open.
     pub(super) options: BTreeMap<String, Choices>,
     has_roles: bool,
 }
 
 impl Matrix {
-    /// The full matrix. The options in `fixed` do not vary.
-    pub fn of(target: &Description, fixed: &[&str]) -> Matrix {
+    /// The full matrix. The `pinned` options do not vary.
+    pub fn of(target: &Description, pinned: &BTreeMap<String, String>) -> Matrix {
         let mut options = target.options.clone();
-        options.retain(|name, _| !fixed.contains(&name.as_str()));
+        options.retain(|name, _| !pinned.contains_key(name));
         let mut settings = vec![None];
         for (name, option) in &options {
-            let others = option.safe().into_iter().skip(1);
+            let others = option
+                .safe()
+                .into_iter()
+                .skip(1)
+                .chain(option.promises.keys());
             settings.extend(others.map(|choice| Some(OptionValue::new(name, choice))));
         }
         let mut workloads = target.workloads.clone();
@@ -106,7 +118,8 @@ impl Matrix {
             workloads,
             weak_workloads: target.weak_workloads.clone(),
             faults: single_faults(target),
-            control_fault: None,
+            control_faults: control_faults(target),
+            pinned: pinned.clone(),
             options,
             has_roles: !target.role.is_empty(),
         }
@@ -128,6 +141,19 @@ impl Matrix {
         all.map(|it| (it.name, it.value)).collect()
     }
 
+    /// The values of an open option that promise something for a workload, without the usual one.
+    pub(super) fn others(&self, name: &str, workload: &str) -> Vec<&String> {
+        let Some(option) = self.options.get(name).filter(|it| it.affects(workload)) else {
+            return Vec::new();
+        };
+        let weaker = option
+            .promises
+            .iter()
+            .filter(|(_, models)| can_check(workload, models));
+        let weaker = weaker.map(|(value, _)| value);
+        option.safe().into_iter().skip(1).chain(weaker).collect()
+    }
+
     /// All cells, most promising first.
     pub(super) fn cells(&self) -> Vec<Cell<'_>> {
         let cell = |strategy, setting, workload, fault| Cell {
@@ -137,8 +163,8 @@ impl Matrix {
             fault,
         };
         let affects = |setting: &OptionValue, workload: &str| {
-            let option = self.options.get(&setting.name);
-            option.is_none_or(|option| option.affects(workload))
+            self.others(&setting.name, workload)
+                .contains(&&setting.value)
         };
         let mut ranked = Vec::new();
         for (f, fault) in self.faults.iter().enumerate() {
@@ -154,28 +180,35 @@ impl Matrix {
                 }
             }
         }
-        let weak_settings = self.options.iter().filter_map(|(name, option)| {
-            let workload = self.workloads.iter().find(|it| option.affects(it))?;
-            Some(
-                option
-                    .weak
-                    .iter()
-                    .map(move |it| (Some(OptionValue::new(name, it)), workload)),
-            )
-        });
-        let weak = weak_settings
-            .flatten()
-            .chain(self.weak_workloads.iter().map(|it| (None, it)));
-        if let Some(fault) = self.control_fault.as_ref().or(self.faults.first()) {
-            for (rank, (setting, workload)) in (CONTROL_RANK..).zip(weak) {
-                ranked.push((
-                    rank,
-                    cell(Strategy::Control, setting, workload.as_str(), fault),
-                ));
-            }
+        for (step, fault) in self.control_faults.iter().enumerate() {
+            let first_rank = CONTROL_RANK + step * CONTROL_RANK_STEP;
+            ranked.extend((first_rank..).zip(self.controls(fault)));
         }
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, cell)| cell).collect()
+    }
+
+    /// Each weak setting and workload under one fault.
+    fn controls<'a>(&'a self, fault: &'a SingleFault) -> Vec<Cell<'a>> {
+        let cell = |setting, workload: &'a String| Cell {
+            strategy: Strategy::Control,
+            setting,
+            workload,
+            fault,
+        };
+        // Faults on links make reads stale, which a register shows best.
+        let is_best =
+            |it: &&String| *it == "register" && fault.entry.request.scope() == Scope::Links;
+        let mut cells = Vec::new();
+        for (name, option) in &self.options {
+            let mut affected = self.workloads.iter().filter(|it| option.affects(it));
+            if let Some(workload) = affected.clone().find(is_best).or(affected.next()) {
+                let settings = option.weak.iter().map(|it| OptionValue::new(name, it));
+                cells.extend(settings.map(|it| cell(Some(it), workload)));
+            }
+        }
+        cells.extend(self.weak_workloads.iter().map(|it| cell(None, it)));
+        cells
     }
 
     /// Lower ranks run first. New workloads and settings come sooner than new faults. With roles it
@@ -186,6 +219,30 @@ impl Matrix {
             false => 2 * fault + workload + usize::from(has_setting),
         }
     }
+}
+
+/// Whether the workload's checker can check these consistency models.
+pub(super) fn can_check(workload: &str, models: &[String]) -> bool {
+    let models = Vec::from_iter(models.iter().filter_map(|it| Model::from_name(it)));
+    let judge = workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
+    judge.is_some_and(|it| it.fits(&models).is_ok())
+}
+
+/// A weak setting gives up fresh reads, or durability, or safety in a failover.
+fn control_faults(target: &Description) -> Vec<SingleFault> {
+    let victim = if target.is_leaderless() { &ONE } else { &LEADER };
+    let delay = Request::of(&DELAY).with_strength(SLOW_LINK);
+    let requests = [
+        delay.expect("it is a valid delay").on(victim),
+        Request::of(&POWER).in_mode(&POWER_CLEAN).on(&ALL),
+        Request::of(&PARTITION).on(victim),
+        Request::of(&PAUSE).on(&ALL),
+    ];
+    let fault = |request: Request| SingleFault {
+        name: request.to_string(),
+        entry: Entry::new(request),
+    };
+    requests.map(fault).into()
 }
 
 fn single_faults(target: &Description) -> Vec<SingleFault> {
@@ -245,7 +302,11 @@ mod tests {
 
     #[test]
     fn each_role_and_each_link_between_roles_gets_faults() {
-        let faults = Matrix::of(&crate::targets::describe("seaweedfs").unwrap(), &[]).faults;
+        let faults = Matrix::of(
+            &crate::targets::describe("seaweedfs").unwrap(),
+            &BTreeMap::new(),
+        )
+        .faults;
         for fault in [
             "partition:filer/volume",
             "delay=150ms:volume/master",
@@ -260,7 +321,7 @@ mod tests {
     #[test]
     fn all_custom_faults_are_included() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
-        let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &[]).faults;
+        let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &BTreeMap::new()).faults;
         assert!(faults.iter().any(|it| it.name == "stray-write"));
     }
 
@@ -273,10 +334,10 @@ mod tests {
         let controls = controls
             .iter()
             .map(|it| format!("{}: {}", it.case.name, it.case.seeds));
-        assert!(controls.eq([
-            "fencing=off, lock, partition:leader: 1",
-            "reads=serializable, set, partition:leader: 1"
-        ]));
+        let controls = Vec::from_iter(controls);
+        assert_eq!(controls.len(), 8);
+        assert!(controls.contains(&"reads=serializable, register, partition:leader: 1".to_owned()));
+        assert!(controls.contains(&"reads=serializable, set, power:clean:all: 1".to_owned()));
         for it in others {
             let expected = (it.workload == "lock").then(|| ("fencing".into(), "on".into()));
             assert_eq!(

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::matrix::SingleFault;
-use super::{Campaign, Combination, Space, Strategy, cores};
-use crate::backend::{Backend, Options, Parallelism, RunError};
+use super::{Campaign, Combination, Space, Strategy, Tolerance, cores};
+use crate::backend::{self, Backend, Options, Parallelism, RunError};
+use crate::faults::POWER;
 use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
 use crate::series::spec::RunSpec;
@@ -25,6 +26,8 @@ pub struct Selection {
     pub workloads: Vec<String>,
     /// Each runs by itself, in place of all other faults.
     pub faults: Vec<String>,
+    /// What the store must survive beyond the promises of its target file.
+    pub survives: Vec<String>,
     pub strategies: Vec<Strategy>,
     pub seeds: Vec<u64>,
 }
@@ -50,17 +53,12 @@ impl Selection {
             asked: workloads.chain(&self.faults).cloned().collect(),
             ..Campaign::default()
         };
-        // A control needs a fault that this cluster can have.
-        let possible = space
-            .matrix
-            .cells()
-            .into_iter()
-            .find(|it| check(&space, &space.single(it, self.seeds())).is_ok());
-        space.matrix.control_fault = possible.map(|cell| cell.fault.clone());
         let mut rejected = Vec::new();
         for single in space.singles(self.seeds()) {
             match check(&space, &single) {
                 Ok(()) => campaign.combinations.push(single),
+                // A control needs only one of its faults.
+                Err(_) if single.strategy == Strategy::Control => {}
                 Err(error) => rejected.push((single, error)),
             }
         }
@@ -105,7 +103,17 @@ impl Selection {
             .map_or(self.workloads.clone(), |it| vec![it]);
         let target = given.description()?;
         given.op_timeout = given.op_timeout.or(op_timeout(&target));
-        let mut space = Space::new(target, given);
+        let more = target.promises_in(&self.survives);
+        let mut more =
+            more.map_err(|problem| refused(&problem.replacen("`survives`", "--survives", 1)))?;
+        // A fault that is named counts.
+        more.all |= !self.faults.is_empty();
+        let mut space = Space::new(target, given, &more);
+        let power = space.classes.named(POWER.name);
+        if !space.classes[power].is_promised {
+            // Any setting may lose data then.
+            (space.matrix.control_faults).retain(|it| !it.entry.request.is_of(&POWER));
+        }
         if !workloads.is_empty() {
             let known = || space.target.workloads.iter().map(String::as_str);
             let meant = |it: &String| names::find(it, known()).unwrap_or(it).to_owned();
@@ -115,6 +123,7 @@ impl Selection {
         if !self.faults.is_empty() {
             let faults = self.faults.iter().map(|it| single_fault(it, &space.target));
             space.matrix.faults = faults.collect::<Result<_, _>>()?;
+            space.matrix.control_faults.clone_from(&space.matrix.faults);
         }
         Ok(space)
     }
@@ -128,15 +137,20 @@ impl Selection {
         campaign: &mut Campaign,
     ) -> Result<Vec<Strategy>, RunError> {
         if !self.faults.is_empty() {
+            campaign.tolerance = Tolerance::of(&space.classes);
+            campaign.has_named_faults = true;
             return Ok(vec![Strategy::Single]);
         }
         space.excluded = backend.left_out_of_mixes(options.fabric.as_ref());
         space.excluded.extend(space.target.forbidden());
+        space.find_obstacles();
+        campaign.tolerance = Tolerance::of(&space.classes);
+        let is_excluded = |it: &Combination| space.excluded.iter().any(|name| it.has_family(name));
+        (campaign.combinations).retain(|it| it.strategy != Strategy::Control || !is_excluded(it));
         let mut strategies = vec![Strategy::Single, Strategy::Swarm];
         if backend.has_events() && !space.excluded.contains(&"power") {
             strategies.push(Strategy::CrashPoints);
         } else {
-            space.excluded.push("strict-power");
             let why = "crash points need virtual disks, and so a local cluster with namespaces and \
                        /dev/fuse; see `faultbench doctor`";
             if self.strategies.contains(&Strategy::CrashPoints) {
@@ -165,6 +179,9 @@ fn refused(problem: &str) -> RunError {
 
 fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
     let plan = single.case.outline()?;
+    if single.strategy == Strategy::Control {
+        backend::check_faults(&plan)?;
+    }
     space.target.check_plan(&plan).map_err(RunError::Refused)
 }
 

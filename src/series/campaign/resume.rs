@@ -100,9 +100,13 @@ fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
         .given
         .recovery_deadline_of(&space.target)
         .saturating_mul(REPEAT_FACTOR);
+    let options = space.matrix.with(&drawn.workload, &settings);
+    let weaker = space.weaker_models(&drawn.workload, &options);
     let chosen = RunSpec {
         workload: stored.workload.clone(),
-        options: space.matrix.with(&drawn.workload, &settings),
+        // Earlier versions held every setting to the target's own promise.
+        consistency: if stored.consistency == weaker { weaker } else { Vec::new() },
+        options,
         nodes: stored.nodes.filter(|it| space.sizes().contains(it)),
         rate: stored.rate,
         concurrency: stored.concurrency,
@@ -124,7 +128,8 @@ fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::series::campaign::swarm::{Avoided, Swarm};
+    use crate::series::campaign::swarm::Swarm;
+    use crate::series::campaign::swarm::tests::lessons;
     use crate::series::record::tests::record;
     use crate::verdict::Exit;
 
@@ -132,8 +137,7 @@ mod tests {
 
     fn space(options: &str) -> Space {
         let args = Vec::from_iter(["-t", "etcd"].into_iter().chain(options.split_whitespace()));
-        let given = RunSpec::parse(&args).unwrap();
-        Space::new(given.description().unwrap(), given)
+        Space::of_options(&args, &[])
     }
 
     /// A campaign that has run one single fault, and `DRAWN` mixes.
@@ -142,7 +146,7 @@ mod tests {
         let mut combinations = vec![space.singles(&[1]).remove(0)];
         let mut swarm = Swarm::default();
         for number in 0..DRAWN {
-            let draft = swarm.draw(&space, &Avoided::default(), number as u64);
+            let draft = swarm.draw(&space, &lessons(&space), number as u64);
             combinations.push(space.combination(&draft.unwrap(), number, 1));
         }
         for it in &mut combinations {

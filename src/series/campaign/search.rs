@@ -7,14 +7,18 @@ use std::time::{Duration, Instant};
 
 use rand::Rng;
 
+use super::classes::{ClassId, Cluster};
 use super::crash_points::Rounds;
+use super::pruning::Pruning;
+use super::repeats::Repeats;
 use super::space::{Draft, REPEAT_FACTOR, Space, weight};
-use super::swarm::{Avoided, Swarm};
+use super::swarm::{Lessons, Swarm, first_case, without};
 use super::{Campaign, Earlier, Strategy, is_decided};
 use crate::backend::RunError;
+use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
 use crate::host::machine::Headroom;
-use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
+use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
 use crate::series::gate::file::Case;
 use crate::series::record::Record;
@@ -24,13 +28,27 @@ use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 
-/// The shares of the time that the strategies get while all have runs left. The swarm begins,
-/// because its first run may need the machine to itself.
-const SHARES: [(Strategy, f64); 3] = [
-    (Strategy::Swarm, 0.4),
-    (Strategy::Single, 0.08),
-    (Strategy::CrashPoints, 0.52),
+/// Where the next run can come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Queue {
+    Swarm,
+    /// The most revealing case of each class of faults.
+    FirstCases,
+    Singles,
+    CrashPoints,
+}
+
+/// The shares of the time while all queues have runs left. The swarm begins, because its first run
+/// may need the machine to itself.
+const SHARES: [(Queue, Strategy, f64); 4] = [
+    (Queue::Swarm, Strategy::Swarm, 0.36),
+    (Queue::FirstCases, Strategy::Swarm, 0.6),
+    (Queue::Singles, Strategy::Single, 0.08),
+    (Queue::CrashPoints, Strategy::CrashPoints, 0.56),
 ];
+
+/// The most sequences that are drawn for one run, to find one that avoids the known findings.
+const DRAWS_MAX: u64 = 8;
 
 /// This many single faults come on top of their share. A slow store has time for few runs, and
 /// these find the most.
@@ -74,6 +92,9 @@ struct Attempt {
     seed: u64,
     is_repeat: bool,
     is_exclusive: bool,
+    is_first_case: bool,
+    /// `None` unless the search has drawn it.
+    draft: Option<Draft>,
     rounds: Option<Rounds>,
     /// The failed combination from which it takes one crash.
     part_of: Option<usize>,
@@ -85,11 +106,16 @@ struct Search<'a> {
     singles: Box<dyn Iterator<Item = (u64, usize)> + 'a>,
     swarm: Swarm,
     swarms_left: usize,
+    /// The classes that still need their first case.
+    first_cases: VecDeque<ClassId>,
+    repeats: Repeats,
+    /// `None` if the user keeps all data.
+    pruning: Option<Pruning>,
     /// The runs that follow up on results. They come first.
     due: VecDeque<Attempt>,
     running: Vec<Attempt>,
     /// The [`cost`] of the runs so far.
-    spent: BTreeMap<Strategy, f64>,
+    spent: BTreeMap<Queue, f64>,
     /// The cluster sizes with which the target has served, or else how often it has failed to.
     failed_starts: BTreeMap<usize, Option<usize>>,
     broken_in_a_row: usize,
@@ -104,6 +130,9 @@ impl<'a> Exploration<'a> {
             .flat_map(move |&seed| (0..count).map(move |at| (seed, at)));
         let mut search = Search {
             swarms_left: self.passes.map_or(usize::MAX, |passes| count * passes),
+            first_cases: self.campaign.tolerance.first_cases(&self.space.classes),
+            repeats: Repeats::default(),
+            pruning: (!series.options.keep_data).then(Pruning::default),
             of: self,
             singles: Box::new(singles),
             swarm: Swarm::default(),
@@ -130,15 +159,14 @@ impl Search<'_> {
                 .as_ref()
                 .and_then(|dir| Results::read(&dir.results()).ok());
             let combination = &self.of.campaign.combinations[at];
-            let dir = dir.filter(|_| combination.during.is_some());
-            let faults = dir
-                .and_then(|dir| Plan::load(&dir.plan()).ok())
-                .map(|plan| plan.faults);
+            let plan = combination.case.spec.outline(run.seed);
             if !combination.is_drawn() {
                 self.repeat_if_thin(at, &run, results.as_ref());
             }
-            self.learn(at, run, results.as_ref(), &faults.unwrap_or_default());
+            let faults = plan.map(|it| it.faults).unwrap_or_default();
+            self.learn(at, run, results.as_ref(), &faults);
         }
+        self.first_cases = self.of.campaign.tolerance.first_cases(&space.classes);
         let drawn = self.of.campaign.combinations.iter();
         let swarms = drawn
             .clone()
@@ -155,22 +183,23 @@ impl Search<'_> {
             .resume_after_recordings(recordings);
     }
 
-    /// The next run of the strategy that is furthest behind its share.
+    /// The next run of the queue that is furthest behind its share.
     fn draw(&mut self) -> Option<Attempt> {
         let mut order = Vec::from_iter(
             SHARES
                 .iter()
-                .filter(|it| self.of.strategies.contains(&it.0)),
+                .filter(|it| self.of.strategies.contains(&it.1)),
         );
-        let used = |(strategy, share): &(Strategy, f64)| {
+        let used = |(queue, strategy, share): &(Queue, Strategy, f64)| {
             let preference = self.of.campaign.preference(|it| it.strategy == *strategy);
-            self.spent.get(strategy).unwrap_or(&0.0) / (share * preference)
+            self.spent.get(queue).unwrap_or(&0.0) / (share * preference)
         };
         order.sort_by(|a, b| used(a).total_cmp(&used(b)));
-        order.into_iter().find_map(|(strategy, _)| match strategy {
-            Strategy::Single | Strategy::Control => self.single(),
-            Strategy::Swarm => self.mix(),
-            Strategy::CrashPoints => self.crashes(),
+        order.into_iter().find_map(|(queue, ..)| match queue {
+            Queue::Singles => self.single(),
+            Queue::FirstCases => self.first_case(),
+            Queue::Swarm => self.sequence(),
+            Queue::CrashPoints => self.crashes(),
         })
     }
 
@@ -180,29 +209,62 @@ impl Search<'_> {
             let next = &campaign.combinations[*at];
             let is_open =
                 next.case.seeds.has(*seed) && next.runs.iter().all(|run| run.seed != *seed);
-            is_open && !campaign.is_settled(next)
+            is_open && !campaign.is_settled(next) && !self.repeats.is_foregone(&next.case.spec)
         })?;
         Some(self.attempt(at, seed, None))
     }
 
-    fn mix(&mut self) -> Option<Attempt> {
-        self.swarms_left = self.swarms_left.checked_sub(1)?;
-        let failing = self
-            .failed_starts
-            .iter()
-            .filter(|(_, failed)| **failed >= Some(FAILED_STARTS_MAX));
-        let avoided = Avoided {
-            settings: self.of.campaign.broken_settings(),
+    fn lessons(&self) -> Lessons {
+        let sizes = self.failed_starts.iter();
+        let failing = sizes.filter(|(_, failed)| **failed >= Some(FAILED_STARTS_MAX));
+        Lessons {
             sizes: BTreeSet::from_iter(failing.map(|(size, _)| *size)),
-        };
+            ..self.of.campaign.lessons(self.of.space)
+        }
+    }
+
+    fn first_case(&mut self) -> Option<Attempt> {
+        let lessons = self.lessons();
+        let seed = self.next_seed();
+        let classes = std::iter::from_fn(|| self.first_cases.pop_front());
+        let mut classes = classes.filter(|it| lessons.appeal[it.0] > 0.0);
+        let draft = classes.find_map(|class| first_case(self.of.space, &lessons, class, seed))?;
+        Some(Attempt {
+            is_first_case: true,
+            ..self.add(&draft, None)
+        })
+    }
+
+    fn sequence(&mut self) -> Option<Attempt> {
+        self.swarms_left = self.swarms_left.checked_sub(1)?;
+        let lessons = self.lessons();
+        let space = self.of.space;
         let seed = self.next_seed();
         self.swarm.prefer(self.of.campaign);
-        let draft = self.swarm.draw(self.of.space, &avoided, seed)?;
+        let mut draft = self.swarm.draw(space, &lessons, seed)?;
+        for again in 1..DRAWS_MAX {
+            if self
+                .repeats
+                .is_foregone(&space.combination(&draft, 0, seed).case.spec)
+            {
+                draft = self.swarm.draw(space, &lessons, seed + again)?;
+            }
+        }
         Some(self.add(&draft, None))
     }
 
     fn crashes(&mut self) -> Option<Attempt> {
         let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
+        let mut lessons = self.lessons();
+        if self.of.passes.is_some() {
+            // A pass need not go on with what the store is known not to survive.
+            let classes = &self.of.space.classes;
+            let lost = lessons
+                .broken
+                .iter()
+                .filter(|it| !classes[**it].is_promised);
+            lost.for_each(|it| lessons.appeal[it.0] = 0.0);
+        }
         let points = &mut self.of.campaign.crash_points;
         if let Some(draft) = points.recording(self.of.space) {
             return Some(self.add(&draft, None));
@@ -211,7 +273,7 @@ impl Search<'_> {
             .of
             .passes
             .is_none_or(|passes| points.crashes() < points.tried() * passes);
-        let rounds = points.draw(self.of.space, repeats, rng)?;
+        let rounds = points.draw(self.of.space, &lessons.appeal, repeats, rng)?;
         Some(self.add(&rounds.written(), Some(rounds)))
     }
 
@@ -233,6 +295,7 @@ impl Search<'_> {
         combinations.push(self.of.space.combination(draft, number + 1, seed));
         Attempt {
             is_exclusive: draft.is_exclusive,
+            draft: Some(draft.clone()),
             ..self.attempt(at, seed, rounds)
         }
     }
@@ -244,6 +307,8 @@ impl Search<'_> {
             seed,
             is_repeat: false,
             is_exclusive: false,
+            is_first_case: false,
+            draft: None,
             part_of: None,
             rounds,
         }
@@ -288,6 +353,25 @@ impl Search<'_> {
         let (space, campaign) = (self.of.space, &mut *self.of.campaign);
         let combination = &mut campaign.combinations[at];
         let counts = combination.strategy != Strategy::Control;
+        let spec = &combination.case.spec;
+        let cluster = Cluster {
+            topology: &space
+                .target
+                .topology(spec.nodes.unwrap_or(space.target.nodes.default)),
+            options: &spec.options,
+        };
+        let records = results.map(|it| &it.faults[..]);
+        combination.classes = space.classes.of_run(faults, records, &cluster);
+        combination.is_promised = combination
+            .classes
+            .iter()
+            .all(|it| space.classes[*it].is_promised);
+        if counts {
+            campaign
+                .tolerance
+                .learn(&space.classes, &cluster, (&run, results, faults));
+            self.repeats.learn(spec, &run);
+        }
         if let Some(results) = results.filter(|_| counts) {
             let failed = self
                 .failed_starts
@@ -310,13 +394,30 @@ impl Search<'_> {
         let is_new = counts
             && run.is_finding()
             && campaign.findings.add(combination, (&run, results), after_s);
+        if !is_new && run.is_finding() {
+            campaign.crash_points.note_repeat(combination);
+        }
         combination.runs.push(run);
-        is_new
+        campaign.answer();
+        is_new && campaign.combinations[at].is_promised
+    }
+
+    /// Tries a sequence again without the class that it is the first to be blamed on. If it still
+    /// fails, the blame moves to the milder faults.
+    fn contrast(&mut self, at: usize, draft: &Draft, run: &Record) {
+        let campaign = &*self.of.campaign;
+        let class = campaign.findings.first_blamed_by(run);
+        let milder = class.and_then(|class| without(self.of.space, draft, class));
+        if let Some(draft) = milder.filter(|_| campaign.combinations[at].during.is_none()) {
+            let attempt = self.add(&draft, None);
+            self.due.push_back(attempt);
+        }
     }
 
     /// Tries each crash of a failed run by itself, until one of them fails too.
     fn separate(&mut self, at: usize, rounds: &Rounds, results: &Results) {
-        let triggers = results.faults.iter().filter(|fault| fault.when.is_some());
+        let is_crash = |it: &&FaultRecord| it.when.is_some() || it.family == CORRUPT_FILE.name;
+        let triggers = results.faults.iter().filter(is_crash);
         let fired = rounds
             .apart()
             .zip(triggers)
@@ -352,18 +453,18 @@ impl Source for Search<'_> {
             .and_then(|at| self.due.remove(at))
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
-        let strategy = match self.of.campaign.combinations[attempt.at].strategy {
-            Strategy::Control => Strategy::Single,
-            other => other,
+        let queue = match self.of.campaign.combinations[attempt.at].strategy {
+            Strategy::Swarm if attempt.is_first_case => Queue::FirstCases,
+            Strategy::Swarm => Queue::Swarm,
+            Strategy::Single | Strategy::Control => Queue::Singles,
+            Strategy::CrashPoints => Queue::CrashPoints,
         };
-        let factor = match strategy {
-            Strategy::CrashPoints => self.of.campaign.crash_points.staleness(),
-            Strategy::Single if attempt.at < FIRST_SINGLES && attempt.seed == self.of.seeds[0] => {
-                0.0
-            }
+        let factor = match queue {
+            Queue::CrashPoints => self.of.campaign.crash_points.staleness(),
+            Queue::Singles if attempt.at < FIRST_SINGLES && attempt.seed == self.of.seeds[0] => 0.0,
             _ => 1.0,
         };
-        *self.spent.entry(strategy).or_default() += cost(&attempt.case.spec) * factor;
+        *self.spent.entry(queue).or_default() += cost(&attempt.case.spec) * factor;
         let job = attempt.case.job(attempt.seed);
         self.running.push(attempt);
         Some(job)
@@ -378,9 +479,14 @@ impl Source for Search<'_> {
         }
         let (run, judged) = (ran.record, ran.judged.and_then(Result::ok));
         let results = judged.as_ref().map(|judged| &judged.results);
-        let faults = judged
-            .as_ref()
-            .map_or(&[][..], |judged| &judged.plan.faults);
+        let faults = &match &judged {
+            Some(judged) => judged.plan.faults.clone(),
+            None => attempt
+                .case
+                .spec
+                .outline(run.seed)
+                .map_or(Vec::new(), |it| it.faults),
+        };
         if !attempt.is_repeat
             && self.of.campaign.combinations[attempt.at].strategy != Strategy::Control
         {
@@ -394,9 +500,15 @@ impl Source for Search<'_> {
         {
             self.separate(attempt.at, &rounds, results);
         }
+        if let Some(draft) = attempt.draft.as_ref().filter(|_| run.is_finding()) {
+            self.contrast(attempt.at, draft, &run);
+        }
         let campaign = &mut *self.of.campaign;
+        self.pruning
+            .iter_mut()
+            .for_each(|it| it.after(&run, campaign));
         (self.of.watch)(campaign, &run)?;
-        if self.of.until_fails && !campaign.findings.0.is_empty() {
+        if self.of.until_fails && campaign.findings.has_promised() {
             return Ok(ControlFlow::Break(()));
         }
         self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
@@ -428,7 +540,7 @@ impl Source for Search<'_> {
 
     /// Assumes that the next run takes as long as the longest that passed.
     fn deadline(&self) -> Deadline {
-        let shrinks = self.of.shrinks && !self.of.campaign.findings.0.is_empty();
+        let shrinks = self.of.shrinks && self.of.campaign.findings.has_promised();
         let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
         let passed = self
             .of

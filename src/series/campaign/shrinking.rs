@@ -74,7 +74,7 @@ impl Shrinker<'_> {
 fn unshrunk(campaign: &Campaign) -> Vec<String> {
     let findings = campaign.findings.distinct();
     let mut best = Vec::from_iter(findings.into_iter().map(|it| &it.runs[0]));
-    best.retain(|run| run.is_main && run.calls > 0);
+    best.retain(|run| run.is_promised && run.is_main && run.calls > 0);
     best.sort_by_key(|run| run.calls);
     let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
     dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());

@@ -1,5 +1,6 @@
 //! What the runs of a campaign can vary, and how a choice becomes a [`RunSpec`].
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use faultbench_workloads::{Pace, Paces};
@@ -7,19 +8,20 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::matrix::{Cell, OptionValue, own_faults};
+use super::classes::Classes;
+use super::matrix::{Cell, OptionValue, can_check, own_faults};
 use super::{Combination, Matrix, Strategy};
-use crate::faults::FAMILIES;
 use crate::faults::choice::choice_named;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
+use crate::faults::{FAMILIES, LOSE_DISK, REPLACE};
 use crate::plan::TIME_MS_MAX;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::gate::file::Case;
 use crate::series::spec::{Concurrency, RunSpec, Schedule};
-use crate::targets::description::{Choices, ClientKind, Description};
+use crate::targets::description::{Choices, ClientKind, Description, Survives};
 use crate::text::names::same;
 use crate::topology::node::NodeId;
 
@@ -44,6 +46,7 @@ pub struct Space {
     pub target: Description,
     /// Has the options that may vary, and the workloads that can run.
     pub matrix: Matrix,
+    pub classes: Classes,
     /// The options of every run. They override a strategy's choices.
     pub given: RunSpec,
     /// The fault families that cannot be injected here.
@@ -88,10 +91,12 @@ pub fn weight(rate_per_s: u32) -> f64 {
 }
 
 impl Space {
-    pub fn new(target: Description, given: RunSpec) -> Space {
-        let fixed = Vec::from_iter(given.options.keys().map(String::as_str));
+    /// `more` is what the user promises beyond the target file.
+    pub fn new(target: Description, given: RunSpec, more: &Survives) -> Space {
+        let matrix = Matrix::of(&target, &given.options);
         Space {
-            matrix: Matrix::of(&target, &fixed),
+            classes: Classes::of(&target, &matrix, more),
+            matrix,
             target,
             given,
             excluded: Vec::new(),
@@ -104,6 +109,7 @@ impl Space {
         self.given.time_limit.map_or(wanted_ms, given_ms)
     }
 
+    /// Whether a fault can be injected, and the makers have no caveat about it.
     pub fn allows(&self, family: &str) -> bool {
         let mut caveats = self.target.caveat.iter().flat_map(|caveat| &caveat.faults);
         !self.excluded.contains(&family) && caveats.all(|it| it != family)
@@ -117,11 +123,35 @@ impl Space {
         Places::Named(if is_taken { node.to_string() } else { name })
     }
 
-    /// The data-losing faults that the target promises to survive, if they can be injected.
-    pub fn survived(&self) -> Vec<Request> {
-        let mut all = self.target.survived().unwrap_or_default();
-        all.retain(|request| self.allows(request.family()));
-        all
+    /// The promised faults that give a node an empty disk.
+    pub fn disk_losses(&self) -> Vec<Request> {
+        let is_loss = |it: &&Request| it.is_of(&REPLACE) || it.is_of(&LOSE_DISK);
+        let promised = self
+            .classes
+            .iter()
+            .filter(|it| it.is_promised && it.setting.is_none());
+        let kinds = promised
+            .flat_map(|it| &it.kinds)
+            .filter(|it| it.is_possible);
+        kinds
+            .map(|it| &it.request)
+            .filter(is_loss)
+            .cloned()
+            .collect()
+    }
+
+    /// The consistency models that these options promise in place of the target's own.
+    pub fn weaker_models(&self, workload: &str, options: &BTreeMap<String, String>) -> Vec<String> {
+        let all = self.given.options.iter().chain(options);
+        let mut promised = all.filter_map(|(name, value)| {
+            let option = self.target.options.get(name)?;
+            option
+                .promises
+                .get(value)
+                .filter(|_| option.affects(workload))
+        });
+        let models = promised.next().filter(|models| can_check(workload, models));
+        models.cloned().unwrap_or_default()
     }
 
     /// The maintenance for a workload.
@@ -233,7 +263,7 @@ impl Space {
     }
 
     /// What every strategy chooses. The schedule is made to fit the user's time limit.
-    fn chosen(
+    pub(super) fn chosen(
         &self,
         workload: &str,
         settings: &[OptionValue],
@@ -241,9 +271,11 @@ impl Space {
         length_ms: u64,
     ) -> RunSpec {
         let schedule = schedule.squeezed(length_ms, self.length_ms(length_ms));
+        let options = self.matrix.with(workload, settings);
         RunSpec {
             workload: Some(workload.to_owned()),
-            options: self.matrix.with(workload, settings),
+            consistency: self.weaker_models(workload, &options),
+            options,
             schedule: (!schedule.entries.is_empty()).then_some(Schedule::Entries(schedule)),
             time_limit: Some(Duration::from_millis(length_ms)),
             ..RunSpec::default()
@@ -276,7 +308,7 @@ impl Space {
             .ok()
             .filter(|_| !is_custom);
         let rate = built_in.map_or(SINGLE_RATE_PER_S, |it| it.rate_per_s());
-        let chosen = RunSpec {
+        let mut chosen = RunSpec {
             rate: Some(rate.min(SINGLE_RATE_PER_S)),
             ..self.chosen(
                 cell.workload,
@@ -286,7 +318,12 @@ impl Space {
             )
         };
         let setting = cell.setting.as_ref().map(OptionValue::to_string);
-        let label = setting.as_deref().unwrap_or("defaults");
+        let mut label = setting.clone().unwrap_or("defaults".to_owned());
+        if cell.strategy == Strategy::Control {
+            chosen.consistency.clear();
+        } else if cell.setting.is_some() && !chosen.consistency.is_empty() {
+            label += &format!(" as {}", chosen.consistency.join(" and "));
+        }
         let name = format!("{label}, {}, {}", cell.workload, cell.fault.name);
         let seeds = if cell.strategy == Strategy::Control { &seeds[..1] } else { seeds };
         Combination {
@@ -296,6 +333,8 @@ impl Space {
             fault: cell.fault.name.clone(),
             during: None,
             case: Case::new(name, self.given.clone().over(chosen), seeds),
+            is_promised: true,
+            classes: BTreeSet::new(),
             runs: Vec::new(),
         }
     }
@@ -339,6 +378,8 @@ impl Space {
             fault,
             during: draft.during.clone(),
             case: Case::new(name, self.given.clone().over(chosen), &[seed]),
+            is_promised: true,
+            classes: BTreeSet::new(),
             runs: Vec::new(),
         }
     }
@@ -347,11 +388,17 @@ impl Space {
 #[cfg(test)]
 impl Space {
     pub fn of_built_in(name: &str) -> Space {
-        let given = RunSpec {
-            target: Some(name.to_owned()),
-            ..RunSpec::default()
-        };
-        Space::new(given.description().unwrap(), given)
+        Space::of_options(&["--target", name], &[])
+    }
+
+    pub fn of_options(options: &[&str], survives: &[&str]) -> Space {
+        let given = RunSpec::parse(options).unwrap();
+        let target = given.description().unwrap();
+        let words = Vec::from_iter(survives.iter().map(ToString::to_string));
+        let more = target.promises_in(&words).unwrap();
+        let mut space = Space::new(target, given, &more);
+        space.find_obstacles();
+        space
     }
 }
 

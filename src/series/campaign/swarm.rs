@@ -1,7 +1,10 @@
-//! Draws runs that differ in everything at once: size, load, workload, settings, maintenance, and
-//! a few kinds of fault that follow and overlap each other.
+//! Draws runs that differ in everything at once: size, load, workload, settings, maintenance, and a
+//! sequence of faults. `episodes` chooses the faults, `states` finds the steps between them, and
+//! `schedule` gives them times.
 
+mod episodes;
 mod schedule;
+mod states;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,64 +12,171 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
+use super::classes::known::{self, Trace};
+use super::classes::{ClassId, NODES_WITH_COPIES};
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, Space};
-use super::{Campaign, Combination, Strategy};
-use crate::faults::FAMILIES;
+use super::{Campaign, Strategy};
+use crate::faults::KILL;
 use crate::faults::link::conditions::{Conditions, Delay, Distribution};
-use crate::plan::script::Script;
+use crate::faults::request::Request;
+use crate::plan::script::{Entry, Script};
 use crate::seed::Seed;
-use schedule::Schedule;
+use episodes::{Episodes, Stage};
+use schedule::{Episode, Schedule};
+use states::Situation;
 
-/// The kinds of run. Each reaches code that the others rarely do.
+/// What a run is mainly about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Shape {
-    /// Several faults, in sequence and overlapping.
-    Mix,
-    /// A second fault hits the nodes that have just taken over from one that is away.
-    Failover,
+enum Focus {
     /// As many calls as the store can take, without faults.
-    Rush,
+    Load,
     /// Frequent maintenance, without faults.
-    Upkeep,
-    /// One node misses so many updates that it may need a copy of the data.
-    Lag,
+    Maintenance,
+    /// Faults in one situation, or in any.
+    Faults(Option<Situation>),
 }
 
-/// Each shape with its weight, and the workloads that it suits best.
-const SHAPES: [(Shape, u32, &[&str]); 5] = [
-    (Shape::Rush, 3, &["list-append"]),
-    (Shape::Mix, 3, &FIRST_WORKLOADS),
-    (Shape::Failover, 2, &["set", "register", "broadcast"]),
-    (Shape::Upkeep, 2, &["set", "watch"]),
-    (Shape::Lag, 2, &["queue", "watch"]),
+const FAR_BEHIND: Focus = Focus::Faults(Some(Situation::FarBehind));
+
+/// Each focus with its weight, and the workloads that see its bugs best.
+const FOCUSES: [(Focus, u32, &[&str]); 5] = [
+    (Focus::Load, 3, &["list-append"]),
+    (Focus::Faults(None), 3, &FIRST_WORKLOADS),
+    (
+        Focus::Faults(Some(Situation::Succeeding)),
+        2,
+        &["set", "register", "broadcast"],
+    ),
+    (Focus::Maintenance, 2, &["set", "watch"]),
+    (FAR_BEHIND, 2, &["queue", "watch"]),
 ];
 const SUITED_WEIGHT: u32 = 5;
 
-const RUSH_MS: u64 = 15_000;
-const UPKEEP_MS: u64 = 8_000;
+const LOAD_MS: u64 = 15_000;
+const MAINTENANCE_MS: u64 = 8_000;
+/// Another episode is added to a sequence that is shorter.
+const SEQUENCE_MS_MIN: u64 = 10_000;
+const EPISODES_MAX: usize = 200;
 
 #[derive(Default)]
 pub struct Swarm {
-    drawn: BTreeMap<(Shape, String), u32>,
+    drawn: BTreeMap<(Focus, String), u32>,
+    episodes: Episodes,
     /// The position that the next run will have among the campaign's combinations.
     next: usize,
     /// The kind of each run so far, by its position.
-    kinds: BTreeMap<usize, (Shape, String)>,
+    kinds: BTreeMap<usize, (Focus, String)>,
     /// See [`Swarm::prefer`].
-    preferred: BTreeMap<(Shape, String), f64>,
-    preferred_families: BTreeMap<&'static str, f64>,
+    preferred: BTreeMap<(Focus, String), f64>,
 }
 
-/// What earlier runs have ruled out.
+/// What earlier runs have shown.
 #[derive(Default)]
-pub struct Avoided<'a> {
-    pub settings: BTreeSet<&'a str>,
+pub struct Lessons {
+    /// The settings and the sizes to avoid.
+    pub settings: BTreeSet<String>,
     pub sizes: BTreeSet<usize>,
+    /// The share that each class deserves, by its id.
+    pub appeal: Vec<f64>,
+    pub broken: Vec<ClassId>,
+}
+
+impl Lessons {
+    fn sizes(&self, space: &Space) -> Vec<usize> {
+        let mut sizes = space.sizes();
+        sizes.retain(|size| !self.sizes.contains(size));
+        sizes
+    }
+
+    fn stage<'a>(&'a self, space: &'a Space, nodes: usize) -> Stage<'a> {
+        Stage {
+            space,
+            topology: space.target.topology(nodes),
+            appeal: &self.appeal,
+            broken: &self.broken,
+        }
+    }
+
+    fn allows(&self, setting: &OptionValue) -> bool {
+        !self.settings.contains(&setting.to_string())
+    }
+}
+
+fn draft(workload: &str, nodes: usize, load: Load, settings: Vec<OptionValue>) -> Draft {
+    Draft {
+        strategy: Strategy::Swarm,
+        settings,
+        workload: workload.to_owned(),
+        nodes,
+        load,
+        network: None,
+        schedule: Script::default(),
+        fault: String::new(),
+        during: None,
+        length_ms: 0,
+        is_exclusive: false,
+    }
+}
+
+fn finish(mut draft: Draft, schedule: Schedule<'_>, space: &Space, seed: u64) -> Draft {
+    draft.length_ms = space.length_ms(schedule.at_ms);
+    draft.schedule = schedule.finish(draft.length_ms, seed);
+    named(draft)
+}
+
+fn named(mut draft: Draft) -> Draft {
+    let families = draft.schedule.entries.iter().map(|it| it.request.family());
+    let families = Vec::from_iter(BTreeSet::from_iter(families));
+    draft.fault = if families.is_empty() { "no fault".to_owned() } else { families.join("+") };
+    draft
+}
+
+/// The run that is most likely to show whether the store survives a class of faults.
+pub fn first_case(space: &Space, lessons: &Lessons, class: ClassId, seed: u64) -> Option<Draft> {
+    let rng = &mut Seed(seed).stream("campaign", 0);
+    let mut sizes = lessons.sizes(space).into_iter();
+    let (nodes, episode) =
+        sizes.find_map(|it| Some((it, lessons.stage(space, it).first_case(class, rng)?)))?;
+    let workload = space.matrix.workloads.first()?;
+    let mut settings = space.full_stress(workload);
+    settings.retain(|it| lessons.allows(it));
+    settings.extend(space.classes[class].setting.clone());
+    let mut schedule = Schedule::new(space, nodes, rng);
+    schedule.add(&episode);
+    Some(finish(
+        draft(workload, nodes, Load::Usual, settings),
+        schedule,
+        space,
+        seed,
+    ))
+}
+
+/// The same run without a class that leaves traces. A kill takes the place of a fault that includes
+/// one. `None` if nothing but a kill would remain.
+pub fn without(space: &Space, draft: &Draft, id: ClassId) -> Option<Draft> {
+    let class = Some(&space.classes[id]).filter(|it| it.nature.trace != Trace::Nothing)?;
+    let is_its = |it: &Entry| {
+        class
+            .kinds
+            .iter()
+            .any(|kind| kind.request.covers(&it.request))
+    };
+    let mut milder = draft.clone();
+    milder.is_exclusive = false;
+    milder
+        .schedule
+        .entries
+        .retain(|it| class.nature.is_instant || !is_its(it));
+    for entry in milder.schedule.entries.iter_mut().filter(|it| is_its(it)) {
+        let places = entry.request.places()?.clone();
+        entry.request = Request::of(&KILL).on(places);
+    }
+    (milder.schedule.entries.len() > 1).then(|| named(milder))
 }
 
 impl Swarm {
-    /// Makes the next draw favor the kinds of run, and of fault, that reached rare assertions.
+    /// Makes the next draw favor the kinds of run that reached rare assertions.
     pub fn prefer(&mut self, campaign: &Campaign) {
         self.next = campaign.combinations.len();
         for kind in self.drawn.keys() {
@@ -74,64 +184,101 @@ impl Swarm {
             let preference = campaign.assertions.preference(is_of_kind);
             self.preferred.insert(kind.clone(), preference);
         }
-        for family in FAMILIES.iter().map(|family| family.name) {
-            let has_it =
-                |it: &Combination| it.strategy != Strategy::CrashPoints && it.has_family(family);
-            let preference = campaign.preference(has_it);
-            self.preferred_families.insert(family, preference);
-        }
     }
 
     /// `seed` is that of the run.
-    pub fn draw(&mut self, space: &Space, avoided: &Avoided<'_>, seed: u64) -> Option<Draft> {
+    pub fn draw(&mut self, space: &Space, lessons: &Lessons, seed: u64) -> Option<Draft> {
         let rng = &mut Seed(seed).stream("campaign", 0);
-        let mut sizes = space.sizes();
-        sizes.retain(|size| !avoided.sizes.contains(size));
-        let (shape, workload) = self.least_tried(space, &sizes)?;
-        self.kinds.insert(self.next, (shape, workload.clone()));
-        let is_first = self.drawn[&(shape, workload.clone())] == 1;
-        sizes.retain(|size| !matches!(shape, Shape::Lag | Shape::Failover) || *size >= 3);
-        let is_usual = shape != Shape::Mix || rng.random_bool(0.4);
-        let mut draft = Draft {
-            strategy: Strategy::Swarm,
-            settings: settings(space, &workload, (shape, is_first), avoided, rng),
-            workload,
-            nodes: *if is_usual { sizes.first() } else { sizes.choose(rng) }?,
-            load: match shape {
-                Shape::Mix => *[Load::Light, Load::Usual, Load::Usual, Load::Heavy].choose(rng)?,
-                Shape::Failover => Load::Usual,
-                Shape::Upkeep => *[Load::Light, Load::Usual, Load::Heavy].choose(rng)?,
-                Shape::Rush | Shape::Lag => Load::Saturating,
-            },
-            network: None,
-            schedule: Script::default(),
-            fault: String::new(),
-            during: None,
-            length_ms: space.length_ms(if shape == Shape::Rush { RUSH_MS } else { UPKEEP_MS }),
-            // Some races need calls that really run at the same time. One such run is affordable.
-            is_exclusive: shape == Shape::Rush && self.drawn.len() == 1 && is_first,
+        let mut sizes = lessons.sizes(space);
+        let (focus, workload) = self.least_tried(space, &sizes)?;
+        self.kinds.insert(self.next, (focus, workload.clone()));
+        let is_first = self.drawn[&(focus, workload.clone())] == 1;
+        sizes.retain(|size| !focus.needs_peers() || *size >= NODES_WITH_COPIES);
+        let is_usual = focus != Focus::Faults(None) || rng.random_bool(0.4);
+        let nodes = *if is_usual { sizes.first() } else { sizes.choose(rng) }?;
+        let load = match focus {
+            Focus::Load | FAR_BEHIND => Load::Saturating,
+            Focus::Faults(Some(_)) => Load::Usual,
+            _ => *[Load::Light, Load::Usual, Load::Usual, Load::Heavy].choose(rng)?,
         };
-        let mut schedule = Schedule {
-            space,
-            draft: &mut draft,
-            seed,
-            preferred: &self.preferred_families,
-        };
-        match shape {
-            Shape::Mix => schedule.mix(rng),
-            Shape::Failover => schedule.failover(rng),
-            Shape::Lag => schedule.lag(is_first, rng),
-            Shape::Rush | Shape::Upkeep => {}
-        }
-        if shape != Shape::Lag && !(shape == Shape::Rush && is_first) {
-            schedule.maintain(if shape == Shape::Upkeep { 1.0 } else { 0.4 }, rng);
-        }
-        let families = draft.schedule.entries.iter().map(|it| it.request.family());
-        let families = Vec::from_iter(BTreeSet::from_iter(families));
-        draft.fault = if families.is_empty() { "no fault".to_owned() } else { families.join("+") };
-        let is_slowed = shape == Shape::Mix && draft.nodes > 1 && rng.random_bool(0.2);
+        let mut settings = settings(space, &workload, focus, is_first, rng);
+        settings.retain(|it| lessons.allows(it));
+        let mut draft = draft(&workload, nodes, load, settings);
+        // Some races need calls that really run at the same time. One such run is affordable.
+        draft.is_exclusive = focus == Focus::Load && self.drawn.len() == 1 && is_first;
+        let is_slowed = focus == Focus::Faults(None) && nodes > 1 && rng.random_bool(0.2);
         draft.network = (is_slowed && space.allows("delay")).then(slow_network);
-        Some(draft)
+        let times = &mut Seed(seed).stream("campaign", 1);
+        let mut schedule = Schedule::new(space, nodes, times);
+        let stage = lessons.stage(space, nodes);
+        match focus {
+            Focus::Load => schedule.at_ms = LOAD_MS,
+            Focus::Maintenance => schedule.at_ms = MAINTENANCE_MS,
+            FAR_BEHIND if is_first => schedule.add(&long_absence(&stage, rng)?),
+            Focus::Faults(situation) => {
+                let situations = situation.map_or_else(usual_situations, |it| vec![it]);
+                self.sequence(&stage, &situations, &mut draft, &mut schedule, rng);
+            }
+        }
+        if !is_first || ![Focus::Load, FAR_BEHIND].contains(&focus) {
+            schedule.maintain(
+                &workload,
+                if focus == Focus::Maintenance { 1.0 } else { 0.4 },
+            );
+        }
+        Some(finish(draft, schedule, space, seed))
+    }
+
+    /// Adds episodes until the run is long enough, or a node may be gone for good.
+    fn sequence(
+        &mut self,
+        stage: &Stage<'_>,
+        situations: &[Situation],
+        draft: &mut Draft,
+        schedule: &mut Schedule<'_>,
+        rng: &mut ChaCha8Rng,
+    ) {
+        let classes = &stage.space.classes;
+        let is_open = |id: &ClassId| classes[*id].is_drawn() && !stage.kinds(*id).is_empty();
+        let mut open = Vec::from_iter(classes.ids().filter(is_open));
+        let Ok(&first) = open.choose_weighted(rng, |it| stage.appeal[it.0]) else {
+            return schedule.at_ms = LOAD_MS;
+        };
+        if let Some(setting) = &classes[first].setting {
+            draft.settings.retain(|it| it.name != setting.name);
+            draft.settings.push(setting.clone());
+        }
+        // A fault that is not promised would make the run count for nothing.
+        open.retain(|id| {
+            let class = &classes[*id];
+            let mut twins = classes.iter().filter(|it| it.name == class.name);
+            let chosen = twins.find(|it| {
+                it.setting
+                    .as_ref()
+                    .is_some_and(|it| draft.settings.contains(it))
+            });
+            class.setting == chosen.and_then(|it| it.setting.clone())
+                && (class.is_promised || !classes[first].is_promised && !stage.broken.contains(id))
+        });
+        let mut next = Some(first);
+        for _ in 0..EPISODES_MAX {
+            let episode =
+                next.and_then(|id| self.episodes.episode(stage, id, situations, &open, rng));
+            let Some(episode) = episode else {
+                return;
+            };
+            schedule.add(&episode);
+            let mut strikes = episode.strike.iter().chain(&episode.overlapping);
+            if strikes.any(|it| it.nature.trace == Trace::Wound)
+                || schedule.at_ms >= stage.space.length_ms(SEQUENCE_MS_MIN)
+            {
+                return;
+            }
+            next = open
+                .choose_weighted(rng, |it| stage.appeal[it.0])
+                .ok()
+                .copied();
+        }
     }
 
     /// Continues after this many runs of an earlier campaign.
@@ -141,17 +288,16 @@ impl Swarm {
         }
     }
 
-    fn least_tried(&mut self, space: &Space, sizes: &[usize]) -> Option<(Shape, String)> {
+    fn least_tried(&mut self, space: &Space, sizes: &[usize]) -> Option<(Focus, String)> {
         let mut all = Vec::new();
-        for (shape, weight, suited) in SHAPES {
+        for (focus, weight, suited) in FOCUSES {
             for workload in &space.matrix.workloads {
-                let is_possible = match shape {
-                    Shape::Upkeep => !space.maintenance(workload).is_empty(),
-                    Shape::Lag | Shape::Failover => sizes.iter().any(|size| *size >= 3),
-                    Shape::Mix | Shape::Rush => true,
+                let is_possible = match focus {
+                    Focus::Maintenance => !space.maintenance(workload).is_empty(),
+                    _ => !focus.needs_peers() || sizes.iter().any(|it| *it >= NODES_WITH_COPIES),
                 };
                 let weight = weight * if suited.contains(&&**workload) { SUITED_WEIGHT } else { 1 };
-                let key = (shape, workload.clone());
+                let key = (focus, workload.clone());
                 let tries = self.drawn.get(&key).copied().unwrap_or_default();
                 let weight = f64::from(weight) * self.preferred.get(&key).unwrap_or(&1.0);
                 all.extend(is_possible.then_some(((0.5 + f64::from(tries)) / weight, key)));
@@ -161,6 +307,29 @@ impl Swarm {
         *self.drawn.entry(key.clone()).or_default() += 1;
         Some(key)
     }
+}
+
+impl Focus {
+    fn needs_peers(self) -> bool {
+        matches!(self, Focus::Faults(Some(_)))
+    }
+}
+
+/// A node falls far behind only under a load that is too costly for every run.
+fn usual_situations() -> Vec<Situation> {
+    let all = Situation::ALL.into_iter();
+    all.filter(|it| *it != Situation::FarBehind).collect()
+}
+
+/// Behind a partition, the node keeps its clients and its memory.
+fn long_absence(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Option<Episode> {
+    let mut classes = [known::PARTITION, known::KILL].into_iter();
+    let first = classes.find_map(|it| stage.first_case(stage.space.classes.named(it), rng))?;
+    Some(Episode {
+        situation: Situation::FarBehind,
+        strike: None,
+        ..first
+    })
 }
 
 /// The only network conditions that a campaign chooses.
@@ -176,168 +345,36 @@ pub fn slow_network() -> Conditions {
     }
 }
 
-/// The first run of a shape with a workload has the settings that suit it best.
+/// The first run of a focus with a workload has the settings that suit it best.
 fn settings(
     space: &Space,
     workload: &str,
-    (shape, is_first): (Shape, bool),
-    avoided: &Avoided<'_>,
+    focus: Focus,
+    is_first: bool,
     rng: &mut ChaCha8Rng,
 ) -> Vec<OptionValue> {
     // Stress slows a store down, and a node needs a copy only after a snapshot.
-    let probability = match shape {
-        Shape::Rush if is_first => 0.0,
-        Shape::Lag if is_first => 1.0,
-        Shape::Rush => 0.3,
-        Shape::Mix | Shape::Failover | Shape::Upkeep => 0.6,
-        Shape::Lag => 0.8,
+    let probability = match focus {
+        Focus::Load if is_first => 0.0,
+        FAR_BEHIND if is_first => 1.0,
+        Focus::Load => 0.3,
+        FAR_BEHIND => 0.8,
+        Focus::Faults(_) | Focus::Maintenance => 0.6,
     };
     let mut settings = space.stress(workload, probability, rng);
     for (name, option) in &space.matrix.options {
-        if let Some(value) = option.safe().get(1..).and_then(|others| others.choose(rng))
+        // What a value adds to `survives` is tested by its classes.
+        let is_free = option.stress.is_empty() && option.survives.is_empty();
+        if let Some(value) = space.matrix.others(name, workload).choose(rng)
             && !is_first
-            && option.stress.is_empty()
-            && option.affects(workload)
-            && rng.random_bool(0.25)
+            && is_free
+            && rng.random_bool(0.3)
         {
             settings.push(OptionValue::new(name, value));
         }
     }
-    settings.retain(|setting| !avoided.settings.contains(&*setting.to_string()));
     settings
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_draft_is_a_plan_and_together_they_vary() {
-        for target in ["etcd", "raft"] {
-            let (space, mut swarm) = (Space::of_built_in(target), Swarm::default());
-            let (mut seen, mut overlapping) = (BTreeSet::new(), 0);
-            for seed in 0..80 {
-                let draft = swarm.draw(&space, &Avoided::default(), seed).unwrap();
-                let faults = draft.outline(&space, seed).faults;
-                overlapping +=
-                    usize::from(faults.windows(2).any(|it| it[1].start_ms < it[0].end_ms));
-                seen.extend(faults.iter().map(|it| it.fault.family().to_owned()));
-                seen.extend([
-                    draft.nodes.to_string(),
-                    format!("{:?}", draft.load),
-                    draft.fault,
-                ]);
-                seen.extend(draft.settings.iter().map(OptionValue::to_string));
-            }
-            for expected in [
-                "1",
-                "3",
-                "5",
-                "Light",
-                "Saturating",
-                "no fault",
-                "kill",
-                "power",
-            ] {
-                assert!(
-                    seen.contains(expected),
-                    "{target} lacks {expected}: {seen:?}"
-                );
-            }
-            assert!(!seen.contains("lose-disk") && !seen.contains("reads=serializable"));
-            assert!(overlapping > 20, "{target}: {overlapping}");
-        }
-    }
-
-    #[test]
-    fn the_kind_of_run_that_reached_a_rare_assertion_is_preferred() {
-        let mixes = |is_rewarded: bool| {
-            let (mut space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
-            space.matrix.workloads = vec!["bank".to_owned()];
-            let mut campaign = Campaign::default();
-            for at in 0..30 {
-                swarm.prefer(&campaign);
-                let draft = swarm.draw(&space, &Avoided::default(), at as u64).unwrap();
-                campaign.combinations.push(space.combination(&draft, at, 1));
-                // The first run is a mix.
-                let rare = super::super::assertions::tests::sometimes("m", is_rewarded && at == 0);
-                campaign.assertions.add(at, vec![rare]);
-            }
-            swarm.drawn[&(Shape::Mix, "bank".to_owned())]
-        };
-        assert!(mixes(true) > mixes(false));
-    }
-
-    #[test]
-    fn faults_are_drawn_within_the_users_time_limit() {
-        let mut space = Space::of_built_in("etcd");
-        space.given.time_limit = Some(std::time::Duration::from_secs(5));
-        let mut swarm = Swarm::default();
-        for seed in 0..40 {
-            let plan = swarm
-                .draw(&space, &Avoided::default(), seed)
-                .unwrap()
-                .outline(&space, seed);
-            assert_eq!(plan.setting.time_limit_ms, 5_000);
-            assert!(
-                !plan.faults.is_empty() || swarm.kinds[&0].0 == Shape::Rush,
-                "{seed}"
-            );
-        }
-    }
-
-    #[test]
-    fn mixes_reach_every_role() {
-        let (space, mut swarm) = (Space::of_built_in("seaweedfs"), Swarm::default());
-        let topology = space.target.topology(0);
-        let mut hit = BTreeSet::new();
-        for seed in 0..40 {
-            let draft = swarm.draw(&space, &Avoided::default(), seed).unwrap();
-            let faults = draft.outline(&space, seed).faults;
-            let kills = faults.iter().filter(|it| it.fault.family() == "kill");
-            hit.extend(kills.flat_map(|it| it.nodes()).map(|it| topology.name(it)));
-        }
-        assert_eq!(hit.len(), topology.size(), "{hit:?}");
-    }
-
-    #[test]
-    fn the_nodes_that_take_over_are_hit_while_the_old_leader_is_away() {
-        let (space, mut swarm) = (Space::of_built_in("raft"), Swarm::default());
-        let drafts = (0..40).map(|seed| swarm.draw(&space, &Avoided::default(), seed).unwrap());
-        let drafts = Vec::from_iter(drafts);
-        let is_failover = |pair: &[crate::plan::script::Entry]| {
-            pair[0].request.to_string() == "partition:leader" && pair[1].request.needs_partition()
-        };
-        let failovers = drafts
-            .iter()
-            .filter(|it| it.schedule.entries.windows(2).any(is_failover));
-        assert!(failovers.count() >= 3);
-        // Only the first run can have the machine to itself without waiting for others.
-        assert!(drafts[0].is_exclusive && drafts[1..].iter().all(|it| !it.is_exclusive));
-    }
-
-    #[test]
-    fn excluded_faults_and_sizes_are_never_drawn() {
-        let mut space = Space::of_built_in("etcd");
-        space.excluded = vec!["power", "partition"];
-        let avoided = Avoided {
-            sizes: [1].into(),
-            ..Avoided::default()
-        };
-        let mut swarm = Swarm::default();
-        for seed in 0..40 {
-            let draft = swarm.draw(&space, &avoided, seed).unwrap();
-            let has = |family: &&str| {
-                draft
-                    .schedule
-                    .requests()
-                    .iter()
-                    .any(|it| it.family() == *family)
-            };
-            assert!(
-                draft.nodes > 1 && !space.excluded.iter().any(has),
-                "{draft:?}"
-            );
-        }
-    }
-}
+pub mod tests;

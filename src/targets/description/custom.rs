@@ -197,12 +197,9 @@ impl Description {
         faults.chain(self.maintenance.iter().map(work)).collect()
     }
 
-    /// The parsed form of the `survives` field.
+    /// The faults in the `survives` field.
     pub fn survived(&self) -> Result<Vec<Request>, String> {
-        let requests = self.survives.iter();
-        let requests = requests.map(|text| Request::parse_in(text, &[], &self.topology(0)));
-        let requests: Result<_, String> = requests.collect();
-        requests.map_err(|problem| format!("`survives`: {problem}"))
+        Ok(self.promises_in(&self.survives)?.faults)
     }
 
     /// Fails if maintenance has no command and is not among the names that the client offers.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use faultbench_checkers::consistency::Model;
 use serde::Deserialize;
 
 use super::Description;
@@ -27,6 +28,12 @@ pub struct Choices {
     /// Values that give up the promise. A campaign runs each of them once, as a control.
     #[serde(default)]
     pub weak: Vec<String>,
+    /// For a value, what the store survives with it, beyond the target's own `survives`.
+    #[serde(default)]
+    pub survives: BTreeMap<String, Vec<String>>,
+    /// For a weak value, the consistency models that it does promise. Campaigns hold it to them.
+    #[serde(default)]
+    pub promises: BTreeMap<String, Vec<String>>,
     /// The workloads that the option affects. An empty list means all workloads.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
@@ -37,7 +44,9 @@ impl Choices {
     /// The values that are claimed to keep the promise, without the stress values. The default
     /// comes first if it is one of them.
     pub fn safe(&self) -> Vec<&String> {
-        let others = self.choices.iter().filter(|it| **it != self.default);
+        let unlisted = self.survives.keys().filter(|it| !self.choices.contains(it));
+        let others = self.choices.iter().chain(unlisted);
+        let others = others.filter(|it| **it != self.default);
         let all = [&self.default].into_iter().chain(others);
         let is_stress = |value: &String| self.stress.contains(value) && *value != self.default;
         all.filter(|it| !self.weak.contains(it) && !is_stress(it))
@@ -50,6 +59,25 @@ impl Choices {
 }
 
 impl Description {
+    fn check_promises_of(&self, option: &Choices) -> Result<(), String> {
+        for survives in option.survives.values() {
+            self.promises_in(survives)?;
+        }
+        for (value, models) in &option.promises {
+            if !option.weak.contains(value) || models.is_empty() {
+                return Err(format!(
+                    "`promises` is for values in `weak`, and needs a model for each; see {value:?}"
+                ));
+            }
+            if let Some(unknown) = models.iter().find(|it| Model::from_name(it).is_none()) {
+                return Err(format!(
+                    "{unknown:?} is not a consistency model; `faultbench list consistency` shows them"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn check_options(&self) -> Result<(), String> {
         for (name, option) in &self.options {
             let is_choice = |choice: &String| option.choices.contains(choice);
@@ -59,7 +87,8 @@ impl Description {
                     "option {name}: the default {default:?} is not in `choices`"
                 ));
             }
-            let mut marked = option.stress.iter().chain(&option.weak);
+            let marked = option.stress.iter().chain(&option.weak);
+            let mut marked = marked.chain(option.survives.keys());
             if let Some(value) = marked.find(|it| !option.choices.is_empty() && !is_choice(it)) {
                 return Err(format!("option {name}: {value:?} is not in `choices`"));
             }
@@ -69,6 +98,7 @@ impl Description {
                 ));
             }
             let named = self.check_workloads_named(&option.workloads);
+            let named = named.and_then(|()| self.check_promises_of(option));
             named.map_err(|problem| format!("option {name}: {problem}"))?;
             for (choice, meaning) in &option.means {
                 if !is_choice(choice) {

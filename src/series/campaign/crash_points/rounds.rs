@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::faults::choice::SAME;
+use super::CrashPoint;
+use crate::faults::choice::{FIRST_FOLLOWERS, FIRST_LEADER, SAME};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, FileEvent, LOAD, Operation, START_UP, Side, Trigger};
-use crate::faults::{KILL, PAUSE};
+use crate::faults::{DISK, KILL, PAUSE, POWER, POWER_CLEAN};
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
+use crate::series::campaign::classes::NODES_WITH_COPIES;
+use crate::series::campaign::classes::known::Sequel;
 use crate::series::campaign::matrix::OptionValue;
 use crate::series::campaign::space::{Draft, Load, Space};
 use crate::text::names::Name;
@@ -27,8 +30,13 @@ const DOWN_MS: u64 = 100;
 const STOPPING_MS: u64 = 200;
 const RECOVERY_MS_MIN: u64 = 1_000;
 /// A run is at least this long, and longer if the store recovers slowly.
-const RUN_MS: u64 = 16_000;
+pub const RUN_MS: u64 = 16_000;
 const ROUNDS_MAX: usize = 10;
+/// A damaged node may refuse to run, which wastes the later rounds.
+const DAMAGES_MAX: usize = 3;
+/// How long writes go on between an error and the restart.
+const MORE_WRITES_MS: u64 = 800;
+const MAINTENANCE_GAP_MS: u64 = 400;
 
 /// How long things have taken in earlier runs.
 #[derive(Default)]
@@ -78,8 +86,10 @@ pub struct Rounds {
     pub draft: Draft,
     pub crashes: Vec<Crash>,
     /// The nodes that take turns to crash.
-    pub victims: Vec<Places>,
+    victims: Vec<Places>,
     cause: Cause,
+    /// The fault that ends each round, if the crash itself does not restart the node.
+    restart: Option<Request>,
     /// How long a trigger is armed.
     window_ms: u64,
     recovery_ms: u64,
@@ -97,6 +107,36 @@ enum Cause {
     Loss(Request),
     /// It is asked to. If the target file chooses the node, any node may crash.
     Maintenance(Request),
+    /// It has done all maintenance, so that it has all its files.
+    Rest(Rest),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Rest {
+    maintenance: Vec<Request>,
+    /// The fault after the last round, which makes the cluster need the victim.
+    duty: Option<Entry>,
+    rounds_max: usize,
+}
+
+impl Rest {
+    fn new(space: &Space, point: &CrashPoint, workload: &str, has_peers: bool) -> (Rest, Places) {
+        let [leader, followers] = [&FIRST_LEADER, &FIRST_FOLLOWERS];
+        let on_leader = point.on_leader == Some(true);
+        let [victim, other] = if on_leader { [leader, followers] } else { [followers, leader] };
+        let victim = Places::Choice(victim, point.role.clone());
+        let aimed = |it: Request| {
+            if it.is_open() && point.role.is_none() { it.on(victim.clone()) } else { it }
+        };
+        let duty = Request::of(&PAUSE).on(Places::Choice(other, point.role.clone()));
+        let rest = Rest {
+            maintenance: space.maintenance(workload).into_iter().map(aimed).collect(),
+            duty: has_peers.then(|| Entry::new(duty).for_ms(space.felt_ms())),
+            // After its restart, the leader is one no more.
+            rounds_max: if on_leader && has_peers { 1 } else { DAMAGES_MAX },
+        };
+        (rest, victim)
+    }
 }
 
 fn cause(space: &Space, during: &str) -> Option<Cause> {
@@ -108,15 +148,14 @@ fn cause(space: &Space, during: &str) -> Option<Cause> {
         "kill" => Cause::Outage(Request::of(&KILL)),
         "pause" => Cause::Outage(Request::of(&PAUSE)),
         "replace" | "lose-disk" => {
-            Cause::Loss(space.survived().into_iter().find(is_named)?.opened())
+            Cause::Loss(space.disk_losses().into_iter().find(is_named)?.opened())
         }
         _ => Cause::Maintenance(space.all_maintenance().find(is_named)?),
     })
 }
 
-/// Whether a crash in this activity can be a power cut; `None` if there can be no crash in it.
-pub fn may_cut_power(space: &Space, during: &str) -> Option<bool> {
-    cause(space, during).map(|cause| cause != Cause::StartUp)
+pub fn can_crash(space: &Space, during: &str) -> bool {
+    cause(space, during).is_some()
 }
 
 fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
@@ -169,7 +208,7 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Opti
         let kill = Entry::triggered(placed(Request::of(&KILL)), Trigger::new(write, AWAY_MS));
         let recovery_ms = space.felt_ms();
         add(kill.within_ms(AWAY_MS), AWAY_MS, recovery_ms);
-        for request in space.survived().iter().filter(|_| has_peers) {
+        for request in space.disk_losses().iter().filter(|_| has_peers) {
             let is_meant = request.may_hit(&group, last);
             if is_meant && let Some(Cause::Loss(loss)) = cause(space, request.family()) {
                 add(Entry::new(placed(loss)), recovery_ms, 500);
@@ -185,30 +224,54 @@ pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<Opti
 }
 
 impl Rounds {
-    /// A run without crashes. The activity must be one of a crash point.
+    /// A run without crashes, for points like this one.
     pub fn new(
         space: &Space,
         timing: &Timing,
-        during: &str,
+        point: &CrashPoint,
         workload: &str,
         nodes: usize,
     ) -> Rounds {
-        let cause = cause(space, during).unwrap_or(Cause::Load);
+        let during = &point.during;
+        let victims = space.target.nodes_of(point.role.as_deref(), nodes);
+        let mut victims = Vec::from_iter(victims.into_iter().map(|it| space.place(it)));
+        let mut cause = cause(space, during).unwrap_or(Cause::Load);
+        if point.on_leader.is_some() {
+            let has_peers = victims.len() >= NODES_WITH_COPIES;
+            let (rest, victim) = Rest::new(space, point, workload, has_peers);
+            cause = Cause::Rest(rest);
+            victims = vec![victim];
+        }
         let recovery_ms = timing.recovery_ms();
-        let took_ms = timing.faults_ms.get(during).copied().unwrap_or(recovery_ms);
+        let took_ms = timing
+            .faults_ms
+            .get(during.as_str())
+            .copied()
+            .unwrap_or(recovery_ms);
+        let what = match &point.fault {
+            fault if fault.is_of(&DISK) => "errors",
+            _ if point.power => "power cuts",
+            _ => "crashes",
+        };
         let name = match cause {
-            Cause::Outage(_) => format!("crashes after {during}"),
-            _ => format!("crashes during {during}"),
+            Cause::Rest(_) => "damaged files".to_owned(),
+            Cause::Outage(_) => format!("{what} after {during}"),
+            _ => format!("{what} during {during}"),
         };
         Rounds {
             draft: Draft {
                 during: Some(during.to_owned()),
                 ..draft(workload, nodes, name)
             },
+            restart: match space.classes[point.class].nature.sequel {
+                Sequel::Restart => Some(Request::of(&KILL)),
+                Sequel::PowerCut => Some(Request::of(&POWER).in_mode(&POWER_CLEAN)),
+                _ => None,
+            },
             crashes: Vec::new(),
-            victims: NodeId::all(nodes).map(|it| space.place(it)).collect(),
+            victims,
             window_ms: match cause {
-                Cause::StartUp | Cause::Load => RECOVERY_MS_MIN,
+                Cause::StartUp | Cause::Load | Cause::Rest(_) => RECOVERY_MS_MIN,
                 Cause::Outage(_) => AWAY_MS + recovery_ms,
                 Cause::Loss(_) => took_ms.min(4 * recovery_ms) + recovery_ms,
                 Cause::Maintenance(_) => took_ms.min(4 * recovery_ms),
@@ -229,14 +292,43 @@ impl Rounds {
 
     /// In a cluster, the next round hits another node while this one recovers.
     fn round_ms(&self) -> u64 {
-        self.window_ms + self.recovery_ms / if self.victims.len() == 1 { 1 } else { 2 }
+        let writes_ms = if self.restart.is_some() { MORE_WRITES_MS } else { 0 };
+        self.window_ms + writes_ms + self.recovery_ms / if self.victims.len() == 1 { 1 } else { 2 }
+    }
+
+    /// The start of a round.
+    fn start_ms(&self, round: usize) -> u64 {
+        let before_ms = match &self.cause {
+            Cause::Rest(rest) => {
+                FIRST_ROUND_MS + MAINTENANCE_GAP_MS * rest.maintenance.len() as u64
+            }
+            _ => 0,
+        };
+        FIRST_ROUND_MS + before_ms + round as u64 * self.round_ms()
+    }
+
+    /// What comes after the last round. A second recovery shows whether the first has left the
+    /// files in order.
+    fn finale(&self) -> Option<Entry> {
+        let kill = || {
+            Some(Entry::new(
+                Request::of(&KILL).on(self.victims.first()?.clone()),
+            ))
+        };
+        match &self.cause {
+            Cause::StartUp => None,
+            Cause::Rest(rest) if rest.duty.is_some() => rest.duty.clone(),
+            _ if self.restart.is_some() => None,
+            _ => kill().map(|it| it.for_ms(DOWN_MS)),
+        }
     }
 
     /// The most crashes in one run.
     pub fn room(&self) -> usize {
-        match self.cause {
+        match &self.cause {
             // Each node starts once.
             Cause::StartUp => self.victims.len(),
+            Cause::Rest(rest) => rest.rounds_max,
             _ => {
                 let wanted = RUN_MS.max(6 * self.recovery_ms) / self.round_ms();
                 let allowed = self
@@ -249,7 +341,7 @@ impl Rounds {
     }
 
     fn length_ms(&self) -> u64 {
-        let rounds = if self.is_start_up() { 0 } else { self.crashes.len() as u64 };
+        let rounds = if self.is_start_up() { 0 } else { self.crashes.len() };
         let least_ms = match self.cause {
             Cause::Load => RUN_MS / 2,
             Cause::Loss(_) => RUN_MS,
@@ -257,7 +349,12 @@ impl Rounds {
         };
         least_ms
             .min(self.length_ms_max)
-            .max(FIRST_ROUND_MS + rounds * self.round_ms() + LAST_CALM_MS)
+            .max(self.start_ms(rounds) + self.finale_ms())
+    }
+
+    fn finale_ms(&self) -> u64 {
+        let lasts = self.finale().map(|it| it.lasts).unwrap_or_default();
+        LAST_CALM_MS.max(lasts.as_millis() as u64)
     }
 
     /// The expected time of the run.
@@ -280,14 +377,27 @@ impl Rounds {
             .first()
             .map_or(0, |crash| usize::from(crash.node));
         let rounds = self.crashes.iter().enumerate();
-        let schedule = rounds.flat_map(|(round, crash)| {
+        let mut entries = Vec::new();
+        if let Cause::Rest(rest) = &self.cause {
+            let times = (FIRST_ROUND_MS..).step_by(MAINTENANCE_GAP_MS as usize);
+            let works = rest.maintenance.iter().cloned().zip(times);
+            entries.extend(works.map(|(work, at)| Entry::new(work).at_ms(at)));
+        }
+        for (round, crash) in rounds {
             let node = &self.victims[(first + round) % self.victims.len()];
-            self.round(crash, node, FIRST_ROUND_MS + round as u64 * self.round_ms())
-        });
+            let at = self.start_ms(round);
+            entries.extend(self.round(crash, node, at));
+            entries.extend(self.restart.clone().map(|restart| {
+                let restart = Entry::new(restart.on(node.clone())).for_ms(DOWN_MS);
+                restart.at_ms(at + self.window_ms + MORE_WRITES_MS)
+            }));
+        }
+        entries.extend(
+            self.finale()
+                .map(|it| it.at_ms(self.length_ms() - self.finale_ms())),
+        );
         Draft {
-            schedule: Script {
-                entries: schedule.collect(),
-            },
+            schedule: Script { entries },
             length_ms: self.length_ms(),
             ..self.draft.clone()
         }
@@ -306,6 +416,11 @@ impl Rounds {
         let on_node = |request: &Request| Entry::new(request.clone().on(node.clone()));
         match &self.cause {
             Cause::StartUp => vec![crash],
+            Cause::Rest(_) => vec![Entry::new(crash.request).at_ms(at).for_ms(DOWN_MS)],
+            // An error shows only if the restart follows it.
+            Cause::Load if self.restart.is_some() => {
+                vec![crash.at_ms(at).within_ms(self.window_ms)]
+            }
             // The load goes on, so a rare operation may come in a later round.
             Cause::Load => vec![crash.at_ms(at)],
             // The others may take their time to let the node back in.
@@ -350,13 +465,61 @@ mod tests {
         }
     }
 
+    fn point(space: &Space, class: &str, fault: &str) -> CrashPoint {
+        CrashPoint {
+            alone: false,
+            role: None,
+            during: LOAD.to_owned(),
+            event: "before write:./wal/*".parse().unwrap(),
+            fault: fault.parse().unwrap(),
+            on_leader: None,
+            power: false,
+            crashes: 0,
+            failures: 0,
+            misses: 0,
+            class: space.classes.named(class),
+            is_telling: true,
+            drawn: 0,
+            counts: BTreeMap::new(),
+            activities: 1,
+            is_plain: true,
+        }
+    }
+
+    #[test]
+    fn an_error_is_followed_by_a_restart_and_damage_by_a_duty() {
+        let space = Space::of_built_in("raft");
+        let damage = CrashPoint {
+            on_leader: Some(false),
+            ..point(&space, "corrupt-file", "corrupt-file:cut-tail=./wal/*")
+        };
+        for (point, expected) in [
+            (
+                point(&space, "disk:fail-once", "disk:fail-once=eio"),
+                ["disk", "kill"],
+            ),
+            (damage, ["corrupt-file", "pause"]),
+        ] {
+            let mut rounds = Rounds::new(&space, &Timing::default(), &point, "set", 3);
+            let rng = &mut crate::seed::Seed(1).stream("campaign", 0);
+            rounds.crashes.push(super::super::crash(&point, 60, rng));
+            let plan = rounds.written().outline(&space, 1);
+            assert!(plan.faults.iter().map(|it| it.fault.family()).eq(expected));
+            assert!(point.is_at(&plan.faults[0], &plan.setting.topology()));
+        }
+    }
+
     fn check_activities(space: Space, rounds_min: usize) {
         let maintenance = space.target.maintenance.keys().map(String::as_str);
         for during in [START_UP, LOAD, "kill", "pause", "replace"]
             .into_iter()
             .chain(maintenance)
         {
-            let mut rounds = Rounds::new(&space, &Timing::default(), during, "set", 3);
+            let point = CrashPoint {
+                during: during.to_owned(),
+                ..point(&space, "kill", "kill")
+            };
+            let mut rounds = Rounds::new(&space, &Timing::default(), &point, "set", 3);
             let crash = Crash {
                 fault: Request::of(&KILL),
                 event: "after sync:./wal/*".parse().unwrap(),

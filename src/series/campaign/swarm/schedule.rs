@@ -1,282 +1,387 @@
-//! Writes the faults and the maintenance of each shape of run.
+//! Writes a sequence of episodes as a schedule. In each, one node is brought into a situation,
+//! suffers a fault while others overlap it, and is then made to matter.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use rand::Rng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_chacha::ChaCha8Rng;
 
+use super::states::{Duty, PARTS, Situation, States, Step};
 use crate::faults::choice::{
-    ALL, BRIDGE, LAGGING, LEADER, MAJORITY, MAJORITY_RING, MAJORITY_SIDE, MINORITY, NodeChoice,
-    ONE, ONE_WAY, RECOVERED, SAME, SPARED,
+    BRIDGE, FIRST_FOLLOWERS, FIRST_LEADER, MAJORITY_RING, NodeChoice, ONE_WAY, OTHER_FOLLOWERS,
+    SAME,
 };
 use crate::faults::in_place::Members;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, Trigger};
-use crate::faults::{CLOCK, CLOCK_JUMP, FAMILIES, KILL, PARTITION, PAUSE, Scope};
-use crate::plan::script::Entry;
+use crate::faults::{GROW, KILL, PARTITION, POWER, POWER_CLEAN, Scope};
+use crate::plan::script::{Entry, Script};
 use crate::seed::Seed;
-use crate::series::campaign::matrix::own_faults;
-use crate::series::campaign::space::{Draft, Space};
+use crate::series::campaign::classes::NODES_WITH_COPIES;
+use crate::series::campaign::classes::known::{Nature, Sequel, Trace};
+use crate::series::campaign::space::Space;
 use crate::topology::Topology;
 
 /// The first fault comes after the store has some data.
 const FIRST_FAULT_MS: u64 = 1_000;
-/// Clocks are skewed this long before a failover.
-const SKEW_AHEAD_MS: u64 = 300;
-const MIX_MS_MIN: u64 = 12_000;
-const LAG_MS_MIN: u64 = 20_000;
-const FAMILIES_MAX: usize = 4;
-/// The weight of a kind of fault. Partitions and kills have more, and packet faults less.
-const USUAL_WEIGHT: u32 = 6;
+const LONG_WAIT_MS_MIN: u64 = 20_000;
+const BRIEF_MS: Range<u64> = 100..600;
+/// The time between two faults that must come in order.
+const STEP_MS: u64 = 50;
+/// How long writes go on between an I/O error and the restart.
+const MORE_WRITES_MS: u64 = 1_000;
+const SELECTORS: [&NodeChoice; 3] = [&FIRST_LEADER, &FIRST_FOLLOWERS, &OTHER_FOLLOWERS];
 
-/// Some are listed twice to make them more likely. Those that do not fit the cluster are dropped.
-const NODE_VICTIMS: [&NodeChoice; 11] = [
-    &LEADER,
-    &LEADER,
-    &ONE,
-    &ONE,
-    &RECOVERED,
-    &SPARED,
-    &LAGGING,
-    &MINORITY,
-    &MAJORITY,
-    &MAJORITY_SIDE,
-    &ALL,
-];
-const LINK_VICTIMS: [&NodeChoice; 10] = [
-    &LEADER,
-    &LEADER,
-    &LEADER,
-    &ONE,
-    &RECOVERED,
-    &SPARED,
-    &MINORITY,
-    &BRIDGE,
-    &ONE_WAY,
-    &MAJORITY_RING,
-];
+#[derive(Debug, Clone)]
+pub struct Strike {
+    pub request: Request,
+    pub nature: Nature,
+}
+
+#[derive(Debug, Clone)]
+pub struct Episode {
+    /// The victim's role, or the whole cluster.
+    pub group: Topology,
+    pub situation: Situation,
+    /// Without one, the episode has only the steps to its situation.
+    pub strike: Option<Strike>,
+    pub overlapping: Vec<Strike>,
+    pub duty: Duty,
+    /// The faults that can take nodes away. Without any, the victim is struck as it is.
+    pub outages: Vec<Request>,
+}
 
 /// A schedule that is being written.
 pub struct Schedule<'a> {
-    pub space: &'a Space,
-    pub draft: &'a mut Draft,
-    pub seed: u64,
-    /// By what to multiply the weights of fault families.
-    pub preferred: &'a BTreeMap<&'static str, f64>,
+    space: &'a Space,
+    topology: Topology,
+    rng: &'a mut ChaCha8Rng,
+    entries: Vec<Entry>,
+    /// The time of the next step.
+    pub at_ms: u64,
+    /// By role.
+    states: BTreeMap<Option<String>, States>,
 }
 
-/// A fault that a mix can use.
-struct Kind {
-    request: Request,
-    /// What its victims are, unless the request names them.
-    scope: Option<Scope>,
-    /// The store needs the other nodes to get over it.
-    needs_calm: bool,
-    weight: u32,
+/// An episode that is being written.
+struct Scene<'a> {
+    episode: &'a Episode,
+    role: Option<String>,
+    states: States,
+    victim: usize,
+    /// For each part that is away, the position of its entry.
+    absences: BTreeMap<usize, usize>,
 }
 
-impl Schedule<'_> {
-    fn topology(&self) -> Topology {
-        self.space.target.topology(self.draft.nodes)
+impl Scene<'_> {
+    fn has_parts(&self) -> bool {
+        self.episode.group.size() >= NODES_WITH_COPIES
     }
 
-    /// Adds an entry, unless it conflicts with the cluster or with the other entries.
-    fn add(&mut self, entry: Entry) -> bool {
-        let members = Members {
-            nodes: &self.topology(),
-            leaderless: self.space.target.is_leaderless(),
-        };
-        let load = Duration::from_millis(self.draft.length_ms);
-        let schedule = &mut self.draft.schedule;
-        schedule.entries.push(entry);
-        let fits = schedule.faults(members, load, Seed(self.seed)).is_ok();
-        if !fits {
-            schedule.entries.pop();
+    fn can_move(&self) -> bool {
+        self.has_parts() && !self.episode.outages.is_empty()
+    }
+
+    fn places(&self, part: usize) -> Places {
+        Places::Choice(
+            SELECTORS[if self.has_parts() { part } else { 0 }],
+            self.role.clone(),
+        )
+    }
+
+    /// The parts that can be a fault's victim. A wound is for a single node.
+    fn victims(&self, nature: Option<Nature>) -> Vec<usize> {
+        let wounds = nature.is_some_and(|it| it.trace != Trace::Nothing);
+        let is_single = self.episode.group.size() <= NODES_WITH_COPIES + 1;
+        if wounds && !is_single || !self.has_parts() { vec![0] } else { PARTS.to_vec() }
+    }
+}
+
+impl<'a> Schedule<'a> {
+    pub fn new(space: &'a Space, nodes: usize, rng: &'a mut ChaCha8Rng) -> Schedule<'a> {
+        Schedule {
+            space,
+            topology: space.target.topology(nodes),
+            rng,
+            entries: Vec::new(),
+            at_ms: FIRST_FAULT_MS,
+            states: BTreeMap::new(),
         }
-        fits
     }
 
-    fn kinds(&self) -> Vec<Kind> {
-        let (target, has_peers) = (&self.space.target, self.draft.nodes > 1);
-        let kind = |request: Request, weight| {
-            let family = request.family();
-            let built_in = FAMILIES.iter().find(|it| it.name == family);
-            let is_power = family.ends_with("power");
-            let is_borne = built_in.is_some_and(|it| it.bearable) || is_power;
-            let is_open = is_borne && request.is_open();
-            let scope = built_in.filter(|_| is_open).map(|it| it.strikes);
-            let needs_calm = built_in.is_some() && !is_borne;
-            let needs_peers = needs_calm || scope == Some(Scope::Links);
-            (self.space.allows(family) && (has_peers || !needs_peers)).then_some(Kind {
-                request,
-                scope,
-                needs_calm,
-                weight,
-            })
+    pub fn add(&mut self, episode: &Episode) {
+        let first = episode.group.nodes().next();
+        let role = first
+            .and_then(|it| self.topology.role_of(it))
+            .map(|it| it.name.clone());
+        let mut scene = Scene {
+            episode,
+            states: self.states.get(&role).copied().unwrap_or_default(),
+            role,
+            victim: 0,
+            absences: BTreeMap::new(),
         };
-        let usual = FAMILIES
-            .iter()
-            .filter(|it| it.bearable && it.name != "power");
-        let usual = usual.map(|family| {
-            let weight = match family.name {
-                "partition" | "kill" => 2 * USUAL_WEIGHT,
-                "pause" => USUAL_WEIGHT,
-                "clock" => 4,
-                _ => 1,
-            };
-            kind(Request::of(family), weight)
+        let began_ms = self.at_ms;
+        self.approach(&mut scene);
+        if let Some(strike) = &episode.strike {
+            self.strike(&mut scene, strike, began_ms);
+        }
+        self.reunite(&mut scene);
+        if let Some(strike) = episode
+            .strike
+            .as_ref()
+            .filter(|it| spreads(it) && scene.has_parts())
+        {
+            for part in PARTS.into_iter().filter(|it| *it != scene.victim) {
+                let felt_ms = self.space.felt_ms();
+                self.push(strike.request.clone().on(scene.places(part)), felt_ms);
+                self.at_ms += felt_ms;
+            }
+        }
+        self.states.insert(scene.role, scene.states);
+    }
+
+    /// Chooses the victim that has the shortest way to the situation, and takes that way.
+    fn approach(&mut self, scene: &mut Scene<'_>) {
+        let nature = scene.episode.strike.as_ref().map(|it| it.nature);
+        let victims = scene.victims(nature).into_iter();
+        let ways = victims.map(|victim| {
+            let way = scene
+                .states
+                .way_to(scene.episode.situation, victim, self.rng);
+            (way.len(), self.rng.random::<u32>(), victim, way)
         });
-        let survived = self.space.survived().into_iter();
-        let survived = survived.map(|request| kind(request, USUAL_WEIGHT));
-        let is_in_all = |it: &Request| target.fault.get(it.family()).is_some_and(|it| it.in_all);
-        let own = own_faults(target)
-            .filter(is_in_all)
-            .map(|request| kind(request, USUAL_WEIGHT));
-        usual.chain(survived).chain(own).flatten().collect()
-    }
-
-    pub fn mix(&mut self, rng: &mut ChaCha8Rng) {
-        let felt = self.space.felt_ms();
-        self.draft.length_ms = self.space.length_ms(MIX_MS_MIN.max(5 * felt / 2));
-        let (all, count) = (self.kinds(), rng.random_range(2..=FAMILIES_MAX));
-        let preference = |kind: &Kind| {
-            let preferred = self.preferred.get(kind.request.family());
-            preferred.filter(|_| kind.request.is_open()).unwrap_or(&1.0)
-        };
-        let weight = |kind: &Kind| f64::from(kind.weight) * preference(kind);
-        let Ok(kinds) = all.choose_multiple_weighted(rng, count, weight) else {
+        let Some((_, _, victim, way)) = ways.min_by_key(|(steps, lot, ..)| (*steps, *lot)) else {
             return;
         };
-        let kinds = Vec::from_iter(kinds);
-        // `busy` is the end of the last fault so far.
-        let (mut at, mut busy) = (FIRST_FAULT_MS, 0);
-        // However short the user wants a run to be, it gets a fault.
-        while at + (felt / 2).min(self.draft.length_ms / 5) < self.draft.length_ms
-            && let Ok(kind) = kinds.choose_weighted(rng, |kind| kind.weight)
-        {
-            if kind.needs_calm {
-                at = at.max(busy + felt);
+        scene.victim = victim;
+        self.walk(scene, &way);
+    }
+
+    fn walk(&mut self, scene: &mut Scene<'_>, way: &[Step]) {
+        let felt_ms = self.space.felt_ms();
+        for &step in way {
+            if !scene.can_move() {
+                return;
             }
-            let is_brief = kind.scope == Some(Scope::Nodes) && rng.random_bool(0.5);
-            let lasts = if is_brief {
-                rng.random_range(100..600)
-            } else {
-                rng.random_range(felt..felt * 3 / 2)
-            };
-            let entry = self.aimed(kind, lasts, rng);
-            if !self.add(entry.at_ms(at)) {
-                at += 50;
-                continue;
+            match step {
+                Step::Leave(part) => {
+                    let outage = scene.episode.outages.choose(self.rng).cloned();
+                    let outage = outage.unwrap_or(Request::of(&PARTITION));
+                    scene.absences.insert(part, self.entries.len());
+                    self.push(outage.on(scene.places(part)), 0);
+                    self.at_ms += STEP_MS;
+                }
+                Step::Return(part) => {
+                    if let Some(at) = scene.absences.remove(&part) {
+                        let entry = &mut self.entries[at];
+                        entry.lasts = Duration::from_millis(self.at_ms) - entry.at;
+                    }
+                    self.at_ms += self.rng.random_range(10..400);
+                }
+                Step::Wait => self.at_ms += self.rng.random_range(felt_ms..felt_ms * 4 / 3),
+                Step::LongWait => self.at_ms += LONG_WAIT_MS_MIN.max(felt_ms * 3 / 2),
             }
-            busy = busy.max(at + lasts);
-            at = match rng.random_range(0..4) {
-                _ if kind.needs_calm => busy + 2 * felt,
-                0 | 1 => at + rng.random_range(lasts / 4..lasts),
-                2 => at + lasts + rng.random_range(10..400),
-                _ => busy + rng.random_range(felt / 3..felt),
-            };
+            scene.states = scene.states.after(step);
         }
     }
 
-    /// The fault with its victims, and sometimes with a trigger.
-    fn aimed(&self, kind: &Kind, lasts_ms: u64, rng: &mut ChaCha8Rng) -> Entry {
-        let request = kind.request.clone();
-        let victims: &[&'static NodeChoice] = match kind.scope {
-            None => return Entry::new(request).for_ms(lasts_ms),
-            Some(Scope::Nodes) => &NODE_VICTIMS,
-            Some(Scope::Links) => &LINK_VICTIMS,
+    fn strike(&mut self, scene: &mut Scene<'_>, strike: &Strike, began_ms: u64) {
+        if strike.nature.is_instant {
+            return self.crash(scene, strike, Some(began_ms));
+        }
+        let felt_ms = self.space.felt_ms();
+        let lasts_ms = self.rng.random_range(felt_ms..felt_ms * 3 / 2);
+        let request = self.aimed(scene, strike, scene.victim);
+        self.push(request, lasts_ms);
+        self.overlap(scene, began_ms, lasts_ms, None);
+        self.at_ms += lasts_ms;
+        scene.states = scene.states.after(Step::Wait);
+        let request = match strike.nature.sequel {
+            Sequel::PowerCut => {
+                self.at_ms -= (5 * STEP_MS).min(lasts_ms / 2);
+                Request::of(&POWER).in_mode(&POWER_CLEAN)
+            }
+            Sequel::Restart | Sequel::Rollout => {
+                self.at_ms += MORE_WRITES_MS;
+                Request::of(&KILL)
+            }
+            Sequel::Reunion | Sequel::Nothing => {
+                if strike.nature.sequel == Sequel::Reunion {
+                    self.reunite(scene);
+                }
+                let way = scene
+                    .states
+                    .way_to_duty(scene.episode.duty, scene.victim, self.rng);
+                return self.serve(scene, &way);
+            }
         };
-        let borders = self.topology().borders();
-        if kind.scope == Some(Scope::Links) && !borders.is_empty() && rng.random_bool(0.5) {
-            let border = borders[rng.random_range(0..borders.len())].clone();
-            return Entry::new(request.on(Places::Named(border))).for_ms(lasts_ms);
-        }
-        let has_elections = self.draft.nodes > 1 && !self.space.target.is_leaderless();
-        if has_elections && !self.draft.schedule.entries.is_empty() && rng.random_bool(0.15) {
-            let trigger = Trigger {
-                hold_ms: rng.random_range(0..200_u32).into(),
-                ..Trigger::new(Event::Leader, lasts_ms)
-            };
-            return Entry::triggered(request.on(&SAME), trigger).within_ms(self.space.felt_ms());
-        }
-        let victims = victims.choose(rng).copied().unwrap_or(&ONE);
-        Entry::new(request.on(victims)).for_ms(lasts_ms)
+        let nature = strike.nature;
+        self.crash(scene, &Strike { request, nature }, None);
     }
 
-    /// The old leader returns while the others are still getting over the second fault.
-    pub fn failover(&mut self, rng: &mut ChaCha8Rng) {
-        let felt = self.space.felt_ms();
-        self.draft.length_ms = self
-            .space
-            .length_ms(MIX_MS_MIN.max(FIRST_FAULT_MS + 3 * felt));
-        let mut kinds = self.kinds();
-        kinds.retain(|kind| kind.scope == Some(Scope::Nodes) && kind.weight >= USUAL_WEIGHT);
-        let mut firsts = vec![&PARTITION, &PARTITION, &PARTITION, &PAUSE, &KILL];
-        firsts.retain(|family| self.space.allows(family.name));
-        let topology = self.topology();
-        let roles = topology
-            .roles()
+    /// A brief fault, and then the duty. Whoever must leave for the duty does so first, or the victim
+    /// would repair its loss from them. `began_ms` is given if other faults are to overlap this one.
+    fn crash(&mut self, scene: &mut Scene<'_>, strike: &Strike, began_ms: Option<u64>) {
+        let way = scene
+            .states
+            .way_to_duty(scene.episode.duty, scene.victim, self.rng);
+        let leaving = way
             .iter()
-            .filter(|it| it.is_exposed() && it.nodes.len() > 1);
-        let role = Vec::from_iter(roles).choose(rng).copied();
-        let has_leader = role.map_or(!self.space.target.is_leaderless(), |it| it.has_leader);
-        let leader = if has_leader { &LEADER } else { &ONE };
-        let entry = |request: Request, choice| {
-            Entry::new(request.on(Places::Choice(choice, role.map(|it| it.name.clone()))))
-        };
-        let mut at = FIRST_FAULT_MS;
-        while (at == FIRST_FAULT_MS || at + 3 * felt <= self.draft.length_ms)
-            && let Some(first) = firsts.choose(rng)
-            && let Ok(second) = kinds.choose_weighted(rng, |kind| kind.weight)
+            .take_while(|it| matches!(it, Step::Leave(_)))
+            .count();
+        self.walk(scene, &way[..leaving]);
+        let lasts_ms = self.rng.random_range(BRIEF_MS);
+        // All who have taken over may crash, so that only their disks know of it.
+        let hits_majority = scene.episode.situation == Situation::Succeeding
+            && scene.can_move()
+            && strike.nature.trace == Trace::Nothing
+            && strike.request.places().is_none()
+            && self.rng.random_bool(0.7);
+        for part in scene
+            .states
+            .present()
+            .filter(|it| hits_majority || *it == scene.victim)
+            .collect::<Vec<_>>()
         {
-            let (after, brief) = (
-                rng.random_range(felt..felt * 3 / 2),
-                rng.random_range(100..600),
-            );
-            let lasts = after + rng.random_range(0..brief + felt / 3);
-            let is_cut_off = first.name == PARTITION.name;
-            let victims = if is_cut_off && rng.random_bool(0.7) { &MAJORITY_SIDE } else { leader };
-            // A store that trusts its clocks needs them most when the leader changes.
-            if self.space.allows("clock") && rng.random_bool(0.5) {
-                let skewed = if rng.random_bool(0.7) { leader } else { &MINORITY };
-                let jump = Request::of(&CLOCK).in_mode(&CLOCK_JUMP);
-                self.add(entry(jump, skewed).at_ms(at - SKEW_AHEAD_MS).for_ms(lasts));
-            }
-            self.add(entry(Request::of(first), leader).at_ms(at).for_ms(lasts));
-            self.add(
-                entry(second.request.clone(), victims)
-                    .at_ms(at + after)
-                    .for_ms(brief),
-            );
-            at += lasts + brief + felt;
+            let request = self.aimed(scene, strike, part);
+            self.push(request, lasts_ms);
+            scene.states.crash(part);
+        }
+        if let Some(began_ms) = began_ms {
+            self.overlap(scene, began_ms, lasts_ms, Some(scene.victim));
+        }
+        self.at_ms += lasts_ms + STEP_MS;
+        self.serve(scene, &way[leaving..]);
+    }
+
+    /// A node that is to become the leader may need several elections.
+    fn serve(&mut self, scene: &mut Scene<'_>, way: &[Step]) {
+        self.walk(scene, way);
+        if scene.episode.duty == Duty::Source {
+            self.walk(scene, &[Step::Wait]);
         }
     }
 
-    pub fn lag(&mut self, is_first: bool, rng: &mut ChaCha8Rng) {
-        let felt = self.space.felt_ms();
-        let lasts = LAG_MS_MIN.max(felt * 3 / 2);
-        self.draft.length_ms = FIRST_FAULT_MS + lasts + felt.max(4_000);
-        // Behind a partition, the node keeps its clients and its memory.
-        let mut families = vec![&PARTITION, &PARTITION, &PAUSE, &KILL];
-        families.retain(|family| self.space.allows(family.name));
-        if let Some(family) = if is_first { families.first() } else { families.choose(rng) } {
-            let entry = Entry::new(Request::of(family).on(&ONE));
-            self.add(entry.at_ms(FIRST_FAULT_MS).for_ms(lasts));
+    fn reunite(&mut self, scene: &mut Scene<'_>) {
+        let way = Vec::from_iter(scene.states.absent().map(Step::Return));
+        self.walk(scene, &way);
+        let felt_ms = self.space.felt_ms();
+        self.at_ms += self.rng.random_range(felt_ms * 2 / 3..felt_ms);
+        scene.states = scene.states.after(Step::Wait);
+    }
+
+    /// Adds the faults that overlap the one that begins now. `down` is a part that it stops.
+    fn overlap(&mut self, scene: &Scene<'_>, began_ms: u64, lasts_ms: u64, down: Option<usize>) {
+        let felt_ms = self.space.felt_ms();
+        for strike in &scene.episode.overlapping {
+            let victims = scene.victims(Some(strike.nature));
+            let is_up = |it: &usize| Some(*it) != down && scene.states.present().any(|p| p == *it);
+            let is_mild = !strike.nature.is_instant && strike.nature.trace == Trace::Nothing;
+            let open = victims.iter().copied().filter(|it| is_mild || is_up(it));
+            // A store that trusts its clocks needs them most on the leader.
+            let is_for_leader = is_mild && self.rng.random_bool(0.4);
+            let part = open
+                .choose(self.rng)
+                .filter(|_| !is_for_leader)
+                .unwrap_or(0);
+            let request = self.aimed(scene, strike, part);
+            let from_ms = match is_mild && self.rng.random_bool(0.6) {
+                true => began_ms - self.rng.random_range(0..FIRST_FAULT_MS / 2),
+                false => self.at_ms + self.rng.random_range(0..lasts_ms),
+            };
+            let rest_ms = match strike.nature.is_instant {
+                true => self.rng.random_range(BRIEF_MS),
+                false => self.rng.random_range(felt_ms / 2..felt_ms),
+            };
+            let has_election = scene.episode.situation == Situation::Succeeding
+                && !self.space.target.is_leaderless()
+                && strike.nature.is_instant
+                && strike.nature.trace != Trace::Wound
+                && strike.request.places().is_none();
+            self.entries
+                .push(match has_election && self.rng.random_bool(0.5) {
+                    true => {
+                        let trigger = Trigger {
+                            hold_ms: self.rng.random_range(0..200),
+                            ..Trigger::new(Event::Leader, rest_ms)
+                        };
+                        let entry = Entry::triggered(request.on(&SAME), trigger);
+                        entry.at_ms(began_ms).within_ms(2 * felt_ms)
+                    }
+                    false => {
+                        let lasts_ms = self.at_ms.saturating_sub(from_ms) + rest_ms;
+                        Entry::new(request).at_ms(from_ms).for_ms(lasts_ms)
+                    }
+                });
         }
+    }
+
+    /// Aims a fault at a part, unless it has victims of its own. Half of the faults on links hit
+    /// another pattern of links instead.
+    fn aimed(&mut self, scene: &Scene<'_>, strike: &Strike, part: usize) -> Request {
+        let request = strike.request.clone();
+        if request.places().is_some()
+            || request.is_of(&GROW)
+            || self.space.target.defines(request.family())
+        {
+            return request;
+        }
+        let shapes = [&BRIDGE, &ONE_WAY, &MAJORITY_RING].into_iter();
+        let shapes = shapes.filter(|it| it.nodes_min <= scene.episode.group.size());
+        let borders = self.topology.borders().into_iter().map(Places::Named);
+        let patterns = shapes
+            .map(|it| Places::Choice(it, scene.role.clone()))
+            .chain(borders);
+        let is_pattern = request.scope() == Scope::Links && self.rng.random_bool(0.5);
+        let pattern = patterns.choose(self.rng).filter(|_| is_pattern);
+        request.on(pattern.unwrap_or(scene.places(part)))
+    }
+
+    fn push(&mut self, request: Request, lasts_ms: u64) {
+        let entry = Entry::new(request).at_ms(self.at_ms).for_ms(lasts_ms);
+        self.entries.push(entry);
     }
 
     /// Repeats each kind of maintenance with this probability.
-    pub fn maintain(&mut self, probability: f64, rng: &mut ChaCha8Rng) {
-        for work in self.space.maintenance(&self.draft.workload) {
-            let at: u32 = rng.random_range(500..1_500);
-            let every: u64 = rng.random_range(600..2_500);
-            let every = every * self.draft.length_ms.max(MIX_MS_MIN) / MIX_MS_MIN;
-            if rng.random_bool(probability) {
-                self.add(Entry::new(work).at_ms(at.into()).every_ms(every));
+    pub fn maintain(&mut self, workload: &str, probability: f64) {
+        for work in self.space.maintenance(workload) {
+            let at_ms = self.rng.random_range(500..1_500);
+            let every_ms = self.rng.random_range(600..2_500);
+            let every_ms = every_ms * self.space.felt_ms().max(3_000) / 3_000;
+            if self.rng.random_bool(probability) {
+                self.entries
+                    .push(Entry::new(work).at_ms(at_ms).every_ms(every_ms));
             }
         }
     }
+
+    /// The entries that do not conflict with each other, fitted to a load of this length.
+    pub fn finish(mut self, length_ms: u64, seed: u64) -> Script {
+        let members = Members {
+            nodes: &self.topology,
+            leaderless: self.space.target.is_leaderless(),
+        };
+        self.entries.sort_by_key(|it| it.at);
+        let entries = self.entries;
+        let mut script = Script::default();
+        for entry in (Script { entries }).squeezed(self.at_ms, length_ms).entries {
+            script.entries.push(entry);
+            if script
+                .faults(members, Duration::from_millis(length_ms), Seed(seed))
+                .is_err()
+            {
+                script.entries.pop();
+            }
+        }
+        script
+    }
+}
+
+fn spreads(strike: &Strike) -> bool {
+    strike.nature.sequel == Sequel::Rollout && strike.request.places().is_none()
 }

@@ -1,0 +1,131 @@
+//! A campaign's table of what the store tolerates.
+
+use std::collections::BTreeSet;
+use std::fmt::Write;
+
+use crate::report::layout::counted;
+use crate::runner::disks::Reaction;
+use crate::series::campaign::{Answer, Campaign, Row};
+use crate::text::names::joined;
+use crate::verdict::Symptom;
+
+pub struct Line<'a> {
+    pub title: &'a str,
+    pub promise: &'static str,
+    pub answer: String,
+}
+
+/// The promised classes come first, and the untested ones last.
+pub fn lines(campaign: &Campaign) -> Vec<Line<'_>> {
+    let is_shown = |it: &&Row| match it.answer {
+        Answer::NotTested => it.is_of_faults() && !campaign.has_named_faults,
+        _ => true,
+    };
+    let mut rows = Vec::from_iter(campaign.tolerance.0.iter().filter(is_shown));
+    rows.sort_by_key(|it| (it.answer == Answer::NotTested, !it.is_promised));
+    let line = |row| line(row, campaign);
+    rows.into_iter().map(line).collect()
+}
+
+fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
+    let numbers = Vec::from_iter(row.findings.iter().map(usize::to_string));
+    let noun = if numbers.len() == 1 { "finding" } else { "findings" };
+    let findings = format!("{noun} {}", numbers.join(", "));
+    let answer = match row.answer {
+        Answer::Holds => holds(row),
+        Answer::Fails => format!("{}: {findings}", harm(row, campaign)),
+        Answer::Hidden => format!("no answer; its runs fail as without it: {findings}"),
+        Answer::NotTested => row
+            .obstacle
+            .clone()
+            .unwrap_or("no run with it had a verdict".to_owned()),
+    };
+    Line {
+        title: &row.title,
+        promise: match row.answer {
+            Answer::NotTested => "not tested",
+            _ if row.is_promised => "promised",
+            _ => "not promised",
+        },
+        answer,
+    }
+}
+
+fn holds(row: &Row) -> String {
+    let mut text = format!("holds ({})", counted(row.faults as usize, "fault"));
+    let reactions = BTreeSet::from_iter(row.reactions.iter().filter_map(|it| match it {
+        Reaction::Exited | Reaction::NeededRestart => Some("stops, and recovers after a restart"),
+        Reaction::RefusedToRun | Reaction::RefusedToServe => Some("the node may refuse to serve"),
+        Reaction::WentOn | Reaction::RanWithDamage => None,
+    }));
+    for reaction in reactions {
+        let _ = write!(text, "; {reaction}");
+    }
+    if let Some(controls) = joined(&Vec::from_iter(
+        row.silent_controls.iter().map(String::as_str),
+    )) {
+        let _ = write!(text, "; proves little, because {controls} held too");
+    }
+    text
+}
+
+/// The worst that its findings have done.
+fn harm(row: &Row, campaign: &Campaign) -> &'static str {
+    let all = campaign.findings.distinct();
+    let symptoms = row.findings.iter().map(|number| &all[number - 1].symptom);
+    let harms = symptoms.map(|symptom| match symptom {
+        _ if symptom.is_named("lost") => (0, "LOSES acknowledged writes"),
+        _ if symptom.is_named("nodes-disagree") => (2, "replicas DIFFER"),
+        Symptom::Anomaly {
+            subject: Some(_), ..
+        } => (3, "FAILS a check"),
+        Symptom::Anomaly { .. } | Symptom::Other | Symptom::MalformedReply => {
+            (1, "serves WRONG data")
+        }
+        Symptom::Crash { .. } => (4, "a node CRASHES"),
+        _ => (5, "does NOT RECOVER"),
+    });
+    harms.min().map_or("FAILS", |(_, harm)| harm)
+}
+
+/// Ends the verdict's line with the classes that are neither promised nor tolerated.
+pub fn lost(campaign: &Campaign) -> String {
+    let rows = campaign.tolerance.0.iter();
+    let lost = rows.filter(|it| !it.is_promised && it.answer == Answer::Fails);
+    let titles = Vec::from_iter(lost.map(|it| it.title.as_str()));
+    if titles.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", titles.join("; "))
+    }
+}
+
+pub fn text(campaign: &Campaign) -> String {
+    let lines = lines(campaign);
+    let width = lines.iter().map(|it| it.title.chars().count()).max();
+    let mut out = String::new();
+    let Some(width) = width else {
+        return out;
+    };
+    out.push('\n');
+    for line in lines {
+        let _ = writeln!(
+            out,
+            "  {:width$}  {:12}  {}",
+            line.title, line.promise, line.answer
+        );
+    }
+    let rows = campaign.tolerance.0.iter();
+    if let Some(row) = rows
+        .into_iter()
+        .find(|it| !it.is_promised && it.answer == Answer::Fails)
+    {
+        let _ = writeln!(
+            out,
+            "\nOnly what is promised sets the exit code. To count more, pass --survives {} or \
+             --survives all, or extend `survives` in the target file.",
+            row.name
+        );
+    }
+    out
+}

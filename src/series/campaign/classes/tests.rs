@@ -1,0 +1,89 @@
+use super::*;
+use crate::series::campaign::Space;
+use crate::series::spec::RunSpec;
+
+/// The titles of the classes that a store promises to survive, beyond those that every store must.
+fn promised(fields: &str, pinned: &[&str]) -> Vec<String> {
+    let text = format!(
+        "nodes = 3\nport = 1\nworkloads = ['set']\nclient = 'resp'\n{fields}\n\
+         [[process]]\ncommand = ['store']"
+    );
+    let target = Description::parse(&text, "store", ".".into()).unwrap();
+    let space = Space::new(
+        target,
+        RunSpec::parse(pinned).unwrap(),
+        &Survives::default(),
+    );
+    let beyond = space.classes.iter().filter(|it| {
+        it.is_promised && it.nature.trace != Trace::Nothing && it.name != known::UPGRADE
+    });
+    beyond.map(|it| it.title.clone()).collect()
+}
+
+#[test]
+fn a_promise_covers_what_it_names_and_no_more() {
+    let minority = "power cut of a minority";
+    for (survives, expected) in [
+        ("[]", &[][..]),
+        ("'power'", &[minority, "power cut of all nodes"]),
+        ("'power:minority'", &[minority]),
+        ("'power:n2'", &["power:n2"]),
+        ("'disk:errors'", &["one failed write", "many I/O errors"]),
+        ("'disk:fail-once'", &["one failed write", "one failed sync"]),
+        ("'upgrade:rolling'", &[]),
+        ("'upgrade'", &["rollback of an upgrade"]),
+        ("'lose-disk:one'", &["lost disk on one node"]),
+    ] {
+        assert_eq!(promised(&format!("survives = {survives}"), &[]), expected);
+    }
+}
+
+#[test]
+fn a_promise_can_depend_on_an_option() {
+    let option = "options.sync = { default = '2m', survives.always = ['power:one'] }";
+    assert_eq!(
+        promised(option, &[]),
+        ["power cut of a minority, with sync=always"]
+    );
+    assert_eq!(
+        promised(option, &["--with=sync=always"]),
+        ["power cut of a minority"]
+    );
+    assert_eq!(promised(option, &["--with=sync=2m"]), [""; 0]);
+}
+
+#[test]
+fn every_fault_has_a_class() {
+    let classes = Space::of_built_in("etcd").classes;
+    let topology = &Topology::of(3);
+    let name = |what: &dyn Display, nodes: &[NodeId]| {
+        let hit = Hit {
+            what,
+            nodes,
+            topology,
+        };
+        Some(classes[classes.of_hit(&hit, &BTreeMap::new())?].name)
+    };
+    for family in FAMILIES {
+        for mode in family.modes {
+            let members = crate::faults::in_place::Members {
+                nodes: topology,
+                leaderless: false,
+            };
+            let rng = crate::seed::Seed(1).stream("fault", 0);
+            let mut faults = Request::of(family)
+                .in_mode(mode)
+                .faults(members, rng)
+                .unwrap();
+            let fault = faults(&crate::faults::in_place::InPlace::nothing(topology)).unwrap();
+            assert!(name(&fault.action, &[NodeId(0)]).is_some(), "{fault}");
+        }
+    }
+    assert_eq!(name(&"power:torn=3", &[NodeId(0)]), Some("power:minority"));
+    assert_eq!(
+        name(&"power:torn=3", &[NodeId(0), NodeId(1)]),
+        Some("power")
+    );
+    assert_eq!(name(&"loss=3%", &[]), Some(known::PARTITION));
+    assert_eq!(name(&"defragment", &[]), Some(known::MAINTENANCE));
+}

@@ -1,0 +1,80 @@
+//! Finds the classes of fault that this host or target cannot have, and says why.
+
+use super::classes::{Class, Kind, known};
+use super::space::Space;
+use crate::backend::check_faults;
+use crate::faults::trigger::START_UP;
+use crate::faults::{DISK, POWER, STRICT_POWER};
+use crate::plan::script::{Entry, Script};
+use crate::series::spec::RunSpec;
+
+const TRIAL_MS: u64 = 10_000;
+const NOT_HERE: &str = "it cannot be injected here; see `faultbench doctor`";
+
+impl Space {
+    /// Call this once [`Space::excluded`] is known.
+    pub fn find_obstacles(&mut self) {
+        // Power cuts are excluded where there are no virtual disks.
+        if self.excluded.contains(&POWER.name) {
+            self.excluded.extend([STRICT_POWER.name, DISK.name]);
+        }
+        for id in self.classes.ids() {
+            let class = &self.classes[id];
+            let problems =
+                Vec::from_iter(class.kinds.iter().map(|it| self.try_kind(class, it).err()));
+            let obstacle = match class.name {
+                known::LOAD => None,
+                START_UP if self.excluded.contains(&POWER.name) => Some(NOT_HERE.to_owned()),
+                START_UP => (self.target.has_several_processes_on_a_node())
+                    .then(|| "a node has several processes".to_owned()),
+                _ if problems.is_empty() => class.needs.map(str::to_owned),
+                _ if problems.iter().all(Option::is_some) => problems[0].clone(),
+                // Few stores can read what a newer version has written.
+                known::ROLLBACK if !class.is_promised => {
+                    Some("promise it with --survives upgrade".to_owned())
+                }
+                _ => None,
+            };
+            let class = &mut self.classes[id];
+            for (kind, problem) in class.kinds.iter_mut().zip(problems) {
+                kind.is_possible = problem.is_none() && obstacle.is_none();
+            }
+            class.obstacle = obstacle;
+        }
+    }
+
+    /// Makes a plan with one such fault.
+    fn try_kind(&self, class: &Class, kind: &Kind) -> Result<(), String> {
+        if self.excluded.contains(&kind.request.family()) {
+            return Err(match self.target.has_hosts() {
+                true => "the target file does not `allow` it".to_owned(),
+                false => NOT_HERE.to_owned(),
+            });
+        }
+        let fits = |nodes: &usize| !kind.groups(&self.target.topology(*nodes)).is_empty();
+        let nodes = self
+            .sizes()
+            .into_iter()
+            .find(fits)
+            .ok_or("it needs more nodes")?;
+        let workload = self
+            .matrix
+            .workloads
+            .first()
+            .ok_or("there is no workload")?;
+        let entries = vec![Entry::new(kind.request.clone())];
+        let chosen = RunSpec {
+            nodes: Some(nodes),
+            ..self.chosen(
+                workload,
+                class.setting.as_slice(),
+                Script { entries },
+                TRIAL_MS,
+            )
+        };
+        let plan = self.given.clone().over(chosen).outline(1);
+        let plan = plan.map_err(|error| class.needs.map_or(error.to_string(), str::to_owned))?;
+        self.target.check_plan(&plan)?;
+        check_faults(&plan).map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,213 @@
+//! What the store tolerates: one row for each class of fault.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use serde::Serialize;
+
+use super::classes::known::{self, Trace};
+use super::classes::{ClassId, Classes, Cluster};
+use super::matrix::OptionValue;
+use super::space::Space;
+use super::swarm::Lessons;
+use super::{Campaign, Combination, Strategy, is_decided};
+use crate::plan::schedule::PlannedFault;
+use crate::runner::disks::Reaction;
+use crate::series::record::Record;
+use crate::verdict::Exit;
+use crate::verdict::results::Results;
+
+/// The share of a class that is not promised, relative to one that is.
+const UNPROMISED_SHARE: f64 = 0.25;
+/// The same, once the store is known not to survive it.
+const LOST_SHARE: f64 = 0.02;
+/// A setting is given up if no cluster has served with it in this many runs.
+const FAILED_STARTS_MAX: u32 = 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Answer {
+    Holds,
+    Fails,
+    /// Its runs have met only findings that milder faults cause too.
+    Hidden,
+    NotTested,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Row {
+    /// In `survives`, this word promises the class.
+    pub name: &'static str,
+    pub title: String,
+    #[serde(rename = "promised")]
+    pub is_promised: bool,
+    pub answer: Answer,
+    /// Why the class cannot be tested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
+    /// Its observed faults in valid runs.
+    pub faults: u64,
+    /// The numbers of the findings that it causes, or else of those that hide its result.
+    pub findings: Vec<usize>,
+    /// How nodes have reacted to its I/O errors or damage in valid runs.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub reactions: BTreeSet<Reaction>,
+    /// The controls that have run under its faults, and have failed under none at all.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub silent_controls: BTreeSet<String>,
+    #[serde(skip)]
+    setting: Option<OptionValue>,
+    /// The runs with its setting that served no call; `None` once one has.
+    #[serde(skip)]
+    failed_starts: Option<u32>,
+}
+
+#[derive(Debug, Default, Serialize)]
+#[serde(transparent)]
+pub struct Tolerance(pub Vec<Row>);
+
+impl Row {
+    fn is_unusable(&self) -> bool {
+        self.failed_starts >= Some(FAILED_STARTS_MAX)
+    }
+
+    /// Whether it is worth a line even though nothing has failed.
+    pub fn is_of_faults(&self) -> bool {
+        self.name != known::LOAD
+    }
+}
+
+impl Tolerance {
+    pub(super) fn of(classes: &Classes) -> Tolerance {
+        let rows = classes.iter().map(|class| Row {
+            name: class.name,
+            title: class.title.clone(),
+            is_promised: class.is_promised,
+            answer: Answer::NotTested,
+            obstacle: class.obstacle.clone(),
+            faults: 0,
+            findings: Vec::new(),
+            reactions: BTreeSet::new(),
+            silent_controls: BTreeSet::new(),
+            setting: class.setting.clone(),
+            failed_starts: Some(0),
+        });
+        Tolerance(rows.collect())
+    }
+
+    /// The untested classes that sequences can try. Those that lose most come first, and among them
+    /// the promised ones.
+    pub(super) fn first_cases(&self, classes: &Classes) -> VecDeque<ClassId> {
+        let is_due =
+            |id: &ClassId| classes[*id].is_drawn() && self.0[id.0].answer == Answer::NotTested;
+        let mut due = Vec::from_iter(classes.ids().rev().filter(is_due));
+        due.sort_by_key(|id| {
+            let class = &classes[*id];
+            let trace = class.nature.trace;
+            (
+                trace == Trace::Nothing,
+                trace != Trace::Unsynced,
+                !class.is_promised,
+            )
+        });
+        due.into()
+    }
+
+    pub(super) fn learn(
+        &mut self,
+        classes: &Classes,
+        cluster: &Cluster<'_>,
+        (run, results, faults): (&Record, Option<&Results>, &[PlannedFault]),
+    ) {
+        for row in &mut self.0 {
+            let is_set = |it: &OptionValue| cluster.options.get(&it.name) == Some(&it.value);
+            if row.setting.as_ref().is_some_and(is_set) && !run.is_finding() {
+                let failed = row.failed_starts.filter(|_| run.ok_ops == 0);
+                row.failed_starts = failed.map(|it| it + 1);
+                row.obstacle = (row.obstacle.take()).or(row
+                    .is_unusable()
+                    .then(|| "the store does not start with it".to_owned()));
+            }
+        }
+        let Some(results) = results.filter(|_| run.exit() == Exit::Valid) else {
+            return;
+        };
+        for record in results.faults.iter().filter(|it| it.observed()) {
+            let planned = faults.iter().find(|it| it.id == record.id);
+            if let Some(id) = planned.and_then(|it| classes.of_fault(it, Some(record), cluster)) {
+                self.0[id.0].faults += 1;
+                if classes[id].nature.trace == Trace::Wound {
+                    self.0[id.0].reactions.extend(&results.disk_reactions);
+                }
+            }
+        }
+    }
+
+    /// Whether the combination has a setting that promises more, and with which no cluster starts.
+    pub(super) fn has_unusable_setting(&self, combination: &Combination) -> bool {
+        let options = &combination.case.spec.options;
+        let unusable = self.0.iter().filter(|it| it.is_unusable());
+        unusable
+            .flat_map(|it| &it.setting)
+            .any(|it| options.get(&it.name) == Some(&it.value))
+    }
+}
+
+impl Campaign {
+    /// Brings the answer of each row up to date.
+    pub(super) fn answer(&mut self) {
+        let mut rows = std::mem::take(&mut self.tolerance.0);
+        for (id, row) in (0..).map(ClassId).zip(&mut rows) {
+            let numbers = |is_meant: &dyn Fn(&super::findings::Sighting) -> bool| {
+                let all = (1..).zip(self.findings.distinct());
+                let meant = all.filter(|(_, finding)| finding.runs.iter().any(is_meant));
+                Vec::from_iter(meant.map(|(number, _)| number))
+            };
+            row.findings = numbers(&|it| it.blamed == id);
+            row.answer = if !row.findings.is_empty() {
+                Answer::Fails
+            } else if row.faults > 0 {
+                Answer::Holds
+            } else {
+                row.findings = numbers(&|it| it.classes.contains(&id) && it.harshest() == id);
+                if row.findings.is_empty() { Answer::NotTested } else { Answer::Hidden }
+            };
+            let silent = self.combinations.iter().filter(|it| {
+                it.strategy == Strategy::Control
+                    && it.classes.last() == Some(&id)
+                    && it.runs.iter().any(is_decided)
+                    && !self.is_exposed(it)
+            });
+            row.silent_controls = silent.map(|it| it.weakness().to_owned()).collect();
+        }
+        self.tolerance.0 = rows;
+    }
+
+    /// What the runs so far mean for the next ones.
+    pub(super) fn lessons(&self, space: &Space) -> Lessons {
+        let rows = &self.tolerance.0;
+        let is_broken = |id: &ClassId| matches!(rows[id.0].answer, Answer::Fails | Answer::Hidden);
+        let appeal = |id: ClassId| {
+            let class = &space.classes[id];
+            let share = match class.is_promised {
+                _ if rows[id.0].obstacle.is_some() => 0.0,
+                true => 1.0,
+                false if is_broken(&id) => LOST_SHARE,
+                false => UNPROMISED_SHARE,
+            };
+            let has_it =
+                |it: &Combination| it.strategy != Strategy::CrashPoints && it.classes.contains(&id);
+            class.nature.weight * share * self.preference(has_it)
+        };
+        let unusable = rows
+            .iter()
+            .filter(|it| it.is_unusable())
+            .flat_map(|it| &it.setting);
+        let broken = self.broken_settings().into_iter().map(str::to_owned);
+        Lessons {
+            settings: broken.chain(unusable.map(OptionValue::to_string)).collect(),
+            sizes: BTreeSet::new(),
+            appeal: space.classes.ids().map(appeal).collect(),
+            broken: space.classes.ids().filter(is_broken).collect(),
+        }
+    }
+}
