@@ -32,6 +32,8 @@ def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -
     into.mkdir(parents=True)
     binary = f"{server['program']}={installed / server['name'] / server['path']}"
     command = ["faultbench", "campaign", server["target"], "--binary", binary]
+    if newer := server.get("upgrade-to"):
+        command += ["--upgrade-to", f"{server['program']}={installed / newer / server['path']}"]
     print(f"{into}: {' '.join(command)}", flush=True)
     start = time.monotonic()
     with (into / "output.txt").open("w") as output:
@@ -106,12 +108,8 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
             if not is_found and bug.get("counts", True):
                 missed.append(bug["name"])
         for campaign in campaigns if server.get("fixed") else []:
-            known = [run for bug in server.get("bug", []) for run in sightings(bug, campaign["findings"])]
-            # A cluster that is killed while it is first set up has no data to lose.
-            runs = [run for finding in campaign["findings"] for run in finding["runs"]]
-            known += [run for run in runs if " at start-up" in run["command"]]
-            new = [it["signature"] for it in campaign["findings"] if any(r not in known for r in it["runs"])]
-            if new or campaign["exit"] != 0 and not known:
+            if campaign["exit"] != 0:
+                new = [it["signature"] for it in campaign["findings"] if it["promised"]]
                 problems.append(f"{server['name']} is fixed, but exited with {campaign['exit']}: {new}")
     print(f"\nmissed: {', '.join(missed) or 'none'}")
     if len(missed) > zoo["misses-allowed"]:
@@ -135,7 +133,8 @@ def main() -> None:
     installed = args.installed.resolve()
     for server in servers * args.tries:
         # A server that cannot be installed is reported below.
-        if subprocess.run([HERE / "zoo-install.sh", installed, server["name"]], check=False).returncode == 0:
+        names = [server["name"], server.get("upgrade-to", server["name"])]
+        if subprocess.run([HERE / "zoo-install.sh", installed, *names], check=False).returncode == 0:
             into = args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S")
             run_campaign(server, installed, into, args.until_found and "bug" in server)
     if problems := judge(zoo, servers, args.store):

@@ -111,14 +111,8 @@ impl FinishedRun {
             warnings,
             faults: self.facts.faults,
             file_operations: self.facts.file_operations,
+            disk_reactions: self.facts.disks.kinds_of_reaction(),
             file_classes: self.facts.disks.kept,
-            disk_reactions: self
-                .facts
-                .disks
-                .reactions
-                .iter()
-                .map(|(_, it)| *it)
-                .collect(),
             interrupted: self.facts.interrupted,
             network: self.network,
             machine: machine::describe(),

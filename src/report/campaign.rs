@@ -214,8 +214,8 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     lines
 }
 
-/// Says what the campaign did not test, and whether a longer one would.
-fn notes(campaign: &Campaign) -> Vec<String> {
+/// Says how many single faults were tested. Returns the number of those that are left.
+fn note_singles(campaign: &Campaign, notes: &mut Vec<String>) -> usize {
     // A control's later faults are needless once it has failed.
     let is_needless = |it: &Combination| {
         it.strategy == Strategy::Control && it.runs.is_empty() && campaign.is_exposed(it)
@@ -233,7 +233,6 @@ fn notes(campaign: &Campaign) -> Vec<String> {
         .filter(|it| campaign.is_settled(it))
         .count();
     let left = if campaign.skips_single_faults { 0 } else { untested.count() - skipped };
-    let mut notes = Vec::new();
     if !campaign.skips_single_faults {
         let mut coverage = format!("Tested {} of {all} single faults.", all - skipped - left);
         if skipped > 0 {
@@ -241,6 +240,13 @@ fn notes(campaign: &Campaign) -> Vec<String> {
         }
         notes.push(coverage);
     }
+    left
+}
+
+/// Says what the campaign did not test, and whether a longer one would.
+fn notes(campaign: &Campaign) -> Vec<String> {
+    let mut notes = Vec::new();
+    let left = note_singles(campaign, &mut notes);
     let points = &campaign.crash_points;
     let untried = points.untried(&campaign.tolerance);
     let messages = campaign.exercised.messages_by_quarter().unwrap_or_default();

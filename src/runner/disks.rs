@@ -57,6 +57,12 @@ pub struct DiskFacts {
     pub defects: Vec<(NodeId, Defects)>,
 }
 
+impl DiskFacts {
+    pub fn kinds_of_reaction(&self) -> BTreeSet<Reaction> {
+        self.reactions.iter().map(|(_, it)| *it).collect()
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Reactions {
     seen: Mutex<BTreeSet<(NodeId, Reaction)>>,

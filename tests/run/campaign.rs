@@ -12,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     a_missing_target_names_its_install_command,
     [slow]
     a_campaign_skips_a_broken_setting_and_resumes,
+    a_campaign_reports_what_is_not_promised_without_failing,
     a_campaign_stops_when_the_harness_keeps_failing,
     a_crash_on_restart_is_shrunk,
     watches_of_etcd_resume_and_reveal_data_loss,
@@ -165,5 +166,46 @@ fn a_missing_target_names_its_install_command() -> Outcome {
     let campaign = faultbench(&lab, "campaign mine.toml");
     assert_eq!(campaign.code, Some(254), "{campaign}");
     assert!(campaign.stderr.contains("`make store`"), "{campaign}");
+    Ok(())
+}
+
+/// A store that never syncs, and that promises nothing about power cuts.
+fn a_campaign_reports_what_is_not_promised_without_failing() -> Outcome {
+    crate::blame::with_disks()?;
+    let lab = lab(&["python3"])?;
+    let target = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/journal.toml");
+    let campaign = |more: &[&str]| {
+        let fixed = "--with=habit=never-syncs -w set --only=swarm --seeds=1 --no-shrink --jobs=6";
+        let words = ["campaign", target].into_iter().chain(fixed.split(' '));
+        lab.faultbench(&Vec::from_iter(words.chain(more.iter().copied())))
+    };
+    let row = |ended: &Ended, title: &str| {
+        let line = ended.stdout.lines().find(|it| it.trim().starts_with(title));
+        Vec::from_iter(line.unwrap_or_default().split_whitespace()).join(" ")
+    };
+    let lenient = campaign(&[]);
+    assert_eq!(lenient.code, Some(0), "{lenient}");
+    let power = row(&lenient, "power cut of all nodes");
+    assert!(power.contains("not promised LOSES"), "{lenient}");
+    assert!(
+        row(&lenient, "kills").contains("promised holds"),
+        "{lenient}"
+    );
+    assert!(
+        row(&lenient, "upgrade").ends_with("pass --upgrade-to"),
+        "{lenient}"
+    );
+    assert!(
+        row(&lenient, "valid").contains("power cut of all nodes"),
+        "{lenient}"
+    );
+
+    let strict = campaign(&[
+        "--survives=power",
+        "--resume",
+        "--until-fails",
+        "--time-limit=1s",
+    ]);
+    assert_eq!(strict.code, Some(1), "{strict}");
     Ok(())
 }

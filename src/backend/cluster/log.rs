@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 pub use crate::compat::node_log::*;
-use crate::verdict::logs::failure::is_error;
+use crate::verdict::logs::failure::{is_error, is_fatal};
 pub use crate::verdict::logs::failure::{is_failure, is_panic};
 
 pub(crate) const QUOTE: &str = "\n    | ";
@@ -47,7 +47,9 @@ pub fn excerpt(texts: &[String]) -> String {
 
 fn chosen_lines(texts: &[String]) -> Vec<String> {
     let lines = || texts.iter().flat_map(|text| text.lines());
-    let mut excerpt: Vec<&str> = lines().filter(|line| is_error(line)).collect();
+    let mut excerpt: Vec<&str> = lines()
+        .filter(|line| is_error(line) || is_fatal(line))
+        .collect();
     if excerpt.is_empty() {
         excerpt = lines().filter(|line| !line.trim().is_empty()).collect();
     }

@@ -155,7 +155,7 @@ impl Class {
         let requests = self.kinds.iter().map(|kind| &kind.request);
         let fitting = requests.filter(|it| it.covers(hit.what));
         fitting
-            .filter(|it| is_wide || it.places().is_none() || !self.nature.is_instant)
+            .filter(|it| is_wide || it.places().is_none() || self.nature.trace != Trace::Unsynced)
             .map(|it| it.anywhere().to_string().len())
             .max()
     }

@@ -429,7 +429,7 @@ fn load(space: &Space, during: &str, rng: &mut ChaCha8Rng) -> Load {
         true => Load::Idle,
         false => Load::Heavy,
     };
-    if rng.random_bool(0.7) { other } else { Load::Usual }
+    if rng.random_bool(0.5) { other } else { Load::Modest }
 }
 
 fn crash(point: &CrashPoint, rate: u32, rng: &mut ChaCha8Rng) -> Crash {

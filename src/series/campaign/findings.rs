@@ -51,6 +51,8 @@ pub struct Sighting {
     #[serde(skip)]
     is_alone: bool,
     #[serde(skip)]
+    during: Option<String>,
+    #[serde(skip)]
     symptom: Symptom,
 }
 
@@ -82,7 +84,7 @@ fn has_same_cause(a: &Symptom, b: &Symptom) -> bool {
 }
 
 impl Findings {
-    /// Adds a run with a finding. Returns whether it shows a symptom in new circumstances.
+    /// Adds a run with a finding. Returns whether it shows a symptom in a new activity.
     pub(super) fn add(
         &mut self,
         combination: &Combination,
@@ -95,7 +97,7 @@ impl Findings {
             let mut earlier = all
                 .iter()
                 .filter(|it| has_same_cause(&it.symptom, &symptom));
-            is_new |= earlier.all(|it| !it.circumstances.ends_with(&combination.fault));
+            is_new |= earlier.all(|it| it.during != combination.during);
             all.push(Sighting {
                 text: describe(&symptom, run, results),
                 circumstances: format!("{}, {}", combination.workload, combination.fault),
@@ -109,6 +111,7 @@ impl Findings {
                 is_promised: combination.is_promised,
                 classes: combination.classes.clone(),
                 is_alone: combination.case.spec.nodes == Some(1),
+                during: combination.during.clone(),
                 symptom,
             });
         }

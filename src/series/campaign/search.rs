@@ -1,6 +1,8 @@
 //! Divides a campaign's time among its strategies, and follows up on results.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+mod drawing;
+
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,7 +14,7 @@ use super::crash_points::Rounds;
 use super::pruning::Pruning;
 use super::repeats::Repeats;
 use super::space::{Draft, REPEAT_FACTOR, Space, weight};
-use super::swarm::{Lessons, Swarm, first_case, without};
+use super::swarm::{Swarm, without};
 use super::{Campaign, Earlier, Strategy, is_decided};
 use crate::backend::RunError;
 use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
@@ -27,28 +29,7 @@ use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
-
-/// Where the next run can come from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Queue {
-    Swarm,
-    /// The most revealing case of each class of faults.
-    FirstCases,
-    Singles,
-    CrashPoints,
-}
-
-/// The shares of the time while all queues have runs left. The swarm begins, because its first run
-/// may need the machine to itself.
-const SHARES: [(Queue, Strategy, f64); 4] = [
-    (Queue::Swarm, Strategy::Swarm, 0.36),
-    (Queue::FirstCases, Strategy::Swarm, 0.6),
-    (Queue::Singles, Strategy::Single, 0.08),
-    (Queue::CrashPoints, Strategy::CrashPoints, 0.56),
-];
-
-/// The most sequences that are drawn for one run, to find one that avoids the known findings.
-const DRAWS_MAX: u64 = 8;
+use drawing::Queue;
 
 /// This many single faults come on top of their share. A slow store has time for few runs, and
 /// these find the most.
@@ -183,100 +164,6 @@ impl Search<'_> {
             .resume_after_recordings(recordings);
     }
 
-    /// The next run of the queue that is furthest behind its share.
-    fn draw(&mut self) -> Option<Attempt> {
-        let mut order = Vec::from_iter(
-            SHARES
-                .iter()
-                .filter(|it| self.of.strategies.contains(&it.1)),
-        );
-        let used = |(queue, strategy, share): &(Queue, Strategy, f64)| {
-            let preference = self.of.campaign.preference(|it| it.strategy == *strategy);
-            self.spent.get(queue).unwrap_or(&0.0) / (share * preference)
-        };
-        order.sort_by(|a, b| used(a).total_cmp(&used(b)));
-        order.into_iter().find_map(|(queue, ..)| match queue {
-            Queue::Singles => self.single(),
-            Queue::FirstCases => self.first_case(),
-            Queue::Swarm => self.sequence(),
-            Queue::CrashPoints => self.crashes(),
-        })
-    }
-
-    fn single(&mut self) -> Option<Attempt> {
-        let campaign = &*self.of.campaign;
-        let (seed, at) = self.singles.find(|(seed, at)| {
-            let next = &campaign.combinations[*at];
-            let is_open =
-                next.case.seeds.has(*seed) && next.runs.iter().all(|run| run.seed != *seed);
-            is_open && !campaign.is_settled(next) && !self.repeats.is_foregone(&next.case.spec)
-        })?;
-        Some(self.attempt(at, seed, None))
-    }
-
-    fn lessons(&self) -> Lessons {
-        let sizes = self.failed_starts.iter();
-        let failing = sizes.filter(|(_, failed)| **failed >= Some(FAILED_STARTS_MAX));
-        Lessons {
-            sizes: BTreeSet::from_iter(failing.map(|(size, _)| *size)),
-            ..self.of.campaign.lessons(self.of.space)
-        }
-    }
-
-    fn first_case(&mut self) -> Option<Attempt> {
-        let lessons = self.lessons();
-        let seed = self.next_seed();
-        let classes = std::iter::from_fn(|| self.first_cases.pop_front());
-        let mut classes = classes.filter(|it| lessons.appeal[it.0] > 0.0);
-        let draft = classes.find_map(|class| first_case(self.of.space, &lessons, class, seed))?;
-        Some(Attempt {
-            is_first_case: true,
-            ..self.add(&draft, None)
-        })
-    }
-
-    fn sequence(&mut self) -> Option<Attempt> {
-        self.swarms_left = self.swarms_left.checked_sub(1)?;
-        let lessons = self.lessons();
-        let space = self.of.space;
-        let seed = self.next_seed();
-        self.swarm.prefer(self.of.campaign);
-        let mut draft = self.swarm.draw(space, &lessons, seed)?;
-        for again in 1..DRAWS_MAX {
-            if self
-                .repeats
-                .is_foregone(&space.combination(&draft, 0, seed).case.spec)
-            {
-                draft = self.swarm.draw(space, &lessons, seed + again)?;
-            }
-        }
-        Some(self.add(&draft, None))
-    }
-
-    fn crashes(&mut self) -> Option<Attempt> {
-        let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
-        let mut lessons = self.lessons();
-        if self.of.passes.is_some() {
-            // A pass need not go on with what the store is known not to survive.
-            let classes = &self.of.space.classes;
-            let lost = lessons
-                .broken
-                .iter()
-                .filter(|it| !classes[**it].is_promised);
-            lost.for_each(|it| lessons.appeal[it.0] = 0.0);
-        }
-        let points = &mut self.of.campaign.crash_points;
-        if let Some(draft) = points.recording(self.of.space) {
-            return Some(self.add(&draft, None));
-        }
-        let repeats = self
-            .of
-            .passes
-            .is_none_or(|passes| points.crashes() < points.tried() * passes);
-        let rounds = points.draw(self.of.space, &lessons.appeal, repeats, rng)?;
-        Some(self.add(&rounds.written(), Some(rounds)))
-    }
-
     /// The seed of the next combination that is added.
     fn next_seed(&self) -> u64 {
         let number = self.of.campaign.combinations.len() as u64;
@@ -342,7 +229,7 @@ impl Search<'_> {
         });
     }
 
-    /// Adds a run to the campaign. Returns whether it shows a symptom in new circumstances.
+    /// Adds a run to the campaign. Returns whether it shows a promised symptom in a new activity.
     fn learn(
         &mut self,
         at: usize,

@@ -34,6 +34,7 @@ const RUNS_PER_KERNEL_SEED: usize = 50;
 /// Computing takes no virtual time, so no load saturates a store there. More calls only cost more.
 const VIRTUAL_RATE_PER_S_MAX: u32 = 200;
 
+const MODEST_RATE_PER_S: u32 = 24;
 const USUAL_RATE_PER_S: u32 = 60;
 
 /// The rate under a single fault. A cluster and its client programs can then share a few cores.
@@ -60,6 +61,8 @@ pub enum Load {
     Idle,
     /// Most of the time, no call is in progress.
     Light,
+    /// Enough to fill every fault with writes. A store's CPU time grows with the calls.
+    Modest,
     Usual,
     Heavy,
     Saturating,
@@ -245,10 +248,11 @@ impl Space {
         };
         let mut pace = match (load, own) {
             (Load::Idle | Load::Light, Some(own)) => own.light,
-            (Load::Usual, Some(own)) => own.usual,
+            (Load::Modest | Load::Usual, Some(own)) => own.usual,
             (Load::Heavy | Load::Saturating, Some(own)) => own.heavy,
             (Load::Idle, None) => pace(4, nodes),
             (Load::Light, None) => pace(12, nodes),
+            (Load::Modest, None) => pace(MODEST_RATE_PER_S, 2 * nodes),
             (Load::Usual, None) if is_program => pace(40, 2 * nodes),
             (Load::Usual, None) => pace(USUAL_RATE_PER_S, 2 * nodes),
             (Load::Heavy, None) if is_program => pace(150, 2 * nodes),

@@ -145,7 +145,7 @@ pub fn first_case(space: &Space, lessons: &Lessons, class: ClassId, seed: u64) -
     let mut schedule = Schedule::new(space, nodes, rng);
     schedule.add(&episode);
     Some(finish(
-        draft(workload, nodes, Load::Usual, settings),
+        draft(workload, nodes, Load::Modest, settings),
         schedule,
         space,
         seed,
@@ -199,7 +199,15 @@ impl Swarm {
         let load = match focus {
             Focus::Load | FAR_BEHIND => Load::Saturating,
             Focus::Faults(Some(_)) => Load::Usual,
-            _ => *[Load::Light, Load::Usual, Load::Usual, Load::Heavy].choose(rng)?,
+            _ => *[
+                Load::Light,
+                Load::Modest,
+                Load::Modest,
+                Load::Usual,
+                Load::Usual,
+                Load::Heavy,
+            ]
+            .choose(rng)?,
         };
         let mut settings = settings(space, &workload, focus, is_first, rng);
         settings.retain(|it| lessons.allows(it));
@@ -242,7 +250,8 @@ impl Swarm {
         let is_open = |id: &ClassId| classes[*id].is_drawn() && !stage.kinds(*id).is_empty();
         let mut open = Vec::from_iter(classes.ids().filter(is_open));
         let Ok(&first) = open.choose_weighted(rng, |it| stage.appeal[it.0]) else {
-            return schedule.at_ms = LOAD_MS;
+            schedule.at_ms = LOAD_MS;
+            return;
         };
         if let Some(setting) = &classes[first].setting {
             draft.settings.retain(|it| it.name != setting.name);

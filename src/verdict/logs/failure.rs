@@ -28,13 +28,24 @@ pub fn is_failure(line: &str) -> bool {
     is_panic(line) || REPORT_MARKS.iter().any(|mark| line.contains(mark))
 }
 
+fn has_word(line: &str, wanted: &[&str]) -> bool {
+    let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.any(|word| wanted.iter().any(|it| it.eq_ignore_ascii_case(word)))
+}
+
 pub fn is_error(line: &str) -> bool {
-    line.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .any(|word| {
-            ERROR_WORDS
-                .iter()
-                .any(|marker| marker.eq_ignore_ascii_case(word))
-        })
+    has_word(line, ERROR_WORDS)
+}
+
+/// How loggers abbreviate the level of a program's last words.
+const FATAL_MARKS: [&str; 4] = [" F> ", "[FTL]", " FTL ", "PANIC: "];
+
+pub fn is_fatal(line: &str) -> bool {
+    // glog begins a line with the level and the date, as in `F0102 15:04:05`.
+    let date = line.strip_prefix('F').and_then(|rest| rest.get(..4));
+    date.is_some_and(|it| it.bytes().all(|c| c.is_ascii_digit()))
+        || FATAL_MARKS.iter().any(|mark| line.contains(mark))
+        || has_word(line, &["fatal"])
 }
 
 /// Whether the line names an uncaught exception, as Python, Node.js and the JVM do.
@@ -62,7 +73,7 @@ impl FailureOutput {
     /// The words of the line that says why, without those that vary from run to run.
     pub fn reason(&self) -> Option<String> {
         let lines = || self.lines.iter();
-        let fatal = || lines().rfind(|line| line.to_lowercase().contains("fatal"));
+        let fatal = || lines().rfind(|line| is_fatal(line));
         let exception = || lines().rfind(|line| is_exception(line));
         let last = || self.last_complaint().filter(|_| !self.is_cut_short);
         let line = self
@@ -124,6 +135,7 @@ mod tests {
                 "ERROR bad epoch\nERROR giving up\nERROR exiting",
                 "ERROR bad epoch",
             ),
+            ("E> error: read-only\nmain F> no log", "main F no log"),
             ("served a read\ncannot open the log", "cannot open the log"),
         ] {
             assert_eq!(reason(text, false).as_deref(), Some(expected));
@@ -133,6 +145,7 @@ mod tests {
     #[test]
     fn ordinary_lines_do_not_explain_a_signal() {
         assert_eq!(reason("error: peer is away", true), None);
+        assert_eq!(reason("#1  0x446a37 in sig_fatal_cb+c7", true), None);
         assert_eq!(
             reason("FATAL: no log", true).as_deref(),
             Some("FATAL no log")

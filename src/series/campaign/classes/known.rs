@@ -156,7 +156,7 @@ pub const KNOWN: &[Known] = &[
         "kill:all",
         "rolling-restart:all",
     ]),
-    class("cpu", "slow CPU", weighted(PASSING, 0.3)).of(&["cpu"]),
+    class("cpu", "slow CPU", weighted(PASSING, 0.3)).of(&["cpu=2%", "cpu"]),
     class("clock", "clock faults", weighted(PASSING, 2.0)).of(&["clock:jump", "clock"]),
     class("disk:slow", "slow disk", weighted(PASSING, 0.5)).of(&["disk:slow"]),
     class("memory", "no free memory", weighted(PASSING, 0.5)).of(&["memory"]),

@@ -1,3 +1,5 @@
+//! Tests which classes exist, and which of them are promised.
+
 use super::*;
 use crate::series::campaign::Space;
 use crate::series::spec::RunSpec;

@@ -1,3 +1,5 @@
+//! Draws sequences without running them, and tests what they cover.
+
 use super::*;
 use crate::plan::Plan;
 use crate::series::campaign::Tolerance;
