@@ -36,7 +36,7 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Runs",
-        "time-limit seed runs seeds until-fails shrink no-shrink only twice jobs shard resume list unjudged",
+        "time-limit seed runs seeds until-fails shrink no-shrink only survives twice jobs shard resume list unjudged",
     ),
     (
         "Where to run",

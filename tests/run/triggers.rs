@@ -48,12 +48,12 @@ fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
             STORE,
             "--only=crash-points",
             "--no-shrink",
-            "--jobs=3",
+            "--jobs=8",
             "--json",
         ];
         lab.faultbench(&[&args, more].concat())
     };
-    let flawed = campaign(&["--with=flaw=early-truncate"]);
+    let flawed = campaign(&["--with=flaw=early-truncate", "--until-fails"]);
     assert_eq!(flawed.code, Some(1), "{flawed}");
     let finding = &flawed.json()["findings"][0];
     assert_eq!(finding["signature"], "lost", "{flawed}");

@@ -260,7 +260,7 @@ impl CrashPoints {
         if !first.is_new() {
             rounds.draft.load = load(space, &first.during, rng);
         }
-        let rate = space.rate(rounds.draft.load);
+        let rate = space.rate(rounds.draft.load, nodes);
         for at in order.into_iter().take(rounds.room()) {
             rounds.crashes.push(crash(&self.all[at], rate, rng));
             self.all[at].drawn += 1;

@@ -61,7 +61,7 @@ pub enum Load {
     Idle,
     /// Most of the time, no call is in progress.
     Light,
-    /// Enough to fill every fault with writes. A store's CPU time grows with the calls.
+    /// Enough to fill every fault with writes. A cluster's CPU time grows with the calls.
     Modest,
     Usual,
     Heavy,
@@ -226,12 +226,12 @@ impl Space {
     }
 
     /// The rate of calls at which crash points are counted. The client's rate takes precedence.
-    pub fn rate(&self, load: Load) -> u32 {
+    pub fn rate(&self, load: Load, nodes: usize) -> u32 {
         let all = self.matrix.workloads.iter().map(|it| self.paces(it, 1));
         let paces = all.reduce(Option::and).flatten();
         self.given
             .rate
-            .unwrap_or(self.pace(load, 1, paces).rate_per_s)
+            .unwrap_or(self.pace(load, nodes, paces).rate_per_s)
     }
 
     fn paces(&self, workload: &str, nodes: usize) -> Option<Paces> {
@@ -252,9 +252,9 @@ impl Space {
             (Load::Heavy | Load::Saturating, Some(own)) => own.heavy,
             (Load::Idle, None) => pace(4, nodes),
             (Load::Light, None) => pace(12, nodes),
-            (Load::Modest, None) => pace(MODEST_RATE_PER_S, 2 * nodes),
-            (Load::Usual, None) if is_program => pace(40, 2 * nodes),
-            (Load::Usual, None) => pace(USUAL_RATE_PER_S, 2 * nodes),
+            (Load::Modest, None) if nodes > 1 => pace(MODEST_RATE_PER_S, 2 * nodes),
+            (Load::Modest | Load::Usual, None) if is_program => pace(40, 2 * nodes),
+            (Load::Modest | Load::Usual, None) => pace(USUAL_RATE_PER_S, 2 * nodes),
             (Load::Heavy, None) if is_program => pace(150, 2 * nodes),
             (Load::Heavy, None) => pace(500, 12.max(4 * nodes)),
             (Load::Saturating, None) if is_program => pace(1000, 8.max(3 * nodes)),

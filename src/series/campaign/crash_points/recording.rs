@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::{CrashPoint, CrashPoints, rounds};
+use super::{CrashPoint, CrashPoints, NTH_MAX, rounds};
 use crate::faults::corrupt_file::{self, Harm};
 use crate::faults::disk_fault::Failure;
 use crate::faults::request::Request;
@@ -163,6 +163,7 @@ impl Recording<'_> {
         let role = kept.role.as_deref();
         let has_peers =
             role.map_or(Some(topology.size()), |it| Some(topology.only(it)?.size())) > Some(2);
+        let is_telling = self.is_written_under_load(kept);
         let mut points = Vec::new();
         for harm in [
             Harm::FlipBit,
@@ -183,7 +184,11 @@ impl Recording<'_> {
                 points.push(CrashPoint {
                     role: kept.role.clone(),
                     on_leader: Some(on_leader),
-                    is_telling: self.is_written_under_load(kept),
+                    is_telling,
+                    // A bit can be flipped in many places, so such a point is repeated more often.
+                    counts: BTreeMap::from_iter(
+                        (is_telling && harm == Harm::FlipBit).then_some((1, NTH_MAX)),
+                    ),
                     ..self.point(class, fault.clone(), event)
                 });
             }

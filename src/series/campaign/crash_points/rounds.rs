@@ -300,7 +300,7 @@ impl Rounds {
     fn start_ms(&self, round: usize) -> u64 {
         let before_ms = match &self.cause {
             Cause::Rest(rest) => {
-                FIRST_ROUND_MS + MAINTENANCE_GAP_MS * rest.maintenance.len() as u64
+                2 * FIRST_ROUND_MS + MAINTENANCE_GAP_MS * rest.maintenance.len() as u64
             }
             _ => 0,
         };

@@ -125,6 +125,17 @@ impl<'a> Schedule<'a> {
             victim: 0,
             absences: BTreeMap::new(),
         };
+        // A lone node may never serve again, so its data must have been read before.
+        let is_fatal = |it: &Strike| it.nature.is_instant && it.nature.trace == Trace::Wound;
+        if !scene.has_parts()
+            && episode
+                .strike
+                .iter()
+                .chain(&episode.overlapping)
+                .any(is_fatal)
+        {
+            self.at_ms += 2 * FIRST_FAULT_MS;
+        }
         let began_ms = self.at_ms;
         self.approach(&mut scene);
         if let Some(strike) = &episode.strike {
