@@ -18,6 +18,7 @@ use super::worker::{Unserved, Worker};
 use crate::faults::corrupt_file::own_files;
 use crate::faults::disk_fault::Defects;
 use crate::faults::testbed::{DiskReport, Files};
+use crate::faults::trigger::Event;
 use crate::text::pattern::file_class;
 use crate::topology::node::NodeId;
 
@@ -241,7 +242,10 @@ pub(super) fn facts(context: &RunContext) -> DiskFacts {
 
 fn kept_files(context: &RunContext) -> BTreeSet<FileClass> {
     let mut kept = BTreeSet::new();
-    let Some(files) = context.files().filter(|_| context.plan.watches_files()) else {
+    // A container has many files, so only a run that watches all of them lists them.
+    let mut triggers = context.plan.faults.iter().flat_map(|it| &it.when);
+    let watches_all = triggers.any(|it| matches!(&it.event, Event::File(it) if it.pattern == "*"));
+    let Some(files) = context.files().filter(|_| watches_all) else {
         return kept;
     };
     for node in context.topology.nodes() {

@@ -193,7 +193,9 @@ impl Campaign {
             return self.is_exposed(next);
         }
         let is_broken = |setting: &str| self.broken_settings().contains(setting);
-        next.runs.iter().any(Record::is_finding) || next.setting.as_deref().is_some_and(is_broken)
+        next.runs.iter().any(Record::is_finding)
+            || self.tolerance.has_unusable_setting(next)
+            || next.setting.as_deref().is_some_and(is_broken)
     }
 
     /// What no run has tested, of what the user named, of faults as such, and of assertions.

@@ -69,7 +69,8 @@ pub struct Results {
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub file_operations: Vec<FileCount>,
-    /// The files that the nodes had written and kept at the end of such a run.
+    /// The files that the nodes had written and kept at the end. Empty unless a fault waited for an
+    /// operation on `*`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub file_classes: BTreeSet<FileClass>,
     /// How nodes reacted to I/O errors and to damaged files.

@@ -19,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_probe_fails_if_one_of_its_calls_does,
     a_call_that_the_client_lacks_is_not_made,
     losing_most_disks_is_pointed_out,
+    a_slow_read_of_a_lagging_node_is_repeated,
 ];
 
 /// The client makes up ids by itself, so only the node's process decides the outcome.
@@ -231,5 +232,36 @@ fn losing_most_disks_is_pointed_out() -> Outcome {
     let args = Vec::from_iter(options.chain(["lose-disk:all at 2s"]));
     let run = Lab::anywhere().faultbench(&args);
     expect(&run, 1, "3 of 3 nodes lost their disks");
+    Ok(())
+}
+
+/// The clients share a file. Reads are slow, and n2 answers sooner but with older elements.
+const LAGGING_CLIENT: &str = r#"
+import json, sys, time
+is_lagging = sys.argv[1] == "n2"
+for line in sys.stdin:
+    request = json.loads(line)
+    with open(sys.argv[2], "a+") as file:
+        if request["f"] == "broadcast":
+            print(request["value"], time.time(), file=file)
+        else:
+            time.sleep(1.1 if is_lagging else 1.6)
+            file.seek(0)
+            until = time.time() - (6 if is_lagging else 0)
+            rows = [row.split() for row in file]
+            request["value"] = [int(value) for value, at in rows if float(at) <= until]
+    print(json.dumps({"id": request["id"], "type": "ok", "value": request["value"]}), flush=True)
+"#;
+
+fn a_slow_read_of_a_lagging_node_is_repeated() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    let target = "nodes = 2\nworkloads = ['broadcast']\nrecovery-deadline = '60s'
+client.command = ['python3', '{dir}/client.py', '{node}', '{dir}/elements']
+[[process]]\ncommand = ['sleep', '600']";
+    fs::write(lab.path("t.toml"), target).unwrap();
+    fs::write(lab.path("client.py"), LAGGING_CLIENT).unwrap();
+    let options = "-t t.toml --time-limit 2s --rate 20 --concurrency 4 --op-timeout 60s";
+    let run = lab.run(&Vec::from_iter(options.split(' ')));
+    assert_eq!(run.results()["verdict"]["safety"], "valid", "{run}");
     Ok(())
 }

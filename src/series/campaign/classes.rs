@@ -9,6 +9,8 @@ use std::fmt::Display;
 use std::ops::{Index, IndexMut};
 
 use super::matrix::{Matrix, OptionValue, own_faults};
+use crate::faults::choice::{ALL, MAJORITY, NodeChoice};
+use crate::faults::places::Aim;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::faults::{FAMILIES, Outage, Scope};
@@ -63,6 +65,28 @@ pub struct Hit<'a> {
     pub what: &'a dyn Display,
     pub nodes: &'a [NodeId],
     pub topology: &'a Topology,
+}
+
+impl Hit<'_> {
+    /// Whether it strikes only where a promise that names nodes or a role allows.
+    fn is_within(&self, promise: &Request) -> bool {
+        let aim = promise
+            .places()
+            .map(|it| it.aim(promise.scope(), self.topology));
+        match aim {
+            Some(Ok(Aim::Named(on))) => self.nodes.iter().all(|it| on.named().contains(it)),
+            Some(Ok(Aim::Choice(choice, Some(role)))) => {
+                let group = self.topology.only(&role).unwrap_or_default();
+                let most = if is_for_many(choice) { group.size() } else { group.minority().max(1) };
+                self.nodes.len() <= most && group.votes_of(self.nodes) == self.nodes.len()
+            }
+            _ => false,
+        }
+    }
+}
+
+fn is_for_many(choice: &NodeChoice) -> bool {
+    [ALL.name, MAJORITY.name].contains(&choice.name)
 }
 
 impl Kind {
@@ -144,9 +168,7 @@ impl Class {
     /// How closely the class describes the fault; `None` if it does not.
     fn fit(&self, hit: &Hit<'_>) -> Option<usize> {
         if let Some(only) = &self.only {
-            let mut nodes = hit.nodes.iter();
-            let is_meant = nodes.all(|node| only.may_hit(hit.topology, *node));
-            return (is_meant && only.covers(hit.what)).then_some(usize::MAX);
+            return (only.covers(hit.what) && hit.is_within(only)).then_some(usize::MAX);
         }
         let groups = hit.topology.groups();
         let is_wide = groups

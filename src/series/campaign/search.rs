@@ -173,6 +173,14 @@ impl Search<'_> {
             .into()
     }
 
+    /// The options that a draft would get as the next combination, if its faults fit together with
+    /// that seed.
+    fn planned(&self, draft: &Draft) -> Option<RunSpec> {
+        let seed = self.next_seed();
+        let spec = self.of.space.combination(draft, 0, seed).case.spec;
+        spec.outline(seed).is_ok().then_some(spec)
+    }
+
     fn add(&mut self, draft: &Draft, rounds: Option<Rounds>) -> Attempt {
         let (seed, combinations) = (self.next_seed(), &mut self.of.campaign.combinations);
         let (at, number) = (
@@ -295,6 +303,7 @@ impl Search<'_> {
         let campaign = &*self.of.campaign;
         let class = campaign.findings.first_blamed_by(run);
         let milder = class.and_then(|class| without(self.of.space, draft, class));
+        let milder = milder.filter(|it| self.planned(it).is_some());
         if let Some(draft) = milder.filter(|_| campaign.combinations[at].during.is_none()) {
             let attempt = self.add(&draft, None);
             self.due.push_back(attempt);
@@ -425,7 +434,7 @@ impl Source for Search<'_> {
         false
     }
 
-    /// Assumes that the next run takes as long as the longest that passed.
+    /// Assumes that the next run takes no longer than nine in ten of those that passed.
     fn deadline(&self) -> Deadline {
         let shrinks = self.of.shrinks && self.of.campaign.findings.has_promised();
         let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
@@ -434,7 +443,9 @@ impl Source for Search<'_> {
             .campaign
             .runs()
             .filter(|run| run.exit() == Exit::Valid);
-        let longest = passed.map(|run| run.seconds).fold(0.0, f64::max);
+        let mut times = Vec::from_iter(passed.map(|run| run.seconds));
+        times.sort_by(f64::total_cmp);
+        let longest = times.get(times.len() * 9 / 10).unwrap_or(&0.0);
         let seconds = share * self.of.time_limit.as_secs_f64() - longest;
         Deadline::ToStart(self.of.started + Duration::from_secs_f64(seconds.max(0.0)))
     }

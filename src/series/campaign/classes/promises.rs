@@ -2,9 +2,8 @@
 //! for some of its faults, settings or nodes.
 
 use super::known::{self, Trace};
-use super::{Class, Kind, NODES_WITH_COPIES};
+use super::{Class, Kind, NODES_WITH_COPIES, is_for_many};
 use crate::faults::FAMILIES;
-use crate::faults::choice::{ALL, MAJORITY};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
@@ -134,7 +133,7 @@ fn names_nodes(promise: &Request) -> bool {
 }
 
 fn is_for_a_minority(promise: &Request) -> bool {
-    matches!(promise.places(), Some(Places::Choice(it, _)) if ![ALL.name, MAJORITY.name].contains(&it.name))
+    matches!(promise.places(), Some(Places::Choice(it, _)) if !is_for_many(it))
 }
 
 /// Drops the faults that hit all nodes. Returns false and changes nothing if there are no others.

@@ -55,6 +55,23 @@ fn a_promise_can_depend_on_an_option() {
 }
 
 #[test]
+fn a_promise_for_one_node_does_not_cover_the_others() {
+    let classes = Space::of_options(&["--target=redis-sentinel"], &["power:n2"]).classes;
+    let is_promised = |nodes: &[usize]| {
+        let hit = Hit {
+            what: &"power:clean",
+            nodes: &Vec::from_iter(nodes.iter().map(|it| NodeId(*it))),
+            topology: &Topology::of(3),
+        };
+        classes[classes.of_hit(&hit, &BTreeMap::new()).unwrap()].is_promised
+    };
+    assert_eq!(
+        [&[1][..], &[0], &[0, 1, 2]].map(is_promised),
+        [true, false, false]
+    );
+}
+
+#[test]
 fn every_fault_has_a_class() {
     let classes = Space::of_built_in("etcd").classes;
     let topology = &Topology::of(3);

@@ -88,15 +88,17 @@ impl Search<'_> {
         let space = self.of.space;
         let seed = self.next_seed();
         self.swarm.prefer(self.of.campaign);
-        let mut draft = self.swarm.draw(space, &lessons, seed)?;
-        for again in 1..DRAWS_MAX {
-            if self
-                .repeats
-                .is_foregone(&space.combination(&draft, 0, seed).case.spec)
-            {
-                draft = self.swarm.draw(space, &lessons, seed + again)?;
+        let mut chosen = None;
+        for draw in 0..DRAWS_MAX {
+            let draft = self.swarm.draw(space, &lessons, seed + draw)?;
+            if let Some(spec) = self.planned(&draft) {
+                chosen = Some(draft);
+                if !self.repeats.is_foregone(&spec) {
+                    break;
+                }
             }
         }
+        let draft = chosen?;
         Some(self.add(&draft, None))
     }
 
