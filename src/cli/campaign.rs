@@ -49,7 +49,7 @@ const VIRTUAL_HELP: &str =
 Examples:
   faultbench campaign etcd
   faultbench campaign consul --binary consul=./consul/bin/consul
-  faultbench campaign redis --binary redis-server=old/redis-server --upgrade-to redis-server=new/redis-server
+  faultbench campaign etcd --binary etcd=./old/etcd --upgrade-to etcd=./new/etcd
   faultbench campaign ./mystore.toml --only crash-points
   faultbench campaign patroni --with synchronous-mode=on --time-limit 1h --resume
 

@@ -193,7 +193,8 @@ pub trait Files: Sync {
     /// The node's data directory.
     fn data(&self, node: NodeId) -> Result<PathBuf, String>;
 
-    /// Whether a file there is one that the target or its image supplied, and so is not the node's data.
+    /// Whether a file there is one that the target or its image supplied, and so is not the node's
+    /// data.
     fn is_supplied(&self, _node: NodeId, _file: &Path) -> bool {
         false
     }

@@ -140,8 +140,8 @@ impl Disk {
         self.strict_names
     }
 
-    /// What a process needs so that its `sync` and `syncfs` reach this disk. `None` if the host does
-    /// not let us intercept them.
+    /// What a process needs so that its `sync` and `syncfs` reach this disk. `None` if the host
+    /// does not let us intercept them.
     pub fn syncs(&self) -> Option<Syncs> {
         listener::is_available().then(|| Syncs {
             mountpoint: self.mountpoint.clone(),

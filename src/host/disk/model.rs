@@ -1,7 +1,7 @@
 //! Answers one question: which states may a crash leave on this disk now?
 //!
-//! The model is told every [`Change`] in order, by inode, and does no I/O. It keeps the changes that
-//! are not durable yet. A [`CrashState`] says how to take some of them back.
+//! The model is told every [`Change`] in order, by inode, and does no I/O. It keeps the changes
+//! that are not durable yet. A [`CrashState`] says how to take some of them back.
 //!
 //! - Names, sizes and attributes go through one journal, and become durable in order. Any sync
 //!   commits the whole journal, as in ext4 with `data=ordered`. [`Rules::Posix`] promises less.

@@ -1,5 +1,5 @@
-//! The fault model: the classes of fault that a campaign tries, and which of them the store promises
-//! to survive. Each class is one row of the report's table.
+//! The fault model: the classes of fault that a campaign tries, and which of them the store
+//! promises to survive. Each class is one row of the report's table.
 
 pub mod known;
 mod promises;

@@ -1,7 +1,7 @@
 //! Where containers keep their files.
 //!
-//! What disk faults should reach is in the node's data directory: its volumes, and its root if it has
-//! no volumes or a virtual disk. Everything else is in the directory `container` beside it.
+//! What disk faults should reach is in the node's data directory: its volumes, and its root if it
+//! has no volumes or a virtual disk. Everything else is in the directory `container` beside it.
 //!
 //! The cache and the sources of bind mounts are never written to. A root is an overlay or a copy,
 //! and a writable bind mount is a copy.

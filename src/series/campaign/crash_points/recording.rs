@@ -89,8 +89,8 @@ pub struct Recording<'a> {
 }
 
 impl Recording<'_> {
-    /// The class of a fault on one node of a role, if the node can have it. Of classes for different
-    /// settings, the promised one.
+    /// The class of a fault on one node of a role, if the node can have it. Of classes for
+    /// different settings, the promised one.
     fn class(&self, fault: &Request, role: Option<&str>) -> Option<ClassId> {
         let topology = &self.results.setting.topology();
         let group = role.map_or(Some(topology.clone()), |it| topology.only(it))?;

@@ -62,7 +62,8 @@ impl Stage<'_> {
     }
 
     /// The promised faults that take nodes away. A fault on all nodes needs them running. A class
-    /// that is not promised gets none under which the store has failed, which would hide its result.
+    /// that is not promised gets none under which the store has failed, which would hide its
+    /// result.
     fn outages(&self, class: &Class, kind: &Kind) -> Vec<Request> {
         let families = [&PARTITION, &PARTITION, &PARTITION, &PAUSE, &KILL, &RESTART];
         let mut outages = Vec::from(families.map(Request::of));

@@ -235,8 +235,9 @@ impl<'a> Schedule<'a> {
         self.crash(scene, &Strike { request, nature }, None);
     }
 
-    /// A brief fault, and then the duty. Whoever must leave for the duty does so first, or the victim
-    /// would repair its loss from them. `began_ms` is given if other faults are to overlap this one.
+    /// A brief fault, and then the duty. Whoever must leave for the duty does so first, or the
+    /// victim would repair its loss from them. `began_ms` is given if other faults are to overlap
+    /// this one.
     fn crash(&mut self, scene: &mut Scene<'_>, strike: &Strike, began_ms: Option<u64>) {
         let way = scene
             .states
