@@ -150,6 +150,10 @@ fn plans_of_released_versions_are_run() -> Outcome {
         let before = fs::read(kept(version).join("results.json")).unwrap();
         fields(&serde_json::from_slice(&before).unwrap(), "", &mut then);
         fields(&results, "", &mut now);
+        // Only a problem has a cause, and whether enough calls succeed depends on timing.
+        if results["verdict"]["coverage"]["problems"] == serde_json::json!([]) {
+            then.remove(".verdict.coverage.cause");
+        }
         let gone: Vec<&String> = then.difference(&now).collect();
         assert!(gone.is_empty(), "missing result fields: {gone:?}");
     });
