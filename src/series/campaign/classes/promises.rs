@@ -32,7 +32,8 @@ pub fn apply(
     let mut classes = Vec::new();
     for class in all
         .into_iter()
-        .flat_map(|it| apart_from_caveats(it, target))
+        .flat_map(|it| apart(it, |kind| has_caveat(target, kind)))
+        .flat_map(|it| apart_from_other_modes(it, &usual))
     {
         let first = judged(class.clone(), target, &usual);
         let is_promised = first.is_promised;
@@ -86,16 +87,36 @@ fn has_caveat(target: &Description, kind: &Kind) -> bool {
     families.any(|it| same(it, kind.request.family()))
 }
 
-fn apart_from_caveats(mut class: Class, target: &Description) -> Vec<Class> {
-    if class.kinds.iter().all(|kind| has_caveat(target, kind)) {
+/// Gives each excused kind a class of its own, unless all are excused.
+fn apart(mut class: Class, is_excused: impl Fn(&Kind) -> bool) -> Vec<Class> {
+    if class.kinds.iter().all(&is_excused) {
         return vec![class];
     }
-    let excused = Vec::from_iter(class.kinds.extract_if(.., |kind| has_caveat(target, kind)));
+    let excused = Vec::from_iter(class.kinds.extract_if(.., |kind| is_excused(kind)));
     let nature = class.nature;
-    let others = excused
-        .into_iter()
-        .map(|kind| Class::of_one(kind.request, nature));
+    let others = excused.into_iter().map(|kind| Class {
+        kinds: vec![kind.clone()],
+        ..Class::of_one(kind.request, nature)
+    });
     [class].into_iter().chain(others).collect()
+}
+
+/// A promise for one kind of power cut or of damage says nothing about the other kinds.
+fn apart_from_other_modes(class: Class, survives: &Survives) -> Vec<Class> {
+    let promises = promises_for(&class, survives);
+    apart(class, |kind| {
+        !promises.iter().any(|it| it.covers(&kind.request))
+    })
+}
+
+/// The promises that name the class, or some of its kinds.
+fn promises_for<'a>(class: &Class, survives: &'a Survives) -> Vec<&'a Request> {
+    let is_meant = |it: &&Request| {
+        let mut words = [class.name].into_iter().chain(class.implied_by);
+        let has_kind = class.kinds.iter().any(|kind| it.covers(&kind.request));
+        !names_nodes(it) && words.any(|word| it.covers(&word) || has_kind && it.family() == word)
+    };
+    survives.faults.iter().filter(is_meant).collect()
 }
 
 fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
@@ -103,11 +124,7 @@ fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class 
         let family = FAMILIES.iter().find(|it| kind.request.is_of(it));
         family.is_none_or(|it| it.bearable) && !has_caveat(target, kind)
     };
-    let is_meant = |it: &&Request| {
-        let mut words = [class.name].into_iter().chain(class.implied_by);
-        !names_nodes(it) && words.any(|word| it.covers(&word) || is_mode_of(it, word))
-    };
-    let promises = Vec::from_iter(survives.faults.iter().filter(is_meant));
+    let promises = promises_for(&class, survives);
     class.is_promised = match class.name {
         _ if survives.all => true,
         START_UP => survives.start_up,
@@ -118,11 +135,6 @@ fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class 
         _ => class.nature.trace == Trace::Nothing && class.kinds.iter().all(is_usual),
     };
     class
-}
-
-/// A promise for one kind of power cut or of damage counts for its class.
-fn is_mode_of(promise: &Request, word: &str) -> bool {
-    promise.family() == word && word != known::ROLLBACK
 }
 
 fn names_nodes(promise: &Request) -> bool {

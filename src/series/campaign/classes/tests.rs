@@ -72,6 +72,29 @@ fn a_promise_for_one_node_does_not_cover_the_others() {
 }
 
 #[test]
+fn a_promise_for_one_mode_does_not_cover_the_others() {
+    let words = ["power:clean", "corrupt-file:flip-bit"];
+    let classes = Space::of_options(&["--target=redis-sentinel"], &words).classes;
+    for (what, nodes, expected) in [
+        ("power:clean", 1, true),
+        ("power:clean", 3, true),
+        ("power:torn=1", 1, false),
+        ("power:torn=1", 3, false),
+        ("corrupt-file:flip-bit=*#1", 1, true),
+        ("corrupt-file:cut-tail=*#1", 1, false),
+        ("corrupt-file=1", 1, false),
+    ] {
+        let hit = Hit {
+            what: &what,
+            nodes: &Vec::from_iter(NodeId::all(nodes)),
+            topology: &Topology::of(3),
+        };
+        let class = classes.of_hit(&hit, &BTreeMap::new()).unwrap();
+        assert_eq!(classes[class].is_promised, expected, "{what} on {nodes}");
+    }
+}
+
+#[test]
 fn every_fault_has_a_class() {
     let classes = Space::of_built_in("etcd").classes;
     let topology = &Topology::of(3);
