@@ -164,7 +164,7 @@ impl Action for CorruptFile {
             Err(reason) => Evidence::Indeterminate { reason },
             Ok(done) if done.is_empty() => Evidence::indeterminate(match &self.aim {
                 Some(aim) => format!(
-                    "no non-empty file of the node's own matches {}",
+                    "no file of the node's own that holds data matches {}",
                     aim.pattern
                 ),
                 None => "there were no non-empty files to corrupt".to_owned(),
@@ -189,17 +189,21 @@ impl CorruptFile {
         if let Some(aim) = &self.aim {
             victims.retain(|it| matches_path(&aim.pattern, &it.name));
         }
-        if !victims.is_empty() {
-            files.note_damage(node);
-        }
         let harms = self
             .aim
             .as_ref()
             .map_or(vec![Harm::FlipBit; FLIPS], |aim| vec![aim.harm]);
         let mut done = Vec::new();
         for harm in harms {
-            let harmed = damage::inflict(harm, &victims, rng).map_err(cannot)?;
-            done.extend(harmed.map(|it| format!("{it} on {}", testbed.name(node))));
+            let spot = match self.aim {
+                Some(_) => damage::in_data(&victims, rng).map_err(cannot)?,
+                None => damage::anywhere(&victims, rng),
+            };
+            if let Some(spot) = spot {
+                files.note_damage(node);
+                let harmed = damage::inflict(harm, &spot, rng).map_err(cannot)?;
+                done.push(format!("{harmed} on {}", testbed.name(node)));
+            }
         }
         Ok(done)
     }

@@ -146,7 +146,7 @@ fn damage_spares_the_supplied_files() -> Outcome {
         "exits",
         schedule,
         4,
-        "no non-empty file of the node's own matches *.txt",
+        "no file of the node's own that holds data matches *.txt",
     )
     .map(drop)
 }

@@ -349,6 +349,13 @@ fn upgrade_runs_the_new_binary() -> Outcome {
     assert_eq!(run.code, Some(0), "{run}");
     let ran = format!("then restarted with {}", newer.display());
     assert_eq!(observed(&run)[0].matches(&ran).count(), 5, "{run}");
+    for mode in ["rolling", "at-once"] {
+        let schedule = format!("upgrade:{mode} on all at 1s for 1s");
+        let run = scheduled(&lab, &schedule, &[&upgrade, "--time-limit", "5s"]);
+        assert_eq!(run.code, Some(0), "{run}");
+        let newer = newer.display().to_string();
+        assert_eq!(observed(&run)[0].matches(&newer).count(), 5, "{run}");
+    }
     let unsaid = lab.run(&["--nemesis", "upgrade"]);
     assert_eq!(unsaid.code, Some(254), "{unsaid}");
     Ok(())

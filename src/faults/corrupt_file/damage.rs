@@ -1,7 +1,8 @@
 //! Damages files in a directory.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use rand::Rng;
@@ -9,6 +10,8 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
 const BLOCK_BYTES: u64 = 4096;
+/// How much of each file is searched for data.
+const SEARCHED_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Harm {
@@ -70,14 +73,64 @@ pub fn victims(top: &Path) -> io::Result<Vec<Victim>> {
     Ok(found)
 }
 
-/// Harms one of the files, and says how. Larger files are more likely to be hit. The damage is
-/// synced, so that a power cut cannot undo it. `None` if there is no file.
-pub fn inflict(harm: Harm, files: &[Victim], rng: &mut ChaCha8Rng) -> io::Result<Option<String>> {
-    let Ok(Victim { path, name, bytes }) = files.choose_weighted(rng, |it| it.bytes) else {
-        return Ok(None);
-    };
+/// Where damage goes.
+pub struct Spot<'a> {
+    victim: &'a Victim,
+    at: u64,
+    /// Where the file's data ends.
+    end: u64,
+}
+
+/// Any byte of the files. `None` if there is no file.
+pub fn anywhere<'a>(files: &'a [Victim], rng: &mut ChaCha8Rng) -> Option<Spot<'a>> {
+    let victim = files.choose_weighted(rng, |it| it.bytes).ok()?;
+    Some(Spot {
+        victim,
+        at: rng.random_range(0..victim.bytes),
+        end: victim.bytes,
+    })
+}
+
+/// A byte in a block with data. Most of a preallocated log is zeros, where damage changes nothing
+/// that the store reads. `None` if the files hold only zeros.
+pub fn in_data<'a>(files: &'a [Victim], rng: &mut ChaCha8Rng) -> io::Result<Option<Spot<'a>>> {
+    let mut chosen = None;
+    let mut seen_bytes = 0;
+    for victim in files {
+        let parts = filled_parts(victim)?;
+        let end = parts.last().map_or(0, |it| it.end);
+        for part in parts {
+            seen_bytes += part.end - part.start;
+            let at = part.start + rng.random_range(0..seen_bytes);
+            if at < part.end {
+                chosen = Some(Spot { victim, at, end });
+            }
+        }
+    }
+    Ok(chosen)
+}
+
+/// Each block of the file, up to its last byte that is not zero.
+fn filled_parts(victim: &Victim) -> io::Result<Vec<Range<u64>>> {
+    const ZEROS: [u8; BLOCK_BYTES as usize] = [0; _];
+    let mut file = BufReader::with_capacity(1 << 18, File::open(&victim.path)?);
+    let mut parts = Vec::new();
+    for start in (0..victim.bytes.min(SEARCHED_BYTES_MAX)).step_by(ZEROS.len()) {
+        let mut block = ZEROS;
+        file.read_exact(&mut block[..BLOCK_BYTES.min(victim.bytes - start) as usize])?;
+        if block != ZEROS {
+            let last = block.iter().rposition(|it| *it != 0).unwrap_or_default();
+            parts.push(start..start + last as u64 + 1);
+        }
+    }
+    Ok(parts)
+}
+
+/// Does the harm, and says how. The damage is synced, so that a power cut cannot undo it.
+pub fn inflict(harm: Harm, spot: &Spot<'_>, rng: &mut ChaCha8Rng) -> io::Result<String> {
+    let Victim { path, name, bytes } = spot.victim;
     let mut file = OpenOptions::new().read(true).write(true).open(path)?;
-    let at = rng.random_range(0..*bytes);
+    let at = spot.at;
     let done = match harm {
         Harm::FlipBit => {
             let mut byte = [0];
@@ -96,7 +149,8 @@ pub fn inflict(harm: Harm, files: &[Victim], rng: &mut ChaCha8Rng) -> io::Result
             )
         }
         Harm::CutTail => {
-            let size = bytes - 1 - at % BLOCK_BYTES;
+            let end = if *bytes > SEARCHED_BYTES_MAX { *bytes } else { spot.end };
+            let size = end - 1 - at % BLOCK_BYTES;
             file.set_len(size)?;
             format!("cut {name} from {bytes} to {size} bytes")
         }
@@ -107,7 +161,7 @@ pub fn inflict(harm: Harm, files: &[Victim], rng: &mut ChaCha8Rng) -> io::Result
         }
     };
     file.sync_all()?;
-    Ok(Some(done))
+    Ok(done)
 }
 
 fn overwrite(file: &mut File, at: u64, bytes: &[u8]) -> io::Result<()> {
@@ -122,20 +176,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_harm_does_what_it_is_named_for() {
+    fn each_harm_hits_the_data_of_a_preallocated_log() {
         for seed in 0..4 {
             let after = |harm| {
                 let dir = tempfile::tempdir().unwrap();
                 fs::write(dir.path().join("empty"), "").unwrap();
-                fs::write(dir.path().join("log"), [0xff; 8192]).unwrap();
+                fs::write(dir.path().join("spare"), [0; 99_999]).unwrap();
+                let log = [&[0xff; 8192][..], &[0; 99_999]].concat();
+                fs::write(dir.path().join("log"), log).unwrap();
                 let files = victims(dir.path()).unwrap();
-                let done = inflict(harm, &files, &mut ChaCha8Rng::seed_from_u64(seed));
-                assert!(done.unwrap().unwrap().contains("log"));
+                let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+                let spot = in_data(&files, rng).unwrap().unwrap();
+                assert!(inflict(harm, &spot, rng).unwrap().contains("log"));
                 fs::read(dir.path().join("log")).ok()
             };
             let cleared = |harm| {
-                after(harm)
-                    .unwrap()
+                after(harm).unwrap()[..8192]
                     .iter()
                     .map(|it| it.count_zeros())
                     .sum::<u32>()
