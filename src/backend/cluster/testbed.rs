@@ -308,8 +308,15 @@ impl Membership for Cluster {
 
     fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
         self.watch();
-        self.members[node.0].lock().mode = StartMode::Removed;
-        Box::pin(self.remove_by_others(node, false))
+        let before = std::mem::replace(&mut self.members[node.0].lock().mode, StartMode::Removed);
+        Box::pin(async move {
+            // etcd panics if it is asked for its status after its removal. No new poll begins now,
+            // but one in progress may still send requests, and the node needs time for the last.
+            if before != StartMode::Removed && self.target.says_leader() {
+                tokio::time::sleep(3 * Self::STATUS_WITHIN).await;
+            }
+            self.remove_by_others(node, false).await
+        })
     }
 
     fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
