@@ -22,9 +22,10 @@ pub(super) const FIRST_WORKLOADS: [&str; 7] = [
     "set",
     "register",
     "list-append",
+    // A queue cannot lose what was dequeued, so it has few writes at risk.
+    "broadcast",
     "queue",
     "watch",
-    "broadcast",
     "bank",
 ];
 

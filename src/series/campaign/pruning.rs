@@ -65,6 +65,10 @@ impl Kept {
 
 impl Pruning {
     pub fn after(&mut self, run: &Record, campaign: &mut Campaign) {
+        self.keep_within(KEPT_BYTES_MAX, run, campaign);
+    }
+
+    fn keep_within(&mut self, bytes_max: u64, run: &Record, campaign: &mut Campaign) {
         let Some(dir) = &run.dir else {
             return;
         };
@@ -83,7 +87,7 @@ impl Pruning {
             best.filter_map(|it| Some((it.runs[0].dir.clone()?, it.is_promised))),
         );
         loop {
-            let is_full = self.0.values().map(|it| it.bytes).sum::<u64>() > KEPT_BYTES_MAX;
+            let is_full = self.0.values().map(|it| it.bytes).sum::<u64>() > bytes_max;
             let all = self.0.iter_mut().filter_map(|(dir, kept)| {
                 let bulk = kept.next(best.get(dir).copied())?;
                 (is_full || bulk == Bulk::SpareData).then_some((bulk, dir, kept))
@@ -101,6 +105,55 @@ impl Pruning {
                     "The nodes' data of some findings was too large to keep; see --keep-data.";
                 campaign.notes.insert(note.to_owned());
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use rand::RngCore;
+
+    use super::*;
+    use crate::seed::Seed;
+    use crate::series::campaign::Space;
+    use crate::series::record::tests::record;
+    use crate::verdict::Exit;
+
+    #[test]
+    fn what_a_finding_needs_goes_last() {
+        let files = ["history.jsonl", "nodes/n1/data/log"];
+        let combination = &Space::of_built_in("raft").singles(&[1])[0];
+        let mut bytes = vec![0; 200_000];
+        Seed(1).stream("test", 0).fill_bytes(&mut bytes);
+        for (bytes_max, expected) in [
+            (900_000, [2, 1, 1]),
+            (700_000, [2, 1, 0]),
+            (500_000, [2, 0, 0]),
+            (1, [1, 0, 0]),
+        ] {
+            let store = tempfile::tempdir().unwrap();
+            let dirs = ["best", "repeated", "passed"].map(|it| store.path().join(it));
+            let mut campaign = Campaign::default();
+            let mut pruning = Pruning::default();
+            for (dir, exit) in dirs.iter().zip([Exit::Safety, Exit::Safety, Exit::Valid]) {
+                fs::create_dir_all(dir.join("nodes/n1/data")).unwrap();
+                files
+                    .iter()
+                    .for_each(|it| fs::write(dir.join(it), &bytes).unwrap());
+                let run = Record {
+                    dir: Some(dir.display().to_string()),
+                    ..record(exit, &["lost"])
+                };
+                if exit == Exit::Safety {
+                    campaign.findings.add(combination, (&run, None), 0.0);
+                }
+                pruning.keep_within(bytes_max, &run, &mut campaign);
+            }
+            let kept = dirs.map(|dir| files.iter().filter(|it| dir.join(it).exists()).count());
+            assert_eq!(kept, expected, "within {bytes_max} bytes");
+            assert_eq!(campaign.notes.len(), usize::from(bytes_max == 1));
         }
     }
 }
