@@ -2,6 +2,7 @@
 //! that, from the run directory to the saved verdict, is the same for all of them.
 
 pub mod cluster;
+pub mod crash_states;
 pub mod drive;
 pub mod guest;
 mod hosts;

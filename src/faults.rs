@@ -9,6 +9,7 @@ pub mod choice;
 mod clock;
 pub mod corrupt_file;
 mod cpu;
+pub mod crash_states;
 mod custom;
 mod disk;
 pub mod disk_fault;
@@ -74,6 +75,7 @@ pub const FAMILIES: &[&Family] = &[
     &pause::FAMILY,
     &power::FAMILY,
     &power::STRICT,
+    &crash_states::FAMILY,
     &disk::FAMILY,
     &cpu::FAMILY,
     &memory::FAMILY,
@@ -189,6 +191,11 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
         None
     }
 
+    /// The crash states that it asks for.
+    fn crash_states(&self) -> Option<crash_states::CrashStates> {
+        None
+    }
+
     /// Injects the fault on the selected nodes or links. Can fail, for example if a node is down.
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection;
 }
@@ -283,9 +290,14 @@ impl Needs {
         let any_of = |family: &Family| faults.clone().any(|fault| fault.family() == family.name);
         Needs {
             clocks: any_of(&clock::FAMILY),
-            disks: [&power::FAMILY, &power::STRICT, &disk::FAMILY]
-                .into_iter()
-                .any(any_of),
+            disks: [
+                &power::FAMILY,
+                &power::STRICT,
+                &disk::FAMILY,
+                &crash_states::FAMILY,
+            ]
+            .into_iter()
+            .any(any_of),
             strict_names: any_of(&power::STRICT),
             reads: false,
         }

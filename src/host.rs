@@ -28,6 +28,7 @@ pub mod nss;
 pub mod process;
 pub mod refused;
 pub mod sandbox;
+pub mod scratch;
 pub mod sdk;
 pub mod space;
 pub mod terminal;

@@ -40,6 +40,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use crate::compat::runner::*;
+use crate::faults::crash_states::StatesTried;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
 use crate::faults::trigger::{FileCount, LOAD};
@@ -227,6 +228,11 @@ pub struct RunFacts {
     pub overload: Option<String>,
     #[serde(default)]
     pub disks: DiskFacts,
+    /// The moment from which the times of the history are measured.
+    #[serde(skip)]
+    pub zero: Option<std::time::Instant>,
+    #[serde(skip)]
+    pub crash_states: Option<StatesTried>,
 }
 
 impl RunFacts {
@@ -258,6 +264,7 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     if broken.is_some() {
         facts.heal_failure = context.heal_all().err();
     }
+    facts.zero = Some(context.recorder.zero().into_std());
     facts.client_broken = broken;
     facts.clients_ended = context.trouble.all_ended(&*context.system);
     facts.clients_stuck = context.trouble.all_stuck();
@@ -353,8 +360,11 @@ fn enter(context: &RunContext, phase: Phase) {
     context.progress.phase(phase);
     let is_final = phase == Phase::FinalReads && context.workload.converges();
     context.recorder.mark_calls_final(is_final);
-    let value = Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))]);
-    context.record_event("phase", value);
+    context.record_event("phase", phase_event(phase));
+}
+
+pub(crate) fn phase_event(phase: Phase) -> Value {
+    Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))])
 }
 
 async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {

@@ -16,6 +16,7 @@ mod etcd;
 pub mod http;
 mod http_kv;
 mod lease;
+pub mod library;
 pub mod location;
 #[cfg(test)]
 mod mock_server;
@@ -86,6 +87,8 @@ pub struct Target {
     pub run: String,
     /// Set only for built-in targets, and for target files that use a built-in target's client.
     driver: Option<Box<dyn Driver>>,
+    /// Set if the node is the driver of a library.
+    pub(crate) library: Option<library::Library>,
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
     pub workload: String,
@@ -153,6 +156,12 @@ fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     description.follow_suite(setting);
     let workload = setting.workload().map_err(|error| error.to_string())?;
+    if workload.needs_library() && setting.concurrency > 1 {
+        let name = &setting.workload;
+        return Err(format!(
+            "workload {name} makes one call at a time; remove --concurrency"
+        ));
+    }
     if workload.moves_sessions() {
         description.clients = ClientPlacement::Moving;
     }
@@ -237,6 +246,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     // with an earlier run's keys, because the guest's disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
+        library: description.is_library().then(Default::default),
         description,
         run: format!("r{:012x}", run >> 16),
         driver,
@@ -329,6 +339,9 @@ impl Target {
         sql::check_built(&self.description.client)?;
         if let Some(client) = self.sql_client(&location) {
             return Ok(Box::new(client));
+        }
+        if let Some(library) = &self.library {
+            return Ok(Box::new(library.clone()));
         }
         // Clients have no directory of their own.
         let addresses = Arc::clone(&location.addresses);

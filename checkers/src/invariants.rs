@@ -17,6 +17,7 @@ pub mod monotonic;
 pub mod payments;
 pub mod sequential_keys;
 pub mod set;
+pub mod storage;
 pub mod total_queue;
 pub mod unique_ids;
 pub mod watch;

@@ -18,6 +18,7 @@ mod member;
 mod network;
 mod nodes;
 mod probe;
+mod recovering;
 mod replace;
 mod sdk;
 mod start_order;
@@ -111,10 +112,21 @@ impl Cluster {
     /// Like [`Cluster::new`], for a target that may have containers.
     pub fn with_images(
         fabric: Arc<Fabric>,
+        target: Target,
+        images: &Images,
+        dir: &Path,
+        needs: Needs,
+    ) -> Result<Cluster, String> {
+        Cluster::with_sdk(fabric, target, images, dir, needs, Sdk::new)
+    }
+
+    fn with_sdk(
+        fabric: Arc<Fabric>,
         mut target: Target,
         images: &Images,
         dir: &Path,
         needs: Needs,
+        sdk: fn(&Target, &[Member]) -> Result<Sdk, String>,
     ) -> Result<Cluster, String> {
         containers::add_health_checks(&mut target, images);
         let description = &target.description;
@@ -129,7 +141,7 @@ impl Cluster {
         };
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
         let topology = description.topology(members.len());
-        let sdk = Sdk::new(&target, &members)?;
+        let sdk = sdk(&target, &members)?;
         let network = |placement| -> Arc<dyn Network> {
             Arc::new(Clients {
                 fabric: Arc::clone(&fabric),
@@ -210,11 +222,11 @@ impl Cluster {
                 disk.health().forget_failures();
             }
         }
-        let started = Spawn {
+        let spawn = Spawn {
             program: command.program,
             args: command.args,
             env: [command.env, self.sdk.env(node, inside.is_some())].concat(),
-            cwd: Some(data),
+            cwd: Some(data.clone()),
             namespace: self.fabric.namespace(node),
             diversion: self.fabric.diversion(node),
             syncs: self.disks.of(node).and_then(Disk::syncs),
@@ -222,9 +234,16 @@ impl Cluster {
             stderr: Some(stderr),
             clock: self.clocks.of(node),
             user: self.user(node, process)?,
-        }
-        .start_maybe_in(inside.as_ref())
-        .map_err(|error| format!("cannot start {}: {error}", self.name(node, process)))?;
+        };
+        let cannot = |error| format!("cannot start {}: {error}", self.name(node, process));
+        let started = match &self.target.library {
+            None => spawn.start_maybe_in(inside.as_ref()).map_err(cannot)?,
+            Some(library) => {
+                let (started, input, output) = spawn.start_piped().map_err(cannot)?;
+                library.attach(network::pipes(input, output, Box::new(()))?, &data);
+                started
+            }
+        };
         state.started(process, started, log_starts);
         Ok(())
     }

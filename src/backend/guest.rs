@@ -60,6 +60,9 @@ impl Backend for GuestKernel {
     }
 
     fn refusal(&self, family: &str) -> Option<String> {
+        if family == crate::faults::crash_states::FAMILY.name {
+            return Some(format!("{family} runs only in real time; remove --virtual"));
+        }
         UNSUPPORTED.contains(&family).then(|| {
             format!(
                 "the {family} fault does not work with --virtual, because computing takes no \

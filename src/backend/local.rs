@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::runtime::Runtime;
 
 use super::cluster::{Cluster, containers};
+use super::crash_states::{self, Recording};
 use super::drive::{drive, no_runtime};
 use super::images::{self, Images};
 use super::lifecycle::{Recorded, Running};
@@ -68,6 +69,7 @@ impl Backend for Local {
 
     fn check(&self, plan: &Plan) -> Result<(), RunError> {
         let check = |target: Target| {
+            crash_states::check(plan, &target.description)?;
             let attached = attachments(&target, &plan.setting);
             Fabric::check_addresses(&attached).map_err(|error| error.to_string())?;
             containers::check(&target, &Images::of(&target, &plan.setting)?)
@@ -101,6 +103,12 @@ impl Backend for Local {
         if let Some(fabric) = fabric {
             let supported = fabric.backend.can_have(&run.plan.setting.network);
             supported.map_err(RunError::Refused)?;
+        }
+        if crash_states::asked(&run.plan).is_some() && run.options.keeper.is_some() {
+            return Err(RunError::Refused(
+                "crash-states cannot keep its node running; it keeps the files of a failed state"
+                    .to_owned(),
+            ));
         }
         let dir = run.dir().map_err(RunError::Harness)?;
         let plan = run.take_plan();
@@ -154,12 +162,32 @@ pub(super) fn record(
     if let Some(guest) = options.in_guest {
         guest.expose(&cluster, &runtime)?;
     }
+    let recording = crash_states::asked(&plan).map(|asked| Recording {
+        asked,
+        cluster: Arc::clone(&cluster),
+        setting: plan.setting.clone(),
+        dir: dir.clone(),
+        limits: options.limits,
+        stop: stop.clone(),
+    });
+    if recording.is_some() {
+        let begun = cluster.begin_trace();
+        begun.map_err(|why| format!("crash-states needs a virtual disk: {why}"))?;
+    }
     let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);
+    let finished = driven.and_then(|(run, _)| match recording {
+        None => Ok(run),
+        Some(recording) => {
+            (options.progress)().waiting("the store to recover from each crash state");
+            let tried = runtime.block_on(runtime.spawn(recording.try_states(run)));
+            tried.map_err(|error| format!("the crash states ended abnormally: {error}"))?
+        }
+    });
     runtime.shutdown_background();
     Ok(FinishedRun {
         network,
         target_version,
-        ..driven?.0
+        ..finished?
     })
 }
 

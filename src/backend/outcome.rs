@@ -113,6 +113,7 @@ impl FinishedRun {
             file_operations: self.facts.file_operations,
             disk_reactions: self.facts.disks.kinds_of_reaction(),
             file_classes: self.facts.disks.kept,
+            crash_states: self.facts.crash_states,
             interrupted: self.facts.interrupted,
             network: self.network,
             machine: machine::describe(),
@@ -137,9 +138,12 @@ impl FinishedRun {
         statistics: Option<&Statistics>,
     ) -> Vec<String> {
         let mut warnings = clients::warnings(setting, &self.facts);
+        let states = self.facts.crash_states.as_ref();
+        warnings.extend(states.into_iter().flat_map(|it| it.warnings.clone()));
         if verdict.exit() != verdict::Exit::Safety {
             warnings.extend(asked::warnings(setting, &self.facts));
-            let of_calls = statistics.filter(|_| setting.evidence().measures_service);
+            let of_calls =
+                statistics.filter(|_| setting.evidence().measures_service && states.is_none());
             warnings.extend(of_calls.and_then(coverage::unfelt));
         } else {
             warnings.extend(sentence::caveats(setting, &self.facts));

@@ -29,6 +29,7 @@ pub const CANNOT: &[&str] = &[
     "config-drift",
     "corrupt-file",
     "cpu",
+    "crash-states",
     "disk",
     "grow",
     "memory",

@@ -123,6 +123,8 @@ enum Only {
     Swarm,
     /// A crash or an error at each kind of file operation, and damage to each kind of file
     CrashPoints,
+    /// A recovery from each state that a power cut could leave, for a library or a lone node
+    CrashStates,
 }
 
 impl Offer for CampaignArgs {
@@ -216,6 +218,7 @@ impl CampaignArgs {
             Only::Single => Strategy::Single,
             Only::Swarm => Strategy::Swarm,
             Only::CrashPoints => Strategy::CrashPoints,
+            Only::CrashStates => Strategy::CrashStates,
         };
         Ok(Selection {
             given: more.over(self.run.spec()?),

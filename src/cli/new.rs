@@ -1,5 +1,6 @@
-//! `faultbench new`: writes a target file, or the skeleton of a client program.
+//! `faultbench new`: writes a target file, or the skeleton of a client program or a driver.
 
+mod driver;
 mod images;
 mod target;
 
@@ -12,7 +13,7 @@ use super::{CommandResult, Failure};
 use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
 use crate::verdict::Exit;
 
-/// Write a target file, or the skeleton of a client program
+/// Write a target file, or the skeleton of a client program or a driver
 #[derive(Args)]
 pub struct NewArgs {
     #[command(subcommand)]
@@ -33,6 +34,8 @@ enum Starter {
         #[arg(default_value = ".")]
         dir: PathBuf,
     },
+    /// Write a driver and its target file, to test a storage engine without a server
+    Driver(driver::DriverArgs),
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -45,6 +48,7 @@ pub fn main(args: &NewArgs) -> CommandResult {
     match &args.starter {
         Starter::Target(args) => target::main(args),
         Starter::Client { lang, dir } => client(*lang, dir),
+        Starter::Driver(args) => driver::main(args),
     }
 }
 
@@ -53,6 +57,17 @@ fn client(lang: Language, dir: &Path) -> CommandResult {
         Language::Python => PYTHON_SKELETON,
         Language::Go => GO_SKELETON,
     };
+    write(files, dir)?;
+    outln!(
+        "Edit {} so that it calls your store. The comment at the top shows what to put in your \
+         target file.",
+        files[0].0
+    );
+    Ok(Exit::Valid)
+}
+
+/// Writes nothing if one of the files exists.
+fn write(files: &[(&str, &str)], dir: &Path) -> Result<(), Failure> {
     let mut paths = files.iter().map(|(name, _)| dir.join(name));
     if let Some(path) = paths.find(|path| path.symlink_metadata().is_ok()) {
         return Err(Failure::usage(format!(
@@ -68,10 +83,5 @@ fn client(lang: Language, dir: &Path) -> CommandResult {
         })?;
         outln!("wrote {}", path.display());
     }
-    outln!(
-        "Edit {} so that it calls your store. The comment at the top shows what to put in your \
-         target file.",
-        files[0].0
-    );
-    Ok(Exit::Valid)
+    Ok(())
 }

@@ -3,13 +3,18 @@
 //!
 //! `files` answers the kernel, and `backing` keeps the files in a host directory. `model` decides
 //! what a crash may leave. `health` injects disk faults, `tripwires` holds operations for triggers,
-//! and `syncs` catches the calls that FUSE does not deliver.
+//! and `syncs` catches the calls that FUSE does not deliver. `trace` records the changes, and
+//! `states` derives crash states from such a recording, each as an `image` in memory.
 
 mod backing;
 mod files;
 mod health;
+mod image;
 mod model;
+mod restore;
+mod states;
 mod syncs;
+mod trace;
 mod tripwires;
 
 use std::fs::{self, File};
@@ -32,8 +37,11 @@ use crate::host::{listener, mark};
 use backing::Backing;
 use files::{Files, Shared};
 pub use health::Health;
+pub use image::Image;
 use model::{Change, Rules};
+pub use states::{Recipe, Shape, State, States};
 pub use syncs::Syncs;
+pub use trace::{Conduct, Trace};
 pub use tripwires::Tripwires;
 
 const DEVICE: &str = "/dev/fuse";
@@ -134,6 +142,15 @@ impl Disk {
     /// Lets triggers see the reads of files that are opened from now on. This makes reads slower.
     pub fn watch_reads(&self) {
         self.shared.watches_reads.store(true, Ordering::Relaxed);
+    }
+
+    /// Records all changes from now on. The disk must be unused, and get no power cut.
+    pub fn begin_trace(&self) -> io::Result<()> {
+        self.shared.backing.lock().begin_trace()
+    }
+
+    pub fn take_trace(&self) -> Option<Trace> {
+        self.shared.backing.lock().take_trace()
     }
 
     pub fn has_strict_names(&self) -> bool {

@@ -200,6 +200,17 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         }
         lines.push(("crash points", text));
     }
+    let states = &campaign.crash_states;
+    if states.recordings > 0 {
+        lines.push((
+            "crash states",
+            format!(
+                "{}, in {}",
+                states.states,
+                counted(states.recordings, "recording")
+            ),
+        ));
+    }
     if let Some([a, b, c, d]) = all.messages_by_quarter() {
         let text = format!("{a}, {b}, {c} and {d} distinct ones after each quarter of the runs");
         lines.push(("log messages", text));
@@ -208,7 +219,11 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         let result = if campaign.is_exposed(it) { "failed, as expected" } else { "showed nothing" };
         format!("{} {result}", it.weakness())
     };
-    let controls = BTreeSet::from_iter(controls(campaign).map(control));
+    let controls = BTreeSet::from_iter(
+        controls(campaign)
+            .map(control)
+            .chain(states.states.controls_in_words()),
+    );
     lines.push(("controls", Vec::from_iter(controls).join("; ")));
     lines.retain(|(_, text)| !text.is_empty());
     lines
@@ -292,6 +307,14 @@ fn notes(campaign: &Campaign) -> Vec<String> {
             "No crash points: no node was seen to change a file in its data directory.".to_owned(),
         );
     }
+    notes.extend(
+        campaign
+            .crash_states
+            .states
+            .warnings
+            .iter()
+            .map(|it| format!("Warning: {it}.")),
+    );
     notes.extend(campaign.notes.iter().cloned());
     notes
 }

@@ -13,6 +13,7 @@ use super::{assertions, explanation, logs, service};
 pub use crate::compat::text::*;
 use crate::plan::Setting;
 use crate::text::shell::{command, quote};
+use crate::topology::node::NodeId;
 use crate::verdict::analysis::Analysis;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::glossary;
@@ -78,6 +79,7 @@ fn summarize(results: &Results, in_full: bool) -> Text {
     for (name, line) in service::faults(results, in_full) {
         field(&mut out, &name, &line);
     }
+    crash_states(&mut out, results);
     for (name, line) in results.messages.iter().flat_map(super::messages::lines) {
         field(&mut out, name, &line);
     }
@@ -97,6 +99,22 @@ fn summarize(results: &Results, in_full: bool) -> Text {
     out.push('\n');
     next_steps(&mut out, results);
     out
+}
+
+fn crash_states(out: &mut Text, results: &Results) {
+    let Some(states) = &results.crash_states else {
+        return;
+    };
+    field(out, "crash states", &states.to_string());
+    fields(out, "controls", states.controls_in_words());
+    if states.failed > 0 {
+        let node = results.setting.topology().name(NodeId(0));
+        let data = RunDir::open(Path::new(&results.dir))
+            .nodes()
+            .join(node)
+            .join("data");
+        out.copyable("its files", [data.to_string_lossy()]);
+    }
 }
 
 fn next_steps(out: &mut Text, results: &Results) {

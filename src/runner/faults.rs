@@ -419,12 +419,17 @@ fn note(context: &RunContext, record: &FaultRecord, event: &'static str) -> i64 
     let evidence = evidence.filter(|_| event != "begin");
     tracing::info!(fault = record.id, event, what = record.what, evidence);
     context.progress.fault(&format!("{event}: {}", record.what));
-    let value = Value::Map(vec![
-        (Value::keyword("fault"), Value::Int(i64::from(record.id))),
-        (Value::keyword("event"), Value::str(event)),
-        (Value::keyword("what"), Value::str(&record.what)),
-    ]);
+    let value = fault_event(record.id, event, &record.what);
     context
         .recorder
         .event(Process::NEMESIS, record.family, value)
+}
+
+/// The value of a nemesis event.
+pub(crate) fn fault_event(id: u32, event: &str, what: &str) -> Value {
+    Value::Map(vec![
+        (Value::keyword("fault"), Value::Int(i64::from(id))),
+        (Value::keyword("event"), Value::str(event)),
+        (Value::keyword("what"), Value::str(what)),
+    ])
 }

@@ -62,7 +62,40 @@ impl EventWriter {
     }
 }
 
-fn event(process: Process, f: &str, value: Value) -> Op {
+pub(crate) fn invocation(process: i64, call: &Call) -> Op {
+    client_op(process, call, OpType::Invoke, call.value(), None)
+}
+
+/// An unsuccessful completion repeats the call's arguments.
+pub(crate) fn completion(process: i64, call: &Call, outcome: Outcome) -> Op {
+    let (kind, value, error) = match outcome {
+        Outcome::Ok(returned) => (OpType::Ok, call.ok_value(returned), None),
+        Outcome::Fail(failure) => (OpType::Fail, call.value(), Some(failed(failure))),
+        Outcome::Info(reason)
+        | Outcome::Malformed(reason)
+        | Outcome::ClientEnded(reason)
+        | Outcome::ClientBroken(reason) => (
+            OpType::Info,
+            call.value(),
+            Some(error_value("indefinite", &reason)),
+        ),
+    };
+    client_op(process, call, kind, value, error)
+}
+
+fn client_op(process: i64, call: &Call, kind: OpType, value: Value, error: Option<Value>) -> Op {
+    Op {
+        kind,
+        process: Process::Client(process),
+        f: call.f().into(),
+        value,
+        key: call.key(),
+        error,
+        ..Op::default()
+    }
+}
+
+pub(crate) fn event(process: Process, f: &str, value: Value) -> Op {
     Op {
         kind: OpType::Info,
         process,
@@ -139,25 +172,12 @@ impl Recorder {
 
     /// Records an invocation. Returns its index and its time.
     pub(super) fn invoke_numbered(&self, caller: Caller, call: &Call) -> (u64, i64) {
-        let op = self.client_op(caller, call, OpType::Invoke, call.value(), None);
-        self.append(op)
+        self.append_at(caller.node, invocation(caller.process, call))
     }
 
     /// Records a completion. An unsuccessful completion repeats the call's arguments.
     pub fn complete(&self, caller: Caller, call: &Call, outcome: Outcome) {
-        let (kind, value, error) = match outcome {
-            Outcome::Ok(returned) => (OpType::Ok, call.ok_value(returned), None),
-            Outcome::Fail(failure) => (OpType::Fail, call.value(), Some(failed(failure))),
-            Outcome::Info(reason)
-            | Outcome::Malformed(reason)
-            | Outcome::ClientEnded(reason)
-            | Outcome::ClientBroken(reason) => (
-                OpType::Info,
-                call.value(),
-                Some(error_value("indefinite", &reason)),
-            ),
-        };
-        self.append(self.client_op(caller, call, kind, value, error));
+        self.append_at(caller.node, completion(caller.process, call, outcome));
     }
 
     /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
@@ -178,27 +198,14 @@ impl Recorder {
         self.shared.lock().are_calls_final = are_final;
     }
 
-    fn client_op(
-        &self,
-        caller: Caller,
-        call: &Call,
-        kind: OpType,
-        value: Value,
-        error: Option<Value>,
-    ) -> Op {
-        let topology = self.topology.get_or_init(Topology::default);
-        Op {
-            index: 0,
-            time: None,
-            kind,
-            process: Process::Client(caller.process),
-            f: call.f().into(),
-            value,
-            key: call.key(),
-            node: Some(topology.name(caller.node).into()),
-            error,
-            is_final: false,
-        }
+    fn append_at(&self, node: NodeId, mut op: Op) -> (u64, i64) {
+        op.node = Some(
+            self.topology
+                .get_or_init(Topology::default)
+                .name(node)
+                .into(),
+        );
+        self.append(op)
     }
 
     fn append(&self, op: Op) -> (u64, i64) {

@@ -1,13 +1,14 @@
 //! A campaign searches a target for bugs, knowing only its target file.
 //!
-//! Its runs come from three strategies: [single faults](Matrix), sequences of faults (`swarm`), and
-//! [crash points](CrashPoints). `space` holds what they can choose from, `classes` is its fault
-//! model, and `search` divides the time. [`Tolerance`] is the answer for each class. Every run is a
-//! [`RunSpec`]: the user's options over a strategy's choices.
+//! Its runs come from four strategies: [single faults](Matrix), sequences of faults (`swarm`),
+//! [crash points](CrashPoints) and [crash states](CrashStates). `space` holds what they can choose
+//! from, `classes` is its fault model, and `search` divides the time. [`Tolerance`] is the answer for
+//! each class. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
 mod classes;
 mod crash_points;
+mod crash_states;
 mod exercised;
 pub(crate) mod findings;
 mod matrix;
@@ -36,6 +37,7 @@ use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
 use classes::ClassId;
 pub use crash_points::{CrashPoint, CrashPoints};
+pub use crash_states::CrashStates;
 pub use exercised::Exercised;
 pub use findings::{Finding, Findings};
 pub use matrix::Matrix;
@@ -55,6 +57,7 @@ pub enum Strategy {
     CrashPoints,
     /// A single fault under a weak setting or workload. Its result is not held against the target.
     Control,
+    CrashStates,
 }
 
 /// One combination, with its runs so far.
@@ -88,6 +91,7 @@ pub struct Campaign {
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
     pub crash_points: CrashPoints,
+    pub crash_states: CrashStates,
     pub combinations: Vec<Combination>,
     /// Why combinations were left out, and why plans could not be shrunk.
     pub notes: BTreeSet<String>,
@@ -137,7 +141,10 @@ impl Combination {
 
     /// Whether the search made this combination for one run.
     pub fn is_drawn(&self) -> bool {
-        matches!(self.strategy, Strategy::Swarm | Strategy::CrashPoints)
+        matches!(
+            self.strategy,
+            Strategy::Swarm | Strategy::CrashPoints | Strategy::CrashStates
+        )
     }
 }
 
@@ -214,6 +221,9 @@ impl Campaign {
             Strategy::CrashPoints => (self.only.len() == 1
                 && points.lacks_promised(&self.tolerance))
             .then_some("some crash points"),
+            Strategy::CrashStates => {
+                (self.crash_states.states.tried == 0).then_some("crash states")
+            }
             _ if tested.clone().any(|it| it.strategy == *strategy) => None,
             Strategy::Swarm => Some("the swarm"),
             Strategy::Single | Strategy::Control => Some("single faults"),

@@ -276,6 +276,14 @@ impl Description {
             let known = Assume::NAMES;
             *typed = names::find(typed, known).unwrap_or(typed).to_owned();
         }
+        if self.is_library() && self.nodes.max == 0 && self.role.is_empty() {
+            self.nodes = Nodes {
+                default: 1,
+                min: 1,
+                max: 1,
+                hosts: Vec::new(),
+            };
+        }
         self.lay_out()?;
         self.resolve_workloads()?;
         self.read_tests()?;
@@ -333,6 +341,7 @@ impl Description {
         }
         self.check_custom()?;
         self.check_clients()?;
+        self.check_library()?;
         self.check_security()?;
         self.check_promises()?;
         self.check_caveats()?;

@@ -34,3 +34,35 @@ pub const GO_SKELETON: Files = embed!(
     "faultbench_client.go",
     "go.mod"
 );
+
+/// A working driver for a well-known engine.
+pub struct Driver {
+    pub files: Files,
+    pub build: Option<&'static str>,
+    /// Takes the place of `COMMAND` in [`DRIVER_TARGET`].
+    pub command: &'static str,
+}
+
+pub const DRIVER_TARGET: &str = include_str!("ready/driver/engine.toml.in");
+
+pub const PYTHON_DRIVER: Driver = Driver {
+    files: embed!("ready/driver/", "driver.py"),
+    build: None,
+    command: r#""python3", "{dir}/driver.py""#,
+};
+
+pub const GO_DRIVER: Driver = Driver {
+    files: embed!("ready/driver/", "driver.go", "go.mod"),
+    build: Some("go mod tidy && go build"),
+    command: r#""{dir}/driver""#,
+};
+
+pub const RUST_DRIVER: Driver = Driver {
+    // Cargo would leave a directory with a real Cargo.toml out of our package.
+    files: &[
+        ("driver.rs", include_str!("ready/driver/main.rs")),
+        ("Cargo.toml", include_str!("ready/driver/Cargo.toml.in")),
+    ],
+    build: Some("cargo build --release"),
+    command: r#""{dir}/target/release/driver""#,
+};

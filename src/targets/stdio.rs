@@ -30,7 +30,7 @@ pub struct Program {
     next: u64,
 }
 
-struct Running {
+pub(super) struct Running {
     input: Box<dyn tokio::io::AsyncWrite + Send + Unpin>,
     output: BufReader<Box<dyn tokio::io::AsyncRead + Send + Unpin>>,
     /// Whether the program reported a lost lock during an operation.
@@ -72,6 +72,9 @@ const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
 /// How the error for an unknown function starts. The second form is that of earlier skeletons.
 const UNSUPPORTED: [&str; 2] = ["unsupported", "the client has no operation"];
 
+/// The capacity of a pipe on Linux.
+const PIPE_BYTES: usize = 64 << 10;
+
 /// The maximum length of program output quoted in an error.
 const QUOTED_CHARS_MAX: usize = 200;
 
@@ -88,17 +91,9 @@ impl Program {
 
     fn start(&self) -> Result<Running, String> {
         let network = &self.location.network;
-        let Pipes {
-            input,
-            output,
-            life,
-        } = network.spawn(self.location.node, self.command.clone())?;
-        Ok(Running {
-            input,
-            output: BufReader::new(output),
-            has_lost_lock: false,
-            _life: life,
-        })
+        network
+            .spawn(self.location.node, self.command.clone())
+            .map(Running::on)
     }
 
     async fn exchange(&mut self, call: &Call) -> Outcome {
@@ -192,10 +187,21 @@ impl Client for Program {
 }
 
 impl Running {
+    pub(super) fn on(pipes: Pipes) -> Running {
+        Running {
+            input: pipes.input,
+            output: BufReader::with_capacity(PIPE_BYTES, pipes.output),
+            has_lost_lock: false,
+            _life: pipes.life,
+        }
+    }
+
     /// Returns the outcome, and the answer's `node` field.
-    async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Json) {
+    pub(super) async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Json) {
         let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
-        if let Some(key) = call.key() {
+        if let Call::Storage { call } = call {
+            request["value"] = call.argument();
+        } else if let Some(key) = call.key() {
             request["key"] = json::of(&key);
         }
         if let Err(error) = self.send(&request).await {
@@ -221,9 +227,12 @@ impl Running {
             let how = format!("the client ended without an answer to {request}");
             return (Outcome::ClientEnded(how), Json::Null);
         }
-        let line = String::from_utf8_lossy(&line);
+        // Checking is much faster than the lossy conversion.
+        let line =
+            str::from_utf8(&line).map_or_else(|_| String::from_utf8_lossy(&line), Into::into);
         parse_answer(id, call, &line).unwrap_or_else(|problem| {
-            let line: String = line.trim_end().chars().take(QUOTED_CHARS_MAX).collect();
+            let [request, line] = [&request.to_string(), line.trim_end()]
+                .map(|it| String::from_iter(it.chars().take(QUOTED_CHARS_MAX)));
             let how = format!("the client answered {request} with {line}: {problem}");
             (Outcome::ClientBroken(how), Json::Null)
         })
@@ -260,7 +269,9 @@ impl Running {
 
 /// Whether a line is a lost-lock notification.
 fn says_lost(line: &[u8]) -> bool {
-    serde_json::from_slice::<Json>(line).is_ok_and(|output| output["type"] == "lost")
+    // A long line is an answer, which need not be parsed twice.
+    line.len() < PIPE_BYTES / 4
+        && serde_json::from_slice::<Json>(line).is_ok_and(|output| output["type"] == "lost")
 }
 
 fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), String> {

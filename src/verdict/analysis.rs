@@ -1,5 +1,6 @@
 //! Reads and checks a history, whether it comes from a faultbench run or from another tool.
 
+mod in_memory;
 mod intake;
 pub mod model_program;
 mod reading;

@@ -35,6 +35,19 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     {
         return part;
     }
+    // The history of a crash state ends early, and must show its failure.
+    let states = findings.facts.and_then(|it| it.crash_states.as_ref());
+    if states.is_some_and(|it| it.failed > 0) {
+        let is_shown = findings.report.is_some_and(|it| !it.findings.is_empty())
+            || findings.facts.is_some_and(|it| it.setup_failed.is_some())
+            || !super::liveness::failures(findings).ok();
+        let problem = "a crash state failed, but its saved history does not; please report this";
+        part.add(
+            Cause::NothingTested,
+            (!is_shown).then(|| problem.to_owned()),
+        );
+        return part;
+    }
     part.add(Cause::NothingTested, nothing(findings));
     let Some(facts) = findings.facts else {
         return part;

@@ -43,6 +43,17 @@ pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
     })
 }
 
+/// The sentences about a crash state that has failed, with a leading full stop.
+pub fn crash_states(facts: &RunFacts) -> String {
+    let account = facts
+        .crash_states
+        .as_ref()
+        .and_then(|it| it.account.as_ref());
+    account.map_or(String::new(), |it| {
+        format!(". {}", it.trim_end_matches('.'))
+    })
+}
+
 /// The sentences that say how nodes reacted, each with a leading full stop.
 pub fn reactions(facts: &RunFacts, topology: &Topology) -> String {
     let mut nodes = BTreeMap::<Reaction, Vec<String>>::new();

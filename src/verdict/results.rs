@@ -13,6 +13,7 @@ use faultbench_checkers::statistics::Statistics;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
+use crate::faults::crash_states::StatesTried;
 use crate::faults::trigger::FileCount;
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
@@ -73,6 +74,9 @@ pub struct Results {
     /// operation on `*`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub file_classes: BTreeSet<FileClass>,
+    /// What became of the crash states, if the run had that fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_states: Option<StatesTried>,
     /// How nodes reacted to I/O errors and to damaged files.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub disk_reactions: BTreeSet<Reaction>,

@@ -80,6 +80,11 @@ impl RunDir {
         self.path.join("history.jsonl")
     }
 
+    /// The run's own history, if that of a failed crash state has taken its place.
+    pub fn recording(&self) -> PathBuf {
+        self.path.join("recording.jsonl")
+    }
+
     pub fn results(&self) -> PathBuf {
         self.path.join("results.json")
     }
@@ -157,7 +162,7 @@ impl RunDir {
 
     /// Removes the history, the page and all files of the nodes. The plan and the results stay.
     pub fn remove_records(&self) -> io::Result<()> {
-        for file in [self.history(), self.page()]
+        for file in [self.history(), self.recording(), self.page()]
             .iter()
             .filter(|it| it.exists())
         {

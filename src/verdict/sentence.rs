@@ -27,7 +27,7 @@ pub fn of_run(
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),
     };
-    outcome(setting, verdict, report, facts) + &reactions
+    outcome(setting, verdict, report, facts) + &reactions + &disks::crash_states(facts)
 }
 
 fn outcome(

@@ -12,7 +12,8 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     on_links => are_observed(None, |family| family.strikes == Scope::Links),
     on_nodes => are_observed(None, |family| family.strikes == Scope::Nodes),
-    on_disks => are_observed(Some("fuse-device"), |_| true),
+    // Crash states need a lone node, and have their run in engines.rs.
+    on_disks => are_observed(Some("fuse-device"), |family| family.name != "crash-states"),
     on_clocks => are_observed(Some("clock"), |_| true),
 ];
 
@@ -38,7 +39,7 @@ const RAFT: &[&str] = &["--workload=set", "--nodes=3"];
 /// The ability in `faultbench doctor` that a family needs.
 fn ability(family: &Family) -> Option<&'static str> {
     match family.name {
-        "power" | "strict-power" | "disk" => Some("fuse-device"),
+        "power" | "strict-power" | "disk" | "crash-states" => Some("fuse-device"),
         "clock" => Some("clock"),
         _ => None,
     }

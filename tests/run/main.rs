@@ -18,6 +18,7 @@ mod compare;
 mod containers;
 #[cfg(target_os = "linux")]
 mod disks;
+mod engines;
 #[cfg(target_os = "linux")]
 mod extending;
 #[cfg(target_os = "linux")]
@@ -124,6 +125,7 @@ fn main() -> std::process::ExitCode {
         virtual_time::TESTS,
         compare::TESTS,
         disks::TESTS,
+        engines::TESTS,
         shrink::TESTS,
         released::TESTS,
         own_store::TESTS,

@@ -20,6 +20,7 @@ const README: &str = include_str!("../../README.md");
 const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
 const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
 const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
+const ENGINES: &str = include_str!("../../docs/guide/storage-engines.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
 
 pub const TESTS: &[Test] = tests![
@@ -29,6 +30,7 @@ pub const TESTS: &[Test] = tests![
     web_stack,
     debugging,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
+    storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
 ];

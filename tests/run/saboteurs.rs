@@ -130,8 +130,12 @@ const MAELSTROM: Row = Row {
 const LOCAL: Row = Row {
     backend: "local",
     workloads: || {
-        // Only the embedded stores have clients that move between nodes.
-        let stays = |kind: &&WorkloadKind| !(kind.build)().moves_sessions();
+        // Only the embedded stores have clients that move between nodes. The workloads of a library
+        // have their saboteur in engines.rs.
+        let stays = |kind: &&WorkloadKind| {
+            let workload = (kind.build)();
+            !workload.moves_sessions() && !workload.needs_library()
+        };
         WORKLOADS
             .iter()
             .filter(stays)

@@ -55,7 +55,9 @@ impl Returns {
             Call::Watch { .. } | Call::Rewind { .. } => Returns::Events,
             Call::Inspect => Returns::Leader,
             Call::Breaker => Returns::States,
-            Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } => Returns::Anything,
+            Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } | Call::Storage { .. } => {
+                Returns::Anything
+            }
         }
     }
 
@@ -94,6 +96,9 @@ impl Call {
     /// Validates the value of an `ok` response and returns the result to record. Returns `Ok(None)`
     /// for calls that have no result. The error describes the expected value.
     pub fn returned(&self, value: Option<&Value>) -> Result<Option<Value>, &'static str> {
+        if let Call::Storage { call } = self {
+            return call.returned(value);
+        }
         let returns = Returns::of(self);
         let fits = match (returns, value) {
             (Returns::Nothing, Some(Value::Bool(false))) => None,

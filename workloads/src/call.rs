@@ -1,11 +1,14 @@
 //! The calls that a client can make, and their representation in a history.
 
+pub(crate) mod storage;
+
 use faultbench_checkers::Value;
 use faultbench_checkers::history::json;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::name::Name;
+use storage::StorageCall;
 
 /// A client request. Each target translates calls to its own protocol. In a history, a call is
 /// recorded in the `f`, `key` and `value` fields.
@@ -74,6 +77,8 @@ pub enum Call {
     Revision,
     /// Adds `amount` to an account, which is a register that is initially unset.
     Pay { key: i64, amount: i64 },
+    /// A call of a storage engine.
+    Storage { call: StorageCall },
 }
 
 /// A past revision. Only the client knows its number.
@@ -190,6 +195,7 @@ impl Call {
                 "read"
             }
             Call::Custom { call } => call.f,
+            Call::Storage { call } => call.f(),
             Call::Write { .. } | Call::Put { .. } => "write",
             Call::Watch { .. } => "watch",
             Call::Delete { .. } => "delete",
@@ -222,6 +228,9 @@ impl Call {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
             Call::Custom { call } => call.f == "read",
+            Call::Storage { call } => {
+                matches!(call, StorageCall::Get(_) | StorageCall::Scan { .. })
+            }
             Call::Rewind { .. } | Call::Revision => true,
             _ => matches!(self.f(), "read" | "inspect" | "breaker" | "watch"),
         }
@@ -240,6 +249,9 @@ impl Call {
             | Call::Watch { key }
             | Call::Delete { key }
             | Call::Rewind { key, .. }
+            | Call::Storage {
+                call: StorageCall::Get(key),
+            }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
             Call::Custom { call } => json::value(call.key.as_ref()?),
@@ -252,6 +264,7 @@ impl Call {
         match *self {
             Call::Txn { ref ops } => Value::List(ops.iter().map(|step| step.value(None)).collect()),
             Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
+            Call::Storage { ref call } => call.value(),
             Call::Increment { by } | Call::Pay { amount: by, .. } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
             Call::Write { value, .. } | Call::Put { value, .. } => Value::Int(value),

@@ -3,6 +3,7 @@
 
 use faultbench_checkers::Value;
 
+use crate::call::storage::StorageCall;
 use crate::call::{Call, Step};
 
 /// An element of a set, a message or an event, as `(key, value)`. A set has the key 0.
@@ -44,7 +45,13 @@ impl Call {
     pub fn is_optional(&self) -> bool {
         matches!(
             self,
-            Call::Cas { .. } | Call::Delete { .. } | Call::Rewind { .. } | Call::Revision
+            Call::Cas { .. }
+                | Call::Delete { .. }
+                | Call::Rewind { .. }
+                | Call::Revision
+                | Call::Storage {
+                    call: StorageCall::Maintain | StorageCall::Reopen
+                }
         )
     }
 

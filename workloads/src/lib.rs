@@ -25,6 +25,7 @@ pub mod ranges;
 pub mod register;
 pub mod sessions;
 pub mod set;
+pub mod storage;
 pub mod suite;
 mod table;
 pub mod transactions;

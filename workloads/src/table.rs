@@ -5,7 +5,8 @@ use crate::suite::{self, Suite};
 use crate::workload::{Workload, WorkloadKind};
 use crate::{
     bank, breaker, counter, health, kv_mixed, last_write, leader_election, lock, maelstrom,
-    monotonic, payments, queue, ranges, register, sessions, set, transactions, unique_ids, watch,
+    monotonic, payments, queue, ranges, register, sessions, set, storage, transactions, unique_ids,
+    watch,
 };
 
 /// The workloads that a client can support.
@@ -24,6 +25,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "broadcast",
         about: "adds unique elements; every acknowledged add eventually becomes visible",
         build: || Box::new(set::GrowingSet::of_broadcasts()),
+    },
+    WorkloadKind {
+        name: "buffered-storage",
+        about: "like storage, for an engine whose writes are durable only after a flush",
+        build: || Box::new(storage::Storage { is_buffered: true }),
     },
     WorkloadKind {
         name: "counter",
@@ -94,6 +100,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "set",
         about: "adds unique elements and reads them all; no acknowledged add is ever lost",
         build: || Box::new(set::GrowingSet::of_adds()),
+    },
+    WorkloadKind {
+        name: "storage",
+        about: "batches, deletes and scans of a storage engine; writes are atomic and durable",
+        build: || Box::new(storage::Storage { is_buffered: false }),
     },
     WorkloadKind {
         name: "unique-ids",

@@ -138,6 +138,11 @@ pub trait Workload: Sync + Send {
         false
     }
 
+    /// Whether the calls need the driver of a library, and must come one at a time.
+    fn needs_library(&self) -> bool {
+        false
+    }
+
     /// The default number of calls per second, across all clients.
     fn rate_per_s(&self) -> u32 {
         RATE_PER_S

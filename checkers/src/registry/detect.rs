@@ -80,6 +80,7 @@ impl<'o> Sample<'o> {
 /// Picks the model. The error lists the functions found and suggests `--model`.
 pub(super) fn detect(seen: &Sample<'_>) -> Result<Detected, String> {
     let choices = [
+        storage,
         transactions,
         counters,
         versioned,
@@ -117,6 +118,14 @@ fn no_model_error(seen: &Sample<'_>) -> String {
             seen.functions.join(", ")
         ),
     }
+}
+
+/// Detects the history of a storage engine, whose batches begin with a key.
+fn storage(seen: &Sample<'_>) -> Option<Detected> {
+    let first_key = |batch: &Value| batch.as_items()?.first()?.as_items()?.first()?.as_int();
+    let has_batch = seen.returned("batch").any(|it| first_key(it).is_some());
+    let model = if seen.has("flush") { "buffered-storage" } else { "storage" };
+    (has_batch && seen.fits(model)).then(|| Detected::of(model))
 }
 
 /// Detects transactional histories, in which every value is a list of micro-operations.

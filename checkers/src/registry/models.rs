@@ -1,15 +1,14 @@
 //! The models that `--model` accepts, and how to build a checker for each.
 
-use super::claims::{self, Judged, Procedure};
-use crate::Op;
+mod kind;
+
+use super::claims::Judged;
 use crate::check::commands::NoModel;
-use crate::check::per_key::PerKey;
-use crate::check::{Check, Checker, Params, keys, suite};
-use crate::consistency::{self, Model as Consistency};
+use crate::check::{Checker, Params, suite};
 use crate::invariants::{
     bank, breaker, comments, counter_bounds, dirty_reads, echo, etcd, g2, kafka, leader_per_term,
-    lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys, set, total_queue,
-    unique_ids, watch,
+    lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys, set, storage,
+    total_queue, unique_ids, watch,
 };
 use crate::linearizable::Linearizable;
 use crate::linearizable::models::versioned::{Numbering, VersionedRegisters};
@@ -20,87 +19,7 @@ use crate::linearizable::models::{
 use crate::linearizable::register::Registers;
 use crate::linearizable::vocabulary::Vocabulary;
 use crate::transactions::{self, Counter, List, Ranges, Register, Set, Transactions};
-
-/// A data model and its checker.
-#[derive(Debug)]
-pub struct ModelKind {
-    /// The name `--model` takes.
-    pub name: &'static str,
-    pub aliases: &'static [&'static str],
-    pub about: &'static str,
-    /// The functions that the model supports.
-    pub functions: &'static [&'static str],
-    pub judged: Judged,
-    build: fn(&Params) -> Box<dyn Checker>,
-}
-
-impl ModelKind {
-    /// Whether this model's histories can be checked against `consistency`.
-    pub fn judges(&self, consistency: Consistency) -> bool {
-        Procedure::of(self.judged, consistency).is_some()
-    }
-
-    /// Checks that every claim is supported. The error lists the supported consistency models.
-    pub fn fits(&self, claims: &[Consistency]) -> Result<(), String> {
-        let Some(claimed) = claims.iter().find(|claimed| !self.judges(**claimed)) else {
-            return Ok(());
-        };
-        let judged = consistency::MODELS
-            .iter()
-            .filter(|kind| self.judges(kind.model));
-        let names: Vec<&str> = judged.map(|kind| kind.name).collect();
-        let instead = match names.as_slice() {
-            [] => "this model checks its own invariant and takes no consistency model".to_owned(),
-            names => format!("expected one of {}", names.join(", ")),
-        };
-        let (claimed, model) = (claimed.name(), self.name);
-        Err(format!(
-            "{claimed} cannot be checked for model {model}: {instead}"
-        ))
-    }
-
-    /// Infers from one operation whether values are `[key value]` pairs. Returns `None` if unsure.
-    pub fn detect_keys(&self, op: &Op) -> Option<bool> {
-        keys::are_keyed([op])
-    }
-
-    /// Whether a two-element value may be a `[key value]` pair in this model.
-    pub(super) fn has_keys(&self) -> bool {
-        let is_keyed = matches!(
-            self.judged,
-            Judged::Registers | Judged::GrowingSets | Judged::Counters
-        );
-        is_keyed || self.name == "counter-bounds"
-    }
-
-    /// Whether the model's values are always numbers. If so, a pair can only mean `[key value]`.
-    pub(super) fn takes_numbers(&self) -> bool {
-        let names = ["counter", "counter-bounds", "priority-queue", "semaphore"];
-        names.contains(&self.name)
-    }
-
-    /// Whether the checker handles independent keys itself.
-    fn knows_keys(&self) -> bool {
-        let has_own_keys = matches!(
-            self.judged,
-            Judged::Lists | Judged::RegisterTransactions | Judged::Transactions
-        );
-        !has_own_keys && !["bank", "long-fork"].contains(&self.name)
-    }
-
-    /// Creates a check for the consistency models in `params`.
-    pub fn checker(&self, params: &Params) -> Check {
-        let (judged, build) = (self.judged, self.build);
-        let checker = if self.knows_keys() {
-            claims::checker(judged, params, build)
-        } else {
-            let params = params.clone();
-            let make = move || claims::checker(judged, &params, build);
-            Box::new(PerKey::new(Box::new(make)))
-        };
-        Check::new(self.functions, params, checker)
-    }
-}
+pub use kind::ModelKind;
 
 /// A placeholder for a user-defined model. It accepts any function and checks nothing. The real
 /// check is in [`custom`](crate::linearizable::custom).
@@ -351,6 +270,22 @@ pub static MODELS: &[ModelKind] = &[
         functions: payments::FUNCTIONS,
         judged: Judged::Invariant,
         build: |_| Box::<payments::Payments>::default(),
+    },
+    ModelKind {
+        name: "storage",
+        aliases: &[],
+        about: "a storage engine: batches are atomic and durable",
+        functions: storage::FUNCTIONS,
+        judged: Judged::Invariant,
+        build: |_| Box::new(storage::Storage::new(false)),
+    },
+    ModelKind {
+        name: "buffered-storage",
+        aliases: &[],
+        about: "a storage engine: a crash leaves a prefix that includes the last flush",
+        functions: storage::FUNCTIONS,
+        judged: Judged::Invariant,
+        build: |_| Box::new(storage::Storage::new(true)),
     },
     ModelKind {
         name: "unique-ids",

@@ -14,7 +14,11 @@ const UPDATES: &[&str] = &[
     "add",
     "append",
     "assign",
+    "batch",
     "broadcast",
+    "flush",
+    "maintain",
+    "reopen",
     "decrement",
     "delete",
     "enqueue",
@@ -35,7 +39,7 @@ const UPDATES: &[&str] = &[
 
 /// Functions that change nothing.
 const READS: &[&str] = &[
-    "breaker", "contains", "get", "inspect", "poll", "read", "revision", "rewind", "watch",
+    "breaker", "contains", "get", "inspect", "poll", "read", "revision", "rewind", "scan", "watch",
 ];
 
 /// Counts observations for one model's functions.

@@ -4,6 +4,7 @@ use futures_util::future::BoxFuture;
 use std::ffi::OsString;
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -63,11 +64,15 @@ impl Network for Clients {
         // Loading a program may block on the disk, which must not stall other clients.
         let started = tokio::task::block_in_place(|| spawn.start_piped());
         let (process, input, output) = started.map_err(|error| error.to_string())?;
-        let no_pipe = |error: io::Error| format!("cannot open a pipe to a client: {error}");
-        Ok(Pipes {
-            input: Box::new(pipe::Sender::from_owned_fd(input).map_err(no_pipe)?),
-            output: Box::new(pipe::Receiver::from_owned_fd(output).map_err(no_pipe)?),
-            life: Box::new(process),
-        })
+        pipes(input, output, Box::new(process))
     }
+}
+
+pub fn pipes(input: OwnedFd, output: OwnedFd, life: Box<dyn Send>) -> Result<Pipes, String> {
+    let no_pipe = |error: io::Error| format!("cannot open a pipe to a client: {error}");
+    Ok(Pipes {
+        input: Box::new(pipe::Sender::from_owned_fd(input).map_err(no_pipe)?),
+        output: Box::new(pipe::Receiver::from_owned_fd(output).map_err(no_pipe)?),
+        life,
+    })
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use hyper::{Method, Uri};
 
+use faultbench_workloads::Outcome;
+
 use super::command::NotReady;
 use super::{Cluster, log};
 use crate::targets::description::Probe;
@@ -23,8 +25,10 @@ impl Cluster {
         process: usize,
         within: &mut Duration,
     ) -> Result<(), NotReady> {
-        let Some(probe) = &self.target.description.processes(node)[process].ready else {
-            return Ok(());
+        let probe = match &self.target.description.processes(node)[process].ready {
+            Some(probe) => probe,
+            None if self.target.library.is_some() => &Probe::None,
+            None => return Ok(()),
         };
         let attempt = tokio::time::timeout(*within, self.run_probe(node, process, probe));
         attempt.await.unwrap_or_else(|_| {
@@ -48,6 +52,14 @@ impl Cluster {
     }
 
     async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
+        if let Some(library) = &self.target.library {
+            match library.open().await {
+                Outcome::Fail(failure) => return Err(NotReady::yet(failure.reason().to_owned())),
+                Outcome::Info(why) => return Err(NotReady::yet(why)),
+                // The first call reports a driver that does not speak the protocol.
+                _ => {}
+            }
+        }
         let data = self.members[node.0].data();
         let place = self.target.place(node, &self.addresses, &data);
         match probe {

@@ -8,6 +8,7 @@ mod attributes;
 mod data;
 mod names;
 mod restore;
+mod tracing;
 
 use std::collections::{HashMap, VecDeque};
 use std::fs::{self, File};
@@ -20,9 +21,9 @@ use std::sync::Arc;
 pub use attributes::NewAttributes;
 pub use names::{Kind, Listed, NewInode};
 
+pub use super::model::ROOT;
 use super::model::{Change, Inode, Link, Model, Rules};
-
-pub const ROOT: Inode = Inode(1);
+use super::trace::Trace;
 
 pub struct Backing {
     /// The root by way of a descriptor. This keeps the host's paths shorter than the node's.
@@ -34,6 +35,7 @@ pub struct Backing {
     /// Host descriptors, with the one last used at the front.
     descriptors: VecDeque<(Inode, Arc<File>)>,
     model: Model,
+    trace: Option<Trace>,
     was_written: bool,
 }
 
@@ -58,12 +60,14 @@ impl Backing {
             known: HashMap::new(),
             descriptors: VecDeque::new(),
             model: Model::new(rules),
+            trace: None,
             was_written: false,
         })
     }
 
     /// Tells the model, and deletes the inodes that it no longer needs.
     pub fn record(&mut self, change: Change) {
+        self.add_to_trace(&change);
         self.model.record(change);
         for inode in self.model.take_released() {
             self.free_if_unused(inode);
@@ -93,7 +97,11 @@ impl Backing {
 
     fn free_if_unused(&mut self, inode: Inode) {
         let is_unused = |it: &Known| it.is_parked && it.links.is_empty() && it.lookups == 0;
-        if !self.known.get(&inode).is_some_and(is_unused) || self.model.refers_to(inode) {
+        // In a recording, no two files may have the same number.
+        if !self.known.get(&inode).is_some_and(is_unused)
+            || self.is_tracing()
+            || self.model.refers_to(inode)
+        {
             return;
         }
         let parked = self.parked(inode);

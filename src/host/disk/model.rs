@@ -32,6 +32,8 @@ const REMOVED_BYTES_MAX: u64 = 1 << 30;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Inode(pub u64);
 
+pub const ROOT: Inode = Inode(1);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rules {
     Ext4,
@@ -63,6 +65,25 @@ pub enum Change {
     IgnoredSync(Inode),
     /// Nothing refers to the inode any more, and its number may be used again.
     Free(Inode),
+}
+
+impl Change {
+    /// The inode that it is mainly about.
+    pub fn inode(&self) -> Option<Inode> {
+        match self {
+            Change::Names(relink) => relink.moves().pop().map(|it| it.inode),
+            Change::SyncAll => None,
+            Change::Attribute { inode, .. }
+            | Change::Data { file: inode, .. }
+            | Change::Close(inode)
+            | Change::Sync(inode)
+            | Change::SyncDirectory(inode)
+            | Change::WriteBack(inode)
+            | Change::FailedSync(inode)
+            | Change::IgnoredSync(inode)
+            | Change::Free(inode) => Some(*inode),
+        }
+    }
 }
 
 /// Picks one of `n` possibilities, from 0 to `n - 1`. The answer 0 loses the most. Each sequence of

@@ -13,7 +13,7 @@ use crate::faults::choice::{ALL, MAJORITY, NodeChoice};
 use crate::faults::places::Aim;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{FAMILIES, Outage, Scope};
+use crate::faults::{FAMILIES, Outage, Scope, crash_states};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
 use crate::targets::description::{Description, Survives};
@@ -187,7 +187,11 @@ impl Classes {
     /// `more` is what the user promises beyond the target file.
     pub fn of(target: &Description, matrix: &Matrix, more: &Survives) -> Classes {
         let mut all = Vec::from_iter(KNOWN.iter().map(Class::known));
-        for family in FAMILIES {
+        // Crash states are power cuts.
+        for family in FAMILIES
+            .iter()
+            .filter(|it| it.name != crash_states::FAMILY.name)
+        {
             for mode in family.modes {
                 let request = Request::of(family).in_mode(mode);
                 let mut kinds = all.iter().flat_map(|class| &class.kinds);
@@ -247,10 +251,12 @@ impl Classes {
     /// The classes that a fault has under some settings, that for the usual ones first.
     pub fn all_of(&self, hit: &Hit<'_>) -> Vec<ClassId> {
         let fits = self.ids().filter_map(|id| Some((self[id].fit(hit)?, id)));
-        let Some((_, best)) = fits.max() else {
+        let Some((fit, best)) = fits.max() else {
             return Vec::new();
         };
-        let is_twin = |it: &Class| (it.name, &it.only) == (self[best].name, &self[best].only);
+        let is_twin = |it: &Class| {
+            (it.name, &it.only) == (self[best].name, &self[best].only) && it.fit(hit) == Some(fit)
+        };
         self.ids().filter(|id| is_twin(&self[*id])).collect()
     }
 
@@ -270,8 +276,10 @@ impl Classes {
         if planned.is_at_start_up() {
             return Some(self.named(START_UP));
         }
+        let action = &planned.fault.action;
+        let cut = action.crash_states().map(|it| it.variant.power_cut());
         let hit = Hit {
-            what: &planned.fault.action,
+            what: cut.as_ref().map_or(action as &dyn Display, |it| it),
             nodes: &record.map_or_else(|| planned.fault.nodes(), |it| it.nodes.clone()),
             topology: run.topology,
         };
@@ -290,8 +298,9 @@ impl Classes {
             let record = records.and_then(|all| all.iter().find(|it| it.id == fault.id));
             if records.is_none() || record.is_some_and(FaultRecord::was_injected) {
                 let class = self.of_fault(fault, record, run);
+                let action = &fault.fault.action;
                 let is_crash = class.is_some_and(|it| self[it].nature.is_instant)
-                    && fault.fault.action.outage() == Outage::Nodes;
+                    && (action.outage() == Outage::Nodes || action.crash_states().is_some());
                 classes.extend(class);
                 classes.extend(is_crash.then(|| self.named(known::KILL)));
             }

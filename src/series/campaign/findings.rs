@@ -198,10 +198,14 @@ pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results
         Some(format!("{}: {}", explanation.title, explanation.text))
     };
     let problem = run.problems.first().filter(|_| symptom.is_of_liveness());
-    problem
+    let text = problem
         .cloned()
         .or_else(explained)
-        .unwrap_or_else(|| run.sentence.clone())
+        .unwrap_or_else(|| run.sentence.clone());
+    match results.and_then(|it| it.crash_states.as_ref()?.account.as_ref()) {
+        Some(account) => format!("{text}\n{account}"),
+        None => text,
+    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::matrix::SingleFault;
-use super::{Campaign, Combination, Space, Strategy, Tolerance, cores};
+use super::{Campaign, Combination, Space, Strategy, Tolerance, cores, crash_states};
 use crate::backend::{self, Backend, Options, Parallelism, RunError};
 use crate::faults::POWER;
 use crate::plan::script::Entry;
@@ -74,7 +74,7 @@ impl Selection {
             {
                 return Err(error);
             }
-            if self.strategies != [Strategy::CrashPoints] {
+            if self.strategies.is_empty() || self.strategies.contains(&Strategy::Single) {
                 campaign.notes.insert(format!("Left out: {error}"));
             }
         }
@@ -150,10 +150,23 @@ impl Selection {
         let mut strategies = vec![Strategy::Single, Strategy::Swarm];
         if backend.has_events() && !space.excluded.contains(&"power") {
             strategies.push(Strategy::CrashPoints);
+            match crash_states::workloads(space) {
+                Ok(_) => strategies.push(Strategy::CrashStates),
+                Err(why) if self.strategies.contains(&Strategy::CrashStates) => {
+                    return Err(refused(&why));
+                }
+                Err(why) if self.strategies.is_empty() && space.sizes() == [1] => {
+                    campaign.notes.insert(format!("Left out: {why}"));
+                }
+                Err(_) => {}
+            }
         } else {
-            let why = "crash points need virtual disks, and so a local cluster with namespaces and \
-                       /dev/fuse; see `faultbench doctor`";
-            if self.strategies.contains(&Strategy::CrashPoints) {
+            let why = "crash states and crash points need virtual disks, and so a local cluster \
+                       with namespaces and /dev/fuse; `faultbench doctor` says how to get them";
+            if [Strategy::CrashPoints, Strategy::CrashStates]
+                .iter()
+                .any(|it| self.strategies.contains(it))
+            {
                 return Err(refused(why));
             }
             campaign.notes.insert(format!("Left out: {why}"));

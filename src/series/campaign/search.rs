@@ -2,7 +2,7 @@
 
 mod drawing;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -34,6 +34,9 @@ use drawing::Queue;
 /// This many single faults come on top of their share. A slow store has time for few runs, and
 /// these find the most.
 const FIRST_SINGLES: usize = 6;
+
+/// What the crash states of a server take of the machine, relative to the load that they are of.
+const SERVER_STATES_COST: f64 = 16.0;
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.2;
@@ -73,7 +76,7 @@ struct Attempt {
     seed: u64,
     is_repeat: bool,
     is_exclusive: bool,
-    is_first_case: bool,
+    first_case_of: Option<ClassId>,
     /// `None` unless the search has drawn it.
     draft: Option<Draft>,
     rounds: Option<Rounds>,
@@ -89,6 +92,8 @@ struct Search<'a> {
     swarms_left: usize,
     /// The classes that still need their first case.
     first_cases: VecDeque<ClassId>,
+    /// Those whose first case has had its second try.
+    retried: BTreeSet<ClassId>,
     repeats: Repeats,
     /// `None` if the user keeps all data.
     pruning: Option<Pruning>,
@@ -112,6 +117,7 @@ impl<'a> Exploration<'a> {
         let mut search = Search {
             swarms_left: self.passes.map_or(usize::MAX, |passes| count * passes),
             first_cases: self.campaign.tolerance.first_cases(&self.space.classes),
+            retried: BTreeSet::new(),
             repeats: Repeats::default(),
             pruning: (!series.options.keep_data).then(Pruning::default),
             of: self,
@@ -152,6 +158,10 @@ impl Search<'_> {
         let swarms = drawn
             .clone()
             .filter(|it| it.strategy == Strategy::Swarm)
+            .count();
+        self.of.campaign.crash_states.turns = drawn
+            .clone()
+            .filter(|it| it.strategy == Strategy::CrashStates)
             .count();
         let recordings =
             drawn.filter(|it| it.strategy == Strategy::CrashPoints && it.during.is_none());
@@ -202,7 +212,7 @@ impl Search<'_> {
             seed,
             is_repeat: false,
             is_exclusive: false,
-            is_first_case: false,
+            first_case_of: None,
             draft: None,
             part_of: None,
             rounds,
@@ -275,6 +285,9 @@ impl Search<'_> {
             *failed = failed.filter(|_| run.ok_ops == 0).map(|failed| failed + 1);
             if is_decided(&run) {
                 campaign.exercised.add(&run, results, &space.target.log);
+            }
+            if let Some(states) = &results.crash_states {
+                campaign.crash_states.learn(states);
             }
             if let Some(report) = &results.report {
                 campaign.assertions.add(at, report.assertions());
@@ -350,13 +363,17 @@ impl Source for Search<'_> {
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let queue = match self.of.campaign.combinations[attempt.at].strategy {
-            Strategy::Swarm if attempt.is_first_case => Queue::FirstCases,
+            Strategy::Swarm if attempt.first_case_of.is_some() => Queue::FirstCases,
             Strategy::Swarm => Queue::Swarm,
             Strategy::Single | Strategy::Control => Queue::Singles,
             Strategy::CrashPoints => Queue::CrashPoints,
+            Strategy::CrashStates => Queue::CrashStates,
         };
         let factor = match queue {
             Queue::CrashPoints => self.of.campaign.crash_points.staleness(),
+            // For a library, nothing finds more. For a server, each state costs a start.
+            Queue::CrashStates if self.of.space.target.is_library() => 0.0,
+            Queue::CrashStates => SERVER_STATES_COST,
             Queue::Singles if attempt.at < FIRST_SINGLES && attempt.seed == self.of.seeds[0] => 0.0,
             _ => 1.0,
         };
@@ -399,6 +416,7 @@ impl Source for Search<'_> {
         if let Some(draft) = attempt.draft.as_ref().filter(|_| run.is_finding()) {
             self.contrast(attempt.at, draft, &run);
         }
+        self.retry_if_untested(attempt.first_case_of);
         let campaign = &mut *self.of.campaign;
         self.pruning
             .iter_mut()

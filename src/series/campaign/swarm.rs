@@ -213,7 +213,8 @@ impl Swarm {
         settings.retain(|it| lessons.allows(it));
         let mut draft = draft(&workload, nodes, load, settings);
         // Some races need calls that really run at the same time. One such run is affordable.
-        draft.is_exclusive = focus == Focus::Load && self.drawn.len() == 1 && is_first;
+        draft.is_exclusive =
+            focus == Focus::Load && self.drawn.len() == 1 && is_first && !space.target.is_library();
         let is_slowed = focus == Focus::Faults(None) && nodes > 1 && rng.random_bool(0.2);
         draft.network = (is_slowed && space.allows("delay")).then(slow_network);
         let times = &mut Seed(seed).stream("campaign", 1);

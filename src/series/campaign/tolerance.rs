@@ -10,6 +10,7 @@ use super::matrix::OptionValue;
 use super::space::Space;
 use super::swarm::Lessons;
 use super::{Campaign, Combination, Strategy, is_decided};
+use crate::faults::crash_states;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::series::record::Record;
@@ -134,7 +135,11 @@ impl Tolerance {
         for record in results.faults.iter().filter(|it| it.observed()) {
             let planned = faults.iter().find(|it| it.id == record.id);
             if let Some(id) = planned.and_then(|it| classes.of_fault(it, Some(record), cluster)) {
-                self.0[id.0].faults += 1;
+                let states = results
+                    .crash_states
+                    .as_ref()
+                    .filter(|_| record.family == crash_states::FAMILY.name);
+                self.0[id.0].faults += states.map_or(1, |it| it.tried);
                 if classes[id].nature.trace == Trace::Wound {
                     self.0[id.0].reactions.extend(&results.disk_reactions);
                 }

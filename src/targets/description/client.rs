@@ -53,6 +53,8 @@ pub enum ClientKind {
     Http(HttpApi),
     /// A program that reads requests and writes responses as JSON lines.
     Command(Argv),
+    /// The same lines, on the standard streams of the node itself: the driver of a library.
+    Stdio,
     /// SQL in PostgreSQL's dialect and protocol.
     #[serde(deserialize_with = "url_or_table")]
     #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<Database>"))]
@@ -126,6 +128,28 @@ impl Description {
         self.client == ClientKind::Embedded && faultbench_stores::store_named(&self.name).is_some()
     }
 
+    pub fn is_library(&self) -> bool {
+        self.client == ClientKind::Stdio
+    }
+
+    pub(super) fn check_library(&self) -> Result<(), String> {
+        let needs_one = |name: &&String| {
+            !self.workload.contains_key(*name)
+                && workload_named(name).is_some_and(|kind| (kind.build)().needs_library())
+        };
+        let is_alone = self.nodes.max == 1 && self.process.len() == 1 && !self.has_hosts();
+        match self.workloads.iter().find(needs_one) {
+            _ if self.is_library() && !is_alone => Err(
+                "the client `stdio` needs one local node with one [[process]], which is the driver"
+                    .to_owned(),
+            ),
+            Some(name) if !self.is_library() => Err(format!(
+                "workload {name} needs the driver of a library; see `faultbench new driver`"
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Whether programs of the user run as clients, outside the nodes.
     pub fn has_client_programs(&self) -> bool {
         matches!(self.client, ClientKind::Command(_)) || self.tests.is_some()
@@ -189,6 +213,7 @@ impl ClientKind {
             }
             ClientKind::Embedded
             | ClientKind::Resp
+            | ClientKind::Stdio
             | ClientKind::BuiltIn(_)
             | ClientKind::Health => Vec::new(),
         }

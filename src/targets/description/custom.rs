@@ -345,14 +345,19 @@ impl Description {
         }
         for (name, workload) in &self.workload {
             let wrong = |problem: &str| format!("[workload.{name}]: {problem}");
-            check_name("workload", name, workload_named(name).is_some())?;
+            // Files from before the workloads of libraries may use their names.
+            let is_taken = workload_named(name).is_some_and(|it| !(it.build)().needs_library());
+            check_name("workload", name, is_taken)?;
             workload.build().map_err(|problem| wrong(&problem))?;
             if workload.model.is_none() && self.checks(name).is_empty() {
                 return Err(wrong(
                     "nothing checks this workload; add a `model` or a [[check]]",
                 ));
             }
-            if !matches!(self.client, ClientKind::Command(_) | ClientKind::Http(_)) {
+            if !matches!(
+                self.client,
+                ClientKind::Command(_) | ClientKind::Stdio | ClientKind::Http(_)
+            ) {
                 return Err(wrong(
                     "a custom workload needs a `command` or `http` client",
                 ));

@@ -81,6 +81,10 @@ impl Context<'_> {
     /// What a power cut took from the node of a wrong answer, or else from its first node.
     fn discarded(&self, fault: u64, operations: &[Operation]) -> Option<String> {
         let record = self.faults.iter().find(|it| u64::from(it.id) == fault)?;
+        // A crash state has a fuller account in the verdict.
+        if record.family == crate::faults::crash_states::FAMILY.name {
+            return None;
+        }
         let is_wrong = |node| {
             operations
                 .iter()

@@ -65,6 +65,16 @@ pub struct Patch {
     pub bytes: Vec<u8>,
 }
 
+impl Patch {
+    /// Its bytes within a file of this size.
+    pub fn below(&self, size: u64) -> &[u8] {
+        let bytes = size
+            .saturating_sub(self.offset)
+            .min(self.bytes.len() as u64);
+        &self.bytes[..bytes as usize]
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Repair {
     Resize(u64),

@@ -106,7 +106,10 @@ fn every_fault_has_a_class() {
         };
         Some(classes[classes.of_hit(&hit, &BTreeMap::new())?].name)
     };
-    for family in FAMILIES {
+    for family in FAMILIES
+        .iter()
+        .filter(|it| it.name != crash_states::FAMILY.name)
+    {
         for mode in family.modes {
             let members = crate::faults::in_place::Members {
                 nodes: topology,

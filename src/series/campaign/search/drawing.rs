@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{Attempt, FAILED_STARTS_MAX, Search};
 use crate::seed::Seed;
-use crate::series::campaign::Strategy;
+use crate::series::campaign::classes::ClassId;
 use crate::series::campaign::swarm::{Lessons, first_case};
+use crate::series::campaign::{Answer, Strategy, cores};
 
 /// Where the next run can come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,15 +16,17 @@ pub enum Queue {
     FirstCases,
     Singles,
     CrashPoints,
+    CrashStates,
 }
 
 /// The shares of the time while all queues have runs left. The swarm begins, because its first run
 /// may need the machine to itself.
-const SHARES: [(Queue, Strategy, f64); 4] = [
+const SHARES: [(Queue, Strategy, f64); 5] = [
     (Queue::Swarm, Strategy::Swarm, 0.36),
     (Queue::FirstCases, Strategy::Swarm, 0.6),
     (Queue::Singles, Strategy::Single, 0.08),
     (Queue::CrashPoints, Strategy::CrashPoints, 0.56),
+    (Queue::CrashStates, Strategy::CrashStates, 0.08),
 ];
 
 /// The most sequences that are drawn for one run, to find one that avoids the known findings.
@@ -47,6 +50,7 @@ impl Search<'_> {
             Queue::FirstCases => self.first_case(),
             Queue::Swarm => self.sequence(),
             Queue::CrashPoints => self.crashes(),
+            Queue::CrashStates => self.states(),
         })
     }
 
@@ -75,11 +79,20 @@ impl Search<'_> {
         let seed = self.next_seed();
         let classes = std::iter::from_fn(|| self.first_cases.pop_front());
         let mut classes = classes.filter(|it| lessons.appeal[it.0] > 0.0);
-        let draft = classes.find_map(|class| first_case(self.of.space, &lessons, class, seed))?;
+        let (class, draft) =
+            classes.find_map(|it| Some((it, first_case(self.of.space, &lessons, it, seed)?)))?;
         Some(Attempt {
-            is_first_case: true,
+            first_case_of: Some(class),
             ..self.add(&draft, None)
         })
+    }
+
+    /// A class that is not promised would otherwise wait long for its next run.
+    pub(super) fn retry_if_untested(&mut self, class: Option<ClassId>) {
+        let rows = &self.of.campaign.tolerance.0;
+        let untested = class.filter(|it| rows[it.0].answer == Answer::NotTested);
+        self.first_cases
+            .extend(untested.filter(|it| self.retried.insert(*it)));
     }
 
     fn sequence(&mut self) -> Option<Attempt> {
@@ -99,6 +112,31 @@ impl Search<'_> {
             }
         }
         let draft = chosen?;
+        Some(self.add(&draft, None))
+    }
+
+    /// Such a run keeps one core busy. They leave half of the cores to the other strategies.
+    fn states(&mut self) -> Option<Attempt> {
+        let combinations = &self.of.campaign.combinations;
+        let is_of_states = |it: &&Attempt| combinations[it.at].strategy == Strategy::CrashStates;
+        let has_others = self.of.strategies.len() > 1;
+        let at_once = if has_others { cores().div_ceil(2) } else { cores() + cores().div_ceil(2) };
+        let was_last = combinations
+            .last()
+            .is_some_and(|it| it.strategy == Strategy::CrashStates);
+        // With one job, the others would never get a turn.
+        if self.running.iter().filter(is_of_states).count() >= at_once
+            || has_others && was_last && self.running.is_empty() && self.of.passes.is_none()
+        {
+            return None;
+        }
+        let lessons = self.lessons();
+        let seed = self.next_seed();
+        let draft =
+            self.of
+                .campaign
+                .crash_states
+                .draw(self.of.space, &lessons, self.of.passes, seed)?;
         Some(self.add(&draft, None))
     }
 

@@ -1,0 +1,207 @@
+//! Checks a storage engine that takes one batch of writes at a time.
+//!
+//! Each read must see the result of some of the batches so far, each whole and in order. These
+//! include every acknowledged batch. One with an unknown outcome may count for one read and not for
+//! the next: an engine can recover it from the page cache, and then lose it in a power cut.
+//!
+//! A *buffered* engine owes less after a crash: a prefix of its batches that includes the last
+//! flush. The history shows a crash as a call that did not succeed.
+
+mod batches;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::check::budget::{Budget, Exhausted};
+use crate::check::report::Report;
+use crate::check::words::Moment;
+use crate::check::{Checker, OpError};
+use crate::history::CallId;
+use crate::{Op, OpType, Value};
+use batches::{Batches, Read, Row};
+
+pub const FUNCTIONS: &[&str] = &["batch", "get", "scan", "flush", "maintain", "reopen"];
+
+pub struct Storage {
+    is_buffered: bool,
+    /// The calls in progress, by their numbers.
+    open: BTreeMap<usize, Open>,
+    events: Vec<Event>,
+    batches: usize,
+    acknowledged: usize,
+    has_overlap: bool,
+}
+
+enum Open {
+    Batch(usize),
+    /// `owed` is the number of batches that had ended when it began.
+    Read {
+        keys: Range<i64>,
+        owed: usize,
+    },
+    Flush {
+        owed: usize,
+    },
+    Other,
+}
+
+enum Event {
+    Begin {
+        writes: Vec<Row>,
+        at: Moment,
+    },
+    End {
+        batch: usize,
+        kind: OpType,
+        at: Moment,
+    },
+    Read(Read),
+    Flush {
+        owed: usize,
+    },
+    Failure,
+}
+
+impl Storage {
+    pub fn new(is_buffered: bool) -> Storage {
+        Storage {
+            is_buffered,
+            open: BTreeMap::new(),
+            events: Vec::new(),
+            batches: 0,
+            acknowledged: 0,
+            has_overlap: false,
+        }
+    }
+
+    fn begin(&mut self, op: &Op) -> Result<Open, OpError> {
+        let is_writing = self.open.values().any(|it| matches!(it, Open::Batch(_)));
+        let owed = self.batches - usize::from(is_writing);
+        Ok(match op.f.as_ref() {
+            "batch" => {
+                self.events.push(Event::Begin {
+                    writes: rows(op)?,
+                    at: Moment::of(op),
+                });
+                self.has_overlap |= is_writing;
+                self.batches += 1;
+                Open::Batch(self.batches - 1)
+            }
+            "get" | "scan" => Open::Read {
+                keys: keys(op)?,
+                owed,
+            },
+            "flush" => Open::Flush { owed },
+            _ => Open::Other,
+        })
+    }
+
+    fn judge(self, report: &mut Report, budget: &Budget) -> Result<(), Exhausted> {
+        let meter = &mut budget.meter();
+        let mut batches = Batches::default();
+        for event in self.events {
+            match event {
+                Event::Begin { writes, at } => batches.begin(writes, at),
+                Event::End { batch, kind, at } => batches.end(batch, kind, at),
+                Event::Flush { owed } => batches.flush(owed),
+                Event::Failure if self.is_buffered => batches.crash(),
+                Event::Failure => {}
+                Event::Read(read) => {
+                    // Later reads would repeat the first loss.
+                    if let Some(finding) = batches.judge(&read, meter)? {
+                        report.add_violations(vec![finding]);
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Checker for Storage {
+    fn take(&mut self, CallId { number, .. }: CallId, op: &Op) -> Result<(), OpError> {
+        if op.kind == OpType::Invoke {
+            let open = self.begin(op)?;
+            self.open.insert(number, open);
+            return Ok(());
+        }
+        let at = Moment::of(op);
+        let is_ok = op.kind == OpType::Ok;
+        match self.open.get(&number) {
+            Some(&Open::Batch(batch)) => {
+                self.acknowledged += usize::from(is_ok);
+                self.events.push(Event::End {
+                    batch,
+                    kind: op.kind,
+                    at,
+                });
+            }
+            Some(Open::Read { keys, owed }) if is_ok => self.events.push(Event::Read(Read {
+                rows: match op.f.as_ref() {
+                    "get" => vec![Row {
+                        key: keys.start,
+                        value: op.value.clone(),
+                    }],
+                    _ => rows(op)?,
+                },
+                keys: keys.clone(),
+                owed: *owed,
+                at,
+            })),
+            Some(&Open::Flush { owed }) if is_ok => self.events.push(Event::Flush { owed }),
+            _ => {}
+        }
+        self.events.extend((!is_ok).then_some(Event::Failure));
+        self.open.remove(&number);
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>, budget: &Budget) -> Report {
+        let mut report = match self.is_buffered {
+            true => Report::new(
+                "buffered-storage",
+                "atomic writes that a flush makes durable",
+            ),
+            false => Report::new("storage", "atomic and durable writes"),
+        };
+        report.figure("acknowledged", self.acknowledged);
+        if self.has_overlap {
+            report.doubt("two batches overlap, so their order is unknown; use one client");
+        } else if let Err(exhausted) = self.judge(&mut report, budget) {
+            report.doubt(exhausted.to_string());
+        }
+        report
+    }
+}
+
+fn rows(op: &Op) -> Result<Vec<Row>, OpError> {
+    let row = |item: &Value| match item.as_items()? {
+        [Value::Int(key), value] => Some(Row {
+            key: *key,
+            value: value.clone(),
+        }),
+        _ => None,
+    };
+    let rows = op
+        .value
+        .as_items()
+        .and_then(|it| it.iter().map(row).collect());
+    rows.ok_or_else(|| OpError::wrong_value(op, "a list of [key value] pairs with integer keys"))
+}
+
+fn keys(op: &Op) -> Result<Range<i64>, OpError> {
+    match (op.f.as_ref(), &op.key, op.value.as_items()) {
+        ("get", Some(Value::Int(key)), _) if *key < i64::MAX => Ok(*key..key + 1),
+        ("get", ..) => Err(OpError::new(
+            op,
+            "`get` has no usable key".to_owned(),
+            "an integer key",
+        )),
+        (_, _, Some([Value::Int(from), Value::Int(to)])) if from <= to => Ok(*from..*to),
+        _ => Err(OpError::wrong_value(op, "a range of keys, such as [0 10]")),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,251 @@
+//! Finds the batches that explain a read.
+//!
+//! It begins with all batches that have not failed. While the latest write to some key differs from
+//! what was read, that write's batch cannot count, and is left out. No step is a guess, so the read
+//! is wrong as soon as a batch must go that it is owed, or that it has seen.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde_json::json;
+
+use crate::check::budget::{Exhausted, Meter};
+use crate::check::report::Finding;
+use crate::check::words::Moment;
+use crate::{OpType, Value};
+
+/// The value nil stands for a delete, or for a key that is absent.
+pub struct Row {
+    pub key: i64,
+    pub value: Value,
+}
+
+pub struct Read {
+    pub keys: Range<i64>,
+    pub rows: Vec<Row>,
+    /// The number of batches that had ended when it began.
+    pub owed: usize,
+    pub at: Moment,
+}
+
+struct Batch {
+    outcome: OpType,
+    at: Moment,
+    is_owed: bool,
+    /// If a crash has taken it, it has also taken the acknowledged batches up to this position.
+    exposed_until: usize,
+}
+
+struct Write {
+    batch: usize,
+    value: Value,
+}
+
+#[derive(Default)]
+pub struct Batches {
+    all: Vec<Batch>,
+    by_key: BTreeMap<i64, Vec<Write>>,
+    /// The number of batches before the last flush or crash.
+    settled: usize,
+    /// The batches that a crash might have taken, but that were read since the last one.
+    survivors: BTreeSet<usize>,
+}
+
+/// The write whose absence from a read has left a batch out.
+#[derive(Clone, Copy)]
+struct Missed<'a> {
+    key: i64,
+    write: &'a Write,
+}
+
+impl Batches {
+    pub fn begin(&mut self, writes: Vec<Row>, at: Moment) {
+        let batch = self.all.len();
+        self.all.push(Batch {
+            outcome: OpType::Info,
+            at,
+            is_owed: false,
+            exposed_until: 0,
+        });
+        for Row { key, value } in writes {
+            let writes = self.by_key.entry(key).or_default();
+            writes.pop_if(|it| it.batch == batch);
+            writes.push(Write { batch, value });
+        }
+    }
+
+    pub fn end(&mut self, batch: usize, outcome: OpType, at: Moment) {
+        let batch = &mut self.all[batch];
+        batch.outcome = outcome;
+        batch.at = at;
+        batch.is_owed = outcome == OpType::Ok && batch.exposed_until == 0;
+    }
+
+    pub fn flush(&mut self, owed: usize) {
+        self.settled = self.settled.max(owed);
+        for batch in std::mem::take(&mut self.survivors) {
+            self.all[batch].is_owed = true;
+        }
+    }
+
+    pub fn crash(&mut self) {
+        let end = self.all.len();
+        for batch in &mut self.all[self.settled..] {
+            batch.is_owed = false;
+            batch.exposed_until = end;
+        }
+        self.settled = end;
+        self.survivors.clear();
+    }
+
+    pub fn judge(
+        &mut self,
+        read: &Read,
+        meter: &mut Meter<'_>,
+    ) -> Result<Option<Finding>, Exhausted> {
+        let mut seen = BTreeMap::new();
+        for row in read.rows.iter().filter(|it| !it.value.is_nil()) {
+            let is_asked = read.keys.contains(&row.key) && !seen.contains_key(&row.key);
+            let writes = self.by_key.get(&row.key).into_iter().flatten();
+            let mut writes = writes.filter(|it| it.value == row.value);
+            let taken = writes
+                .clone()
+                .rfind(|it| self.all[it.batch].outcome != OpType::Fail);
+            match taken.filter(|_| is_asked) {
+                Some(write) => seen.insert(row.key, write),
+                None => return Ok(Some(self.unexpected(read, row, is_asked, writes.next()))),
+            };
+        }
+        let finding = self.leave_out(read, &seen, meter)?;
+        let has_survived = |it: &usize| !self.all[*it].is_owed && self.is_acknowledged(*it);
+        let survivors = Vec::from_iter(seen.values().map(|it| it.batch).filter(has_survived));
+        self.survivors.extend(survivors);
+        Ok(finding)
+    }
+
+    fn is_acknowledged(&self, batch: usize) -> bool {
+        self.all[batch].outcome == OpType::Ok
+    }
+
+    fn leave_out(
+        &self,
+        read: &Read,
+        seen: &BTreeMap<i64, &Write>,
+        meter: &mut Meter<'_>,
+    ) -> Result<Option<Finding>, Exhausted> {
+        let mut out = BTreeMap::<usize, Missed<'_>>::new();
+        loop {
+            let before = out.len();
+            for (&key, writes) in self.by_key.range(read.keys.clone()) {
+                let wanted = seen.get(&key).map_or(&Value::Nil, |it| &it.value);
+                let mut is_explained = wanted.is_nil();
+                for write in writes.iter().rev() {
+                    meter.step(0)?;
+                    let batch = &self.all[write.batch];
+                    if batch.outcome == OpType::Fail || out.contains_key(&write.batch) {
+                        continue;
+                    }
+                    is_explained = write.value == *wanted;
+                    if is_explained {
+                        break;
+                    }
+                    let later = (write.batch..batch.exposed_until)
+                        .filter(|it| batch.outcome == OpType::Ok && self.is_acknowledged(*it));
+                    let gone = later.chain([write.batch]);
+                    if gone
+                        .clone()
+                        .any(|it| self.all[it].is_owed && it < read.owed)
+                    {
+                        let partly = seen
+                            .get(&key)
+                            .and_then(|it| self.partial(read, key, it, &out));
+                        return Ok(
+                            partly.or_else(|| Some(self.lost(read, Missed { key, write }, wanted)))
+                        );
+                    }
+                    out.extend(gone.map(|it| (it, Missed { key, write })));
+                    is_explained = wanted.is_nil();
+                }
+                if !is_explained {
+                    return Ok(self.partial(read, key, seen[&key], &out));
+                }
+            }
+            if out.len() == before {
+                return Ok(None);
+            }
+        }
+    }
+
+    fn unexpected(
+        &self,
+        read: &Read,
+        row: &Row,
+        is_asked: bool,
+        failed: Option<&Write>,
+    ) -> Finding {
+        let Row { key, value } = row;
+        let failed = failed.filter(|_| is_asked).map(|it| self.all[it.batch].at);
+        let summary = match failed {
+            _ if !is_asked => format!("a scan returned key {key} twice, or outside its range"),
+            Some(_) => format!("key {key} held {value}, although its batch had failed"),
+            None => format!("key {key} held {value}, which nobody had written to it"),
+        };
+        let anomaly = if failed.is_some() { "aborted-read" } else { "garbage-read" };
+        let events = Vec::from_iter(failed.into_iter().chain([read.at]));
+        Finding::new(anomaly, summary, &events, json!({ "key": key })).with_note(
+            read.at.index,
+            None,
+            &format!("has {value} in key {key}"),
+        )
+    }
+
+    fn lost(&self, read: &Read, missed: Missed<'_>, found: &Value) -> Finding {
+        let found = if found.is_nil() {
+            "nothing".to_owned()
+        } else {
+            format!("the older value {found}")
+        };
+        let summary = format!(
+            "{} was acknowledged, but a later read found {found}",
+            missed.in_words()
+        );
+        let events = [self.all[missed.write.batch].at, read.at];
+        Finding::new("lost-write", summary, &events, json!({ "key": missed.key })).with_note(
+            read.at.index,
+            None,
+            &format!("lacks {}", missed.in_words()),
+        )
+    }
+
+    /// The finding if the read has seen a write whose batch had to be left out.
+    fn partial(
+        &self,
+        read: &Read,
+        key: i64,
+        write: &Write,
+        out: &BTreeMap<usize, Missed<'_>>,
+    ) -> Option<Finding> {
+        let missed = out.get(&write.batch)?;
+        let is_one_batch = missed.write.batch == write.batch;
+        let summary = format!(
+            "a read saw {}, but not {}, which was in {} batch",
+            Missed { key, write }.in_words(),
+            missed.in_words(),
+            if is_one_batch { "the same" } else { "an earlier" }
+        );
+        let batches = BTreeSet::from([missed.write.batch, write.batch]);
+        let events = Vec::from_iter(batches.iter().map(|it| self.all[*it].at).chain([read.at]));
+        let anomaly = if is_one_batch { "fractured-reads" } else { "lost-write" };
+        let finding = Finding::new(anomaly, summary, &events, json!({ "key": missed.key }));
+        Some(finding.with_note(read.at.index, None, &format!("lacks {}", missed.in_words())))
+    }
+}
+
+impl Missed<'_> {
+    fn in_words(self) -> String {
+        match &self.write.value {
+            Value::Nil => format!("the delete of key {}", self.key),
+            value => format!("the write of {value} to key {}", self.key),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Says why a state has failed, by trying others at the same point.
+
+use std::fmt::Write;
+
+use super::story::Story;
+use super::trial::{Trials, Tried};
+use crate::faults::loss::{Discarded, Loss, Reason};
+use crate::host::disk::{Recipe, Shape, State, States};
+use crate::text::names::counted;
+use crate::topology::node::NodeId;
+
+/// The most files that are tried as the cause, and the most surviving changes that are named.
+const FILES_MAX: usize = 6;
+
+pub struct Crash<'a> {
+    pub states: &'a States<'a>,
+    pub recipe: &'a Recipe,
+    pub before: &'a Story,
+    /// Whether updates follow the recovery.
+    pub goes_on: bool,
+}
+
+impl Crash<'_> {
+    pub async fn try_on(&self, trials: &mut Trials<'_>, state: &State) -> Result<Tried, String> {
+        let story = self.before.cut(self.recipe, &state.losses);
+        match self.goes_on {
+            true => trials.go_on(&state.image, &story).await,
+            false => trials.read(&state.image, &story).await,
+        }
+    }
+
+    async fn fails(&self, trials: &mut Trials<'_>, state: &State) -> Result<bool, String> {
+        Ok(matches!(
+            self.try_on(trials, state).await?,
+            Tried::Failed(_)
+        ))
+    }
+
+    fn shaped(&self, shape: Shape) -> State {
+        let mut recipe = self.recipe.clone();
+        recipe.shape = shape;
+        self.states.make(&[recipe]).remove(0)
+    }
+
+    pub async fn account(&self, trials: &mut Trials<'_>, state: &State) -> Result<String, String> {
+        let mut text = String::new();
+        let story = self.before.cut(self.recipe, &state.losses);
+        for (lead, crash) in ["A", "The store recovered from that. A second"]
+            .iter()
+            .zip(&story.crashes)
+        {
+            let lost = crash
+                .discarded
+                .as_ref()
+                .map_or("nothing".to_owned(), Discarded::to_string);
+            let _ = write!(text, "{lead} {} discarded {lost}. ", crash.what);
+        }
+        let clean = self.shaped(Shape::Nothing);
+        let survivors = Vec::from_iter(
+            clean
+                .losses
+                .iter()
+                .filter_map(|it| survivor(it, &state.losses)),
+        );
+        if !survivors.is_empty() {
+            let more = if survivors.len() > FILES_MAX { ", and more" } else { "" };
+            let named = survivors[..survivors.len().min(FILES_MAX)].join(", ");
+            let _ = write!(text, "Unsynced changes that survived: {named}{more}. ");
+        }
+        if state.losses.is_empty() || self.fails(trials, &self.shaped(Shape::All)).await? {
+            return Ok(text + "The store fails at this point even if every write survives.");
+        }
+        let what = self.needed(trials, state).await?;
+        Ok(text
+            + &match survivors.is_empty() || self.fails(trials, &clean).await? {
+                true => format!(
+                    "The store recovers if {what} is kept, so a sync of it is missing before this point."
+                ),
+                false => format!(
+                    "The store recovers if {what} is kept, or if nothing unsynced is. So it relies on \
+                 whole writes, or on an order that only a sync between them would give."
+                ),
+            })
+    }
+
+    /// The part of the losses without which the state passes.
+    async fn needed(&self, trials: &mut Trials<'_>, state: &State) -> Result<String, String> {
+        let foremost = Discarded::new(NodeId(0), &state.losses)
+            .map(|it| it.losses)
+            .unwrap_or_default();
+        for loss in foremost
+            .iter()
+            .filter(|it| !it.is_of_a_name())
+            .take(FILES_MAX)
+        {
+            if !self
+                .fails(trials, &self.states.sparing(self.recipe, Some(&loss.file)))
+                .await?
+            {
+                return Ok(format!("all of `{}`", loss.file.escape_debug()));
+            }
+        }
+        let is_of_names = state.losses.iter().any(Loss::is_of_a_name)
+            && !self
+                .fails(trials, &self.states.sparing(self.recipe, None))
+                .await?;
+        Ok(if is_of_names { "the directory" } else { "what was discarded" }.to_owned())
+    }
+}
+
+/// What remains of a change that a clean cut would have taken.
+fn survivor(possible: &Loss, losses: &[Loss]) -> Option<String> {
+    let file = possible.file.escape_debug();
+    let of_file = losses.iter().filter(|it| it.file == possible.file);
+    let kept = possible
+        .bytes
+        .saturating_sub(of_file.map(|it| it.bytes).sum());
+    Some(match &possible.reason {
+        _ if losses.contains(possible) => return None,
+        Reason::Creation => format!("the creation of `{file}`"),
+        Reason::Removal => format!("the removal of `{file}`"),
+        Reason::Rename { to } => format!("the rename of `{file}` to `{}`", to.escape_debug()),
+        Reason::Resize => format!("the new size of `{file}`"),
+        _ if kept == 0 => return None,
+        _ => format!("{} of `{file}`", counted(kept as usize, "byte")),
+    })
+}

@@ -1,0 +1,129 @@
+//! Starts the node on a crash state, and makes the calls after its recovery.
+
+use std::time::{Duration, Instant};
+
+use faultbench_checkers::Op;
+use faultbench_checkers::history::events::Phase;
+use faultbench_workloads::{Call, Failure, Outcome, Workload};
+use tokio::time::{sleep, timeout};
+
+use super::story::Story;
+use crate::backend::cluster::Cluster;
+use crate::plan::Setting;
+use crate::runner::client::{Client, System};
+use crate::topology::node::NodeId;
+
+/// How often each kind of update is made after a recovery that is recorded.
+const UPDATE_ROUNDS: u64 = 3;
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+
+#[derive(Clone)]
+pub enum Unserved {
+    NotReady(String),
+    Refused { f: &'static str, why: String },
+    Malformed(String),
+}
+
+pub struct Session<'a> {
+    cluster: &'a Cluster,
+    client: Box<dyn Client>,
+    story: Story,
+    /// Has the fields that all calls share.
+    like: Op,
+    within: Duration,
+}
+
+impl<'a> Session<'a> {
+    pub fn new(cluster: &'a Cluster, setting: &Setting, story: &Story) -> Session<'a> {
+        Session {
+            cluster,
+            client: cluster.connect(NodeId(0)),
+            story: story.resumed(),
+            like: Op {
+                node: Some(setting.topology().name(NodeId(0)).into()),
+                ..Op::default()
+            },
+            within: setting.recovery_deadline(),
+        }
+    }
+
+    pub fn into_story(self) -> Story {
+        self.story
+    }
+
+    /// Returns the time at which the final reads began.
+    pub async fn serve(
+        &mut self,
+        workload: &dyn Workload,
+        goes_on: bool,
+    ) -> Result<Instant, Unserved> {
+        // This shows the crash to the checker of a buffered engine.
+        let down = Outcome::Fail(Failure::Unavailable("the power is off".to_owned()));
+        self.story
+            .add(&workload.probe(), Instant::now(), down, &self.like);
+        self.cluster
+            .recover(self.within)
+            .await
+            .map_err(Unserved::NotReady)?;
+        let issued = self.story.issued();
+        if goes_on {
+            self.call(&workload.probe()).await?;
+            for call in (0..UPDATE_ROUNDS).flat_map(|round| workload.final_updates(issued + round))
+            {
+                self.call(&call).await?;
+            }
+        }
+        let end = Instant::now();
+        self.story.enter(Phase::FinalReads);
+        self.like.is_final = workload.converges();
+        for call in workload.final_reads(issued) {
+            self.call(&call).await?;
+        }
+        Ok(end)
+    }
+
+    /// A server may need time. A library that has answered is done with its recovery.
+    async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
+        let first = Instant::now();
+        let late = || format!("no answer within {:?} (--recovery-deadline)", self.within);
+        while self.cluster.supports(call) {
+            let began = Instant::now();
+            let answer = timeout(self.within, self.client.call(call)).await;
+            let outcome = answer.unwrap_or_else(|_| Outcome::Info(late()));
+            let is_in_doubt = !call.is_read() && !matches!(outcome, Outcome::Fail(_));
+            let why = match &outcome {
+                Outcome::Ok(_) => None,
+                Outcome::Fail(Failure::Declined(_) | Failure::Unsupported(_))
+                    if !call.is_read() =>
+                {
+                    None
+                }
+                Outcome::Fail(refusal) => Some(refusal.reason().to_owned()),
+                Outcome::Info(why) | Outcome::ClientEnded(why) => Some(why.clone()),
+                Outcome::Malformed(why) | Outcome::ClientBroken(why) => {
+                    return Err(Unserved::Malformed(why.clone()));
+                }
+            };
+            self.story.add(call, began, outcome, &self.like);
+            let Some(why) = why else {
+                break;
+            };
+            let is_over = || self.cluster.has_crashed() || first.elapsed() >= self.within;
+            if let Some(library) = self.cluster.library() {
+                while library.has_ended() && !is_over() {
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+            if self.cluster.library().is_some() || is_over() {
+                return Err(Unserved::Refused { f: call.f(), why });
+            }
+            self.client = self.cluster.connect(NodeId(0));
+            // Sending it again could apply it twice.
+            if is_in_doubt {
+                break;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,185 @@
+//! A history that branches off from a run's own at a crash.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use faultbench_checkers::formats::json_lines;
+use faultbench_checkers::history::events::{HARNESS, Phase};
+use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::{Call, Outcome};
+
+use crate::faults::crash_states::FAMILY;
+use crate::faults::loss::{Discarded, Loss};
+use crate::host::disk::Recipe;
+use crate::runner::faults::{FaultRecord, fault_event};
+use crate::runner::phase_event;
+use crate::runner::recorder::{completion, event, invocation};
+use crate::topology::node::NodeId;
+
+#[derive(Clone)]
+pub struct Story {
+    /// It begins with `shared` events of the run.
+    run: Arc<[Op]>,
+    shared: usize,
+    own: Vec<Op>,
+    pub crashes: Vec<Crash>,
+    /// The moment `since` has the time `since_ns` in the history.
+    since: Instant,
+    since_ns: i64,
+    process: i64,
+    /// For the first crash, and for the second.
+    fault_ids: [u32; 2],
+}
+
+#[derive(Clone)]
+pub struct Crash {
+    pub id: u32,
+    pub at_ns: i64,
+    pub what: String,
+    pub discarded: Option<Discarded>,
+}
+
+fn begins(op: &Op, phase: Phase) -> bool {
+    op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == Some(phase.name())
+}
+
+impl Story {
+    pub fn of_run(mut ops: Vec<Op>, zero: Instant, free_id: u32, faults: &[FaultRecord]) -> Story {
+        ops.retain(|it| it.f != FAMILY.name);
+        (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
+        let own = faults.iter().find(|it| it.family == FAMILY.name);
+        Story {
+            process: ops
+                .iter()
+                .filter_map(|it| it.process.client())
+                .max()
+                .unwrap_or(0),
+            shared: ops.len(),
+            run: ops.into(),
+            own: Vec::new(),
+            crashes: Vec::new(),
+            since: zero,
+            since_ns: 0,
+            fault_ids: [own.map_or(free_id, |it| it.id), free_id],
+        }
+    }
+
+    pub fn ops(&self) -> impl Iterator<Item = &Op> {
+        self.run[..self.shared].iter().chain(&self.own)
+    }
+
+    pub fn lines(&self) -> Vec<u8> {
+        let mut lines = Vec::new();
+        self.ops().for_each(|op| json_lines::write(op, &mut lines));
+        lines
+    }
+
+    /// The time of the run's load.
+    pub fn load(&self) -> Option<Range<Instant>> {
+        let start = |phase| {
+            let time_ns = self.ops().find(|it| begins(it, phase))?.time?;
+            Some(self.since + Duration::from_nanos(time_ns.unsigned_abs()))
+        };
+        Some(start(Phase::Load)?..start(Phase::Heal)?)
+    }
+
+    /// The number of calls since the load began, until the first crash.
+    pub fn issued(&self) -> u64 {
+        let load = self.run[..self.shared]
+            .iter()
+            .skip_while(|it| !begins(it, Phase::Load));
+        load.filter(|it| it.kind == OpType::Invoke).count() as u64
+    }
+
+    fn time_ns(&self, moment: Instant) -> i64 {
+        self.since_ns + moment.saturating_duration_since(self.since).as_nanos() as i64
+    }
+
+    /// The story until the crash, which leaves the outcome of all open calls unknown.
+    pub fn cut(&self, recipe: &Recipe, losses: &[Loss]) -> Story {
+        let at_ns = self.time_ns(recipe.at);
+        let mut story = self.clone();
+        story.shared = self.run[..self.shared].partition_point(|it| it.time < Some(at_ns));
+        story.own.retain(|it| it.time < Some(at_ns));
+        story.process += 1;
+        let mut open = BTreeMap::new();
+        for op in story.ops() {
+            match op.process.client() {
+                Some(process) if op.kind == OpType::Invoke => drop(open.insert(process, op)),
+                Some(process) => drop(open.remove(&process)),
+                None => {}
+            }
+        }
+        let unknown = Vec::from_iter(open.into_values().map(|op| Op {
+            kind: OpType::Info,
+            ..op.clone()
+        }));
+        let after = recipe
+            .after
+            .as_ref()
+            .map(|it| format!(" after {}:{}", it.operation, it.file.escape_debug()));
+        let crash = Crash {
+            id: self.fault_ids[self.crashes.len()],
+            at_ns,
+            what: format!("power cut{}", after.unwrap_or_default()),
+            discarded: Discarded::new(NodeId(0), losses),
+        };
+        let [begin, end] = ["begin", "end"].map(|it| {
+            event(
+                Process::NEMESIS,
+                FAMILY.name,
+                fault_event(crash.id, it, &crash.what),
+            )
+        });
+        for op in [begin].into_iter().chain(unknown).chain([end]) {
+            story.push(op, at_ns);
+        }
+        story.crashes.push(crash);
+        story.since_ns = at_ns + 1;
+        story
+    }
+
+    /// A copy whose time goes on from now.
+    pub fn resumed(&self) -> Story {
+        Story {
+            since: Instant::now(),
+            ..self.clone()
+        }
+    }
+
+    pub fn enter(&mut self, phase: Phase) {
+        let op = event(Process::Named(HARNESS.into()), "phase", phase_event(phase));
+        self.push(op, self.time_ns(Instant::now()));
+    }
+
+    /// Adds a call that has just ended.
+    pub fn add(&mut self, call: &Call, began: Instant, outcome: Outcome, like: &Op) {
+        let end = completion(self.process, call, outcome);
+        let is_unknown = end.kind == OpType::Info;
+        for (op, at) in [
+            (invocation(self.process, call), began),
+            (end, Instant::now()),
+        ] {
+            self.push(
+                Op {
+                    node: like.node.clone(),
+                    is_final: like.is_final,
+                    ..op
+                },
+                self.time_ns(at),
+            );
+        }
+        self.process += i64::from(is_unknown);
+    }
+
+    fn push(&mut self, op: Op, time_ns: i64) {
+        let index = (self.shared + self.own.len()) as u64;
+        self.own.push(Op {
+            index,
+            time: Some(time_ns),
+            ..op
+        });
+    }
+}

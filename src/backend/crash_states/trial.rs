@@ -1,0 +1,262 @@
+//! Recovers the store on one crash state, and judges what it then returns.
+
+use std::ops::Range;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use faultbench_checkers::check::report::Validity;
+use faultbench_workloads::Workload;
+
+use super::Recording;
+use super::session::{Session, Unserved};
+use super::story::Story;
+use crate::backend::cluster::{Cluster, Deployment, Ending};
+use crate::host::disk::{Image, Trace};
+use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
+use crate::verdict::analysis::Request;
+use crate::verdict::logs::failure::FailureOutput;
+
+/// A driver gets a new process after this many states, in case it leaks.
+const STATES_PER_PROCESS_MAX: u32 = 500;
+const LOG_BYTES_MAX: u64 = 1 << 20;
+
+pub enum Problem {
+    Violation,
+    Crash(Ending),
+    NoStart { why: String, output: FailureOutput },
+    Malformed(String),
+}
+
+pub struct Failure {
+    pub problem: Problem,
+    pub story: Story,
+    /// What the node wrote to each log.
+    pub logs: Vec<(PathBuf, String)>,
+}
+
+pub enum Tried {
+    Passed(Option<Box<Recovery>>),
+    /// The checker has no verdict, as when nothing was written yet.
+    Undecided,
+    Failed(Box<Failure>),
+}
+
+/// A recovery and the updates after it, as the disk has seen them.
+pub struct Recovery {
+    pub trace: Trace,
+    pub story: Story,
+    pub time: Range<Instant>,
+}
+
+/// Stops its node when it is dropped, also after an interrupt.
+struct Node {
+    cluster: Cluster,
+    states: u32,
+    is_stopped: bool,
+}
+
+impl Node {
+    fn finish(&mut self) -> Ending {
+        self.cluster.has_crashed();
+        self.is_stopped = true;
+        self.cluster.finish()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if !self.is_stopped {
+            self.cluster.stop();
+        }
+    }
+}
+
+pub struct Trials<'a> {
+    of: &'a Recording,
+    workload: Box<dyn Workload>,
+    request: Request,
+    /// A driver that has closed its engine, and can open the next state.
+    idle: Option<Node>,
+    reuses: bool,
+    pub warnings: Vec<String>,
+    /// A crash that no single state has repeated.
+    pub stray_failure: Option<Ending>,
+    scratch: Scratch,
+}
+
+impl<'a> Trials<'a> {
+    pub fn new(of: &'a Recording) -> Result<Trials<'a>, String> {
+        let scratch = Scratch::cover(of.cluster.node_dir());
+        Ok(Trials {
+            workload: of.setting.workload().map_err(|error| error.to_string())?,
+            request: Request::of_run(&of.setting, of.limits)?,
+            idle: None,
+            reuses: true,
+            warnings: Vec::new(),
+            stray_failure: None,
+            scratch: scratch
+                .map_err(|error| format!("cannot mount a tmpfs for crash states: {error}"))?,
+            of,
+        })
+    }
+
+    pub fn is_violated(&self, story: &Story) -> Result<bool, String> {
+        Ok(self.request.validity(story.ops())? == Validity::Invalid)
+    }
+
+    /// Whether a new state costs a new process.
+    pub fn is_slow(&self) -> bool {
+        !self.reuses
+    }
+
+    pub fn retire(&mut self) {
+        let ending = self.idle.take().map(|mut it| it.finish());
+        self.stray_failure = self
+            .stray_failure
+            .take()
+            .or(ending.filter(|it| !it.crashes.is_empty()));
+    }
+
+    /// Reads the state. A failure counts only in a new process, as after a real crash.
+    pub async fn read(&mut self, image: &Image, story: &Story) -> Result<Tried, String> {
+        let mut has_failed = false;
+        if let Some(node) = self.idle.take_if(|it| it.states < STATES_PER_PROCESS_MAX) {
+            match self.on(node, image, story, false).await? {
+                Tried::Failed(_) => has_failed = true,
+                other => return Ok(other),
+            }
+        }
+        let node = self.new_node(false)?;
+        let tried = self.on(node, image, story, false).await?;
+        if has_failed && !matches!(tried, Tried::Failed(_)) {
+            self.reuses = false;
+            self.retire();
+            self.warnings.push(
+                "a crash state failed in a driver that had opened others, but not in a new one; \
+                 each further state got a new process. Make `stop` release the whole engine"
+                    .to_owned(),
+            );
+        }
+        Ok(tried)
+    }
+
+    /// Also makes updates, and records the disk.
+    pub async fn go_on(&mut self, image: &Image, story: &Story) -> Result<Tried, String> {
+        let node = self.new_node(true)?;
+        self.on(node, image, story, true).await
+    }
+
+    /// Fails if the store cannot even start without data here, as when it needs `O_DIRECT`.
+    pub async fn check_scratch(&mut self) -> Result<(), String> {
+        let node = self.new_node(false)?;
+        let started = node
+            .cluster
+            .bring_up(self.of.setting.recovery_deadline())
+            .await;
+        started.map(drop).map_err(|why| {
+            format!("crash states are tried on a tmpfs, where the store does not start even without data: {why}")
+        })
+    }
+
+    fn new_node(&mut self, has_disk: bool) -> Result<Node, String> {
+        self.retire();
+        let cluster = self.of.cluster.successor(&self.of.setting, has_disk)?;
+        Ok(Node {
+            cluster,
+            states: 0,
+            is_stopped: false,
+        })
+    }
+
+    async fn on(
+        &mut self,
+        mut node: Node,
+        image: &Image,
+        story: &Story,
+        goes_on: bool,
+    ) -> Result<Tried, String> {
+        let within = self.of.setting.recovery_deadline();
+        node.states += 1;
+        node.cluster.put_files(image)?;
+        if goes_on {
+            node.cluster.begin_trace()?;
+        }
+        let mut session = Session::new(&node.cluster, &self.of.setting, story);
+        let began = Instant::now();
+        let served = session.serve(&*self.workload, goes_on).await;
+        let story = session.into_story();
+        let validity = self.request.validity(story.ops())?;
+        let problem = if validity == Validity::Invalid {
+            Some(Problem::Violation)
+        } else {
+            served.clone().err().map(Problem::from)
+        };
+        let trace = node.cluster.take_trace();
+        let is_idle = problem.is_none()
+            && !goes_on
+            && self.reuses
+            && node.cluster.close_library(within).await;
+        if is_idle {
+            self.idle = Some(node);
+        } else {
+            self.reuses &= goes_on || problem.is_some();
+            if let Some(problem) = in_light_of(node.finish(), problem) {
+                if self.scratch.is_nearly_full() {
+                    let limit = SCRATCH_BYTES_MAX >> 20;
+                    return Err(format!(
+                        "the store has filled the {limit} MiB for crash states; lower --rate or --time-limit"
+                    ));
+                }
+                let logs = node.cluster.log_ends(LOG_BYTES_MAX);
+                return Ok(Tried::Failed(Box::new(Failure {
+                    problem,
+                    story,
+                    logs,
+                })));
+            }
+        }
+        let recovery = trace.zip(served.ok()).map(|(trace, end)| {
+            Box::new(Recovery {
+                trace,
+                story,
+                time: began..end,
+            })
+        });
+        Ok(if validity == Validity::Valid {
+            Tried::Passed(recovery)
+        } else {
+            Tried::Undecided
+        })
+    }
+}
+
+/// A crash explains a call that failed, and is a problem even if none did.
+fn in_light_of(ending: Ending, problem: Option<Problem>) -> Option<Problem> {
+    match problem {
+        Some(Problem::Violation | Problem::Malformed(_)) => problem,
+        _ if !ending.crashes.is_empty() => Some(Problem::Crash(ending)),
+        Some(Problem::NoStart { why, .. }) if !ending.failure_output.lines.is_empty() => {
+            Some(Problem::NoStart {
+                why,
+                output: ending.failure_output,
+            })
+        }
+        _ => problem,
+    }
+}
+
+impl From<Unserved> for Problem {
+    fn from(unserved: Unserved) -> Problem {
+        match unserved {
+            Unserved::NotReady(why) => Problem::NoStart {
+                why,
+                output: FailureOutput::default(),
+            },
+            Unserved::Refused { f, why } => Problem::NoStart {
+                output: FailureOutput::of(vec![why.clone()]),
+                why: format!("`{f}` did not succeed after a power cut: {why}"),
+            },
+            Unserved::Malformed(why) => Problem::Malformed(why),
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Crash states: a power cut at every point of the load. The fault leaves the load alone. The disk is
+//! recorded, and afterwards the local backend recovers the store on each state.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::evidence::{Evidence, Injection, active};
+use super::request::Request;
+use super::selector::SelectedNodes;
+use super::testbed::Testbed;
+use super::{Action, Family, Mode, POWER, POWER_TORN, STRICT_POWER, Scope, Strength};
+
+const USUAL_STATES: u32 = 1_000;
+
+macro_rules! mode {
+    ($variant:expr, $about:literal) => {
+        Mode {
+            name: $variant.name(),
+            about: $about,
+            is_usual: matches!($variant, Variant::Usual),
+            strength: Strength::Drawn {
+                example: "1000 (the most states to try)",
+                draw: |_| $variant.action(USUAL_STATES),
+                parse: |text| match text.parse() {
+                    Ok(states @ 1..) => Ok($variant.action(states)),
+                    _ => Err("expected a positive integer".to_owned()),
+                },
+            },
+        }
+    };
+}
+
+pub const FAMILY: Family = Family {
+    name: "crash-states",
+    about: "record a lone node's disk, then recover it from the states that a power cut could leave",
+    strikes: Scope::Nodes,
+    modes: &[
+        mode!(Variant::Usual, ""),
+        mode!(
+            Variant::Strict,
+            "also lose unsynced names, as strict-power does"
+        ),
+        mode!(
+            Variant::Controls,
+            "also ignore the syncs of each class of file, and say if that is caught"
+        ),
+    ],
+    bearable: false,
+    usual: &["all"],
+};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Variant {
+    Usual,
+    Strict,
+    Controls,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CrashStates {
+    pub variant: Variant,
+    pub states_max: u32,
+}
+
+/// What became of the crash states of a recording.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct StatesTried {
+    /// The distinct states that were derived.
+    pub distinct: u64,
+    /// Those that have a verdict.
+    pub tried: u64,
+    /// Those of the tried ones that a second crash leaves, in a recovery or after it.
+    pub of_second_crashes: u64,
+    pub failed: u64,
+    /// The time for all but the controls.
+    pub took_ms: u64,
+    /// For each class of file, whether some state failed when its syncs were ignored.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub controls: std::collections::BTreeMap<String, bool>,
+    /// The sentences about the state that the verdict is of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub account: Option<String>,
+    /// Why some states were not derived, or were slow to try.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl StatesTried {
+    /// One phrase for each control.
+    pub fn controls_in_words(&self) -> impl Iterator<Item = String> {
+        self.controls.iter().map(|(class, is_caught)| {
+            let result = if *is_caught { "failed, as expected" } else { "showed nothing" };
+            format!("ignoring the syncs of `{}` {result}", class.escape_debug())
+        })
+    }
+}
+
+impl fmt::Display for StatesTried {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let StatesTried {
+            tried,
+            distinct,
+            of_second_crashes,
+            failed,
+            ..
+        } = self;
+        write!(
+            f,
+            "tried: {tried} of {distinct} distinct ones, {of_second_crashes} of them after a second crash; {failed} failed"
+        )
+    }
+}
+
+impl Variant {
+    const fn name(self) -> &'static str {
+        match self {
+            Variant::Usual => "",
+            Variant::Strict => "strict",
+            Variant::Controls => "controls",
+        }
+    }
+
+    pub fn action(self, states_max: u32) -> Arc<dyn Action> {
+        Arc::new(CrashStates {
+            variant: self,
+            states_max,
+        })
+    }
+
+    /// The fault that leaves such states.
+    pub fn power_cut(self) -> Request {
+        match self {
+            Variant::Strict => Request::of(&STRICT_POWER),
+            Variant::Usual | Variant::Controls => Request::of(&POWER).in_mode(&POWER_TORN),
+        }
+    }
+}
+
+impl fmt::Display for CrashStates {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let colon = if self.variant == Variant::Usual { "" } else { ":" };
+        write!(
+            f,
+            "{}{colon}{}={}",
+            FAMILY.name,
+            self.variant.name(),
+            self.states_max
+        )
+    }
+}
+
+impl Action for CrashStates {
+    fn family(&self) -> &'static Family {
+        &FAMILY
+    }
+
+    fn crash_states(&self) -> Option<CrashStates> {
+        Some(*self)
+    }
+
+    fn inject(&self, _: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+        let what = format!("{self} {}", selected.nodes_in_words);
+        Ok(active(what, async {
+            Evidence::indeterminate("its states are tried after the run")
+        }))
+    }
+}

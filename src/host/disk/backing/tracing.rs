@@ -1,0 +1,64 @@
+//! Adds to each change what the model does not need, but a recording does.
+
+use std::io;
+use std::time::Instant;
+
+use super::Backing;
+use crate::host::disk::image::{Form, Image};
+use crate::host::disk::model::{Attribute, Change, REPLACED_BYTES_MAX, Relink};
+use crate::host::disk::trace::{Step, Trace};
+
+impl Backing {
+    /// Everything must be durable.
+    pub fn begin_trace(&mut self) -> io::Result<()> {
+        self.trace = Some(Trace::new(Image::read(&self.root)?));
+        Ok(())
+    }
+
+    pub fn take_trace(&mut self) -> Option<Trace> {
+        self.trace.take()
+    }
+
+    pub(super) fn is_tracing(&self) -> bool {
+        self.trace.as_ref().is_some_and(|it| it.cut.is_none())
+    }
+
+    pub(super) fn add_to_trace(&mut self, change: &Change) {
+        if self.is_tracing() {
+            let step = self.step(change).map_err(|error| error.to_string());
+            if let Some(trace) = &mut self.trace {
+                trace.push(step);
+            }
+        }
+    }
+
+    fn step(&mut self, change: &Change) -> io::Result<Step> {
+        let mut step = Step {
+            at: Instant::now(),
+            change: change.clone(),
+            data: Vec::new(),
+            form: None,
+        };
+        match change {
+            Change::Attribute {
+                old: Attribute::Extended { .. },
+                ..
+            } => {
+                return Err(io::Error::other("it cannot hold extended attributes"));
+            }
+            Change::Attribute { inode, .. }
+            | Change::Names(Relink::Create { inode, .. } | Relink::Link { inode, .. }) => {
+                step.form = Some(Form::read(&self.path(*inode))?);
+            }
+            Change::Data { file, edit } => {
+                let bytes = edit.range.end - edit.range.start;
+                if bytes > REPLACED_BYTES_MAX {
+                    return Err(io::Error::other(format!("one call zeroed {bytes} bytes")));
+                }
+                step.data = self.read(*file, edit.range.start, bytes as usize)?;
+            }
+            _ => {}
+        }
+        Ok(step)
+    }
+}

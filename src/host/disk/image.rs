@@ -1,0 +1,335 @@
+//! The files of a disk, in memory. A copy shares all pages with the original, so it is cheap to make
+//! one for each crash state, and to tell whether two are equal.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ffi::OsString;
+use std::fs::{self, File, Permissions};
+use std::hash::{BuildHasher, Hash};
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use rustc_hash::FxBuildHasher;
+use sha2::{Digest, Sha256};
+
+use super::model::{Attribute, FileState, Inode, Link, ROOT, Relink, Repair};
+use super::restore::Restore;
+
+const PAGE_BYTES: usize = 4096;
+const ZEROS: [u8; PAGE_BYTES] = [0; _];
+/// The most bytes in one write to the host.
+const WRITE_BYTES_MAX: usize = 256 << 10;
+
+#[derive(Clone, Default)]
+pub struct Image {
+    nodes: BTreeMap<Inode, Arc<Node>>,
+    names: Arc<Names>,
+}
+
+#[derive(Clone, Default)]
+struct Names {
+    entries: BTreeMap<Inode, BTreeMap<OsString, Inode>>,
+    links: HashMap<Inode, Vec<Link>>,
+}
+
+/// What an inode is, apart from its data.
+#[derive(Clone, Default, Hash)]
+pub struct Form {
+    /// With the type.
+    mode: u32,
+    /// Of a symbolic link.
+    target: PathBuf,
+}
+
+#[derive(Clone, Default)]
+struct Node {
+    form: Form,
+    size: u64,
+    /// By their numbers. One that is missing holds zeros.
+    pages: BTreeMap<u64, Arc<Page>>,
+    hash: OnceLock<u64>,
+}
+
+#[derive(Clone)]
+struct Page {
+    bytes: [u8; PAGE_BYTES],
+    hash: OnceLock<u64>,
+}
+
+impl Page {
+    /// 0 for a page of zeros. A page never changes its number.
+    fn digest(&self, number: u64) -> u64 {
+        let compute = || {
+            if self.bytes == ZEROS {
+                0
+            } else {
+                hash((number, &Sha256::digest(self.bytes)[..]))
+            }
+        };
+        *self.hash.get_or_init(compute)
+    }
+}
+
+/// The hasher is almost linear, so sums of its results would cancel out without the last steps.
+fn hash(value: impl Hash) -> u64 {
+    let hash = FxBuildHasher.hash_one(value);
+    let hash = (hash ^ hash >> 31).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    hash ^ hash >> 29
+}
+
+impl Form {
+    pub fn read(path: &Path) -> io::Result<Form> {
+        let metadata = fs::symlink_metadata(path)?;
+        Ok(Form {
+            mode: metadata.mode(),
+            target: if metadata.is_symlink() { fs::read_link(path)? } else { PathBuf::new() },
+        })
+    }
+}
+
+impl Node {
+    fn digest(&self) -> u64 {
+        *self.hash.get_or_init(|| {
+            let pages = self.pages.iter().map(|(number, page)| page.digest(*number));
+            hash((&self.form, self.size, pages.fold(0, u64::wrapping_add)))
+        })
+    }
+
+    fn write(&mut self, mut offset: u64, mut data: &[u8]) {
+        self.size = self.size.max(offset + data.len() as u64);
+        while !data.is_empty() {
+            let number = offset / PAGE_BYTES as u64;
+            let start = offset as usize % PAGE_BYTES;
+            let piece = &data[..data.len().min(PAGE_BYTES - start)];
+            if self.pages.contains_key(&number) || !ZEROS.starts_with(piece) {
+                let new = || {
+                    Arc::new(Page {
+                        bytes: ZEROS,
+                        hash: OnceLock::new(),
+                    })
+                };
+                let page = Arc::make_mut(self.pages.entry(number).or_insert_with(new));
+                page.bytes[start..][..piece.len()].copy_from_slice(piece);
+                page.hash.take();
+            }
+            offset += piece.len() as u64;
+            data = &data[piece.len()..];
+        }
+    }
+
+    fn resize(&mut self, size: u64) {
+        if size < self.size {
+            self.write(size, &ZEROS[size as usize % PAGE_BYTES..]);
+            self.pages.split_off(&size.div_ceil(PAGE_BYTES as u64));
+        }
+        self.size = size;
+    }
+
+    /// Leaves holes for the zeros.
+    fn save(&self, path: &Path) -> io::Result<()> {
+        let file = File::create_new(path)?;
+        let mut run = Vec::with_capacity(WRITE_BYTES_MAX);
+        let mut pages = self.pages.iter().peekable();
+        while let Some((number, page)) = pages.next() {
+            run.extend_from_slice(&page.bytes);
+            let goes_on = pages.peek().is_some_and(|(next, _)| **next == number + 1);
+            if !goes_on || run.len() == WRITE_BYTES_MAX {
+                file.write_all_at(&run, (number + 1) * PAGE_BYTES as u64 - run.len() as u64)?;
+                run.clear();
+            }
+        }
+        file.set_len(self.size)
+    }
+}
+
+impl Image {
+    /// The files below a directory, under the host's inode numbers.
+    pub fn read(top: &Path) -> io::Result<Image> {
+        let mut image = Image::default();
+        image.read_below(ROOT, top)?;
+        Ok(image)
+    }
+
+    fn read_below(&mut self, inode: Inode, path: &Path) -> io::Result<()> {
+        let form = Form::read(path)?;
+        match form.mode & libc::S_IFMT {
+            libc::S_IFDIR => {
+                for entry in fs::read_dir(path)? {
+                    let entry = entry?;
+                    let child = Inode(entry.metadata()?.ino());
+                    self.attach(
+                        child,
+                        &Link {
+                            dir: inode,
+                            name: entry.file_name(),
+                        },
+                    );
+                    self.read_below(child, &entry.path())?;
+                }
+            }
+            libc::S_IFREG => {
+                let file = File::open(path)?;
+                let mut piece = vec![0; WRITE_BYTES_MAX];
+                let mut offset = 0;
+                while let Ok(start) = rustix::fs::seek(&file, rustix::fs::SeekFrom::Data(offset))
+                    && let bytes @ 1.. = file.read_at(&mut piece, start)?
+                {
+                    self.write(inode, start, &piece[..bytes]);
+                    offset = start + bytes as u64;
+                }
+                self.resize(inode, file.metadata()?.len());
+            }
+            _ => {}
+        }
+        self.set_form(inode, form);
+        Ok(())
+    }
+
+    /// Writes the files into an empty directory. Sockets, pipes and devices are left out.
+    pub fn save(&self, top: &Path) -> io::Result<()> {
+        self.save_below(ROOT, top, &mut HashMap::new())
+    }
+
+    fn save_below(
+        &self,
+        inode: Inode,
+        path: &Path,
+        saved: &mut HashMap<Inode, PathBuf>,
+    ) -> io::Result<()> {
+        if let Some(first) = saved.get(&inode) {
+            return fs::hard_link(first, path);
+        }
+        let Some(node) = self.nodes.get(&inode) else {
+            return Ok(());
+        };
+        match node.form.mode & libc::S_IFMT {
+            libc::S_IFDIR => {
+                fs::create_dir_all(path)?;
+                for (name, child) in self.entries(inode) {
+                    self.save_below(*child, &path.join(name), saved)?;
+                }
+            }
+            libc::S_IFREG => node.save(path)?,
+            libc::S_IFLNK => return symlink(&node.form.target, path),
+            _ => return Ok(()),
+        }
+        saved.insert(inode, path.to_owned());
+        fs::set_permissions(path, Permissions::from_mode(node.form.mode))
+    }
+
+    /// Equal for images with the same names, modes and data.
+    pub fn digest(&self) -> u64 {
+        self.digest_below(ROOT)
+    }
+
+    fn digest_below(&self, inode: Inode) -> u64 {
+        let own = self.nodes.get(&inode).map_or(0, |it| it.digest());
+        self.entries(inode).fold(own, |sum, (name, child)| {
+            hash((sum, name, self.digest_below(*child)))
+        })
+    }
+
+    fn entries(&self, dir: Inode) -> impl Iterator<Item = (&OsString, &Inode)> {
+        self.names.entries.get(&dir).into_iter().flatten()
+    }
+
+    fn node(&mut self, inode: Inode) -> &mut Node {
+        let node = Arc::make_mut(self.nodes.entry(inode).or_default());
+        node.hash.take();
+        node
+    }
+
+    pub(super) fn set_form(&mut self, inode: Inode, form: Form) {
+        self.node(inode).form = form;
+    }
+
+    pub(super) fn write(&mut self, file: Inode, offset: u64, data: &[u8]) {
+        self.node(file).write(offset, data);
+    }
+
+    pub(super) fn resize(&mut self, file: Inode, size: u64) {
+        self.node(file).resize(size);
+    }
+
+    pub(super) fn relink(&mut self, relink: &Relink) {
+        let moves = relink.moves();
+        for it in &moves {
+            it.before.inspect(|at| self.detach(it.inode, at));
+        }
+        for it in &moves {
+            it.after.inspect(|at| self.attach(it.inode, at));
+        }
+    }
+
+    /// Forgets an inode and returns true, unless it has a name.
+    pub(super) fn free(&mut self, inode: Inode) -> bool {
+        inode != ROOT
+            && !self.names.links.contains_key(&inode)
+            && self.nodes.remove(&inode).is_some()
+    }
+
+    fn attach(&mut self, inode: Inode, at: &Link) {
+        let names = Arc::make_mut(&mut self.names);
+        names
+            .entries
+            .entry(at.dir)
+            .or_default()
+            .insert(at.name.clone(), inode);
+        names.links.entry(inode).or_default().push(at.clone());
+    }
+
+    fn detach(&mut self, inode: Inode, at: &Link) {
+        let names = Arc::make_mut(&mut self.names);
+        names.entries.entry(at.dir).or_default().remove(&at.name);
+        let links = names.links.entry(inode).or_default();
+        links.retain(|it| it != at);
+        if links.is_empty() {
+            names.links.remove(&inode);
+        }
+    }
+}
+
+impl Restore for Image {
+    type Error = std::convert::Infallible;
+
+    fn name(&self, inode: Inode) -> Option<PathBuf> {
+        if inode == ROOT {
+            return Some(PathBuf::new());
+        }
+        let link = self.names.links.get(&inode)?.last()?;
+        Some(self.name(link.dir)?.join(&link.name))
+    }
+
+    fn repair(&mut self, state: &FileState) -> Result<(), Self::Error> {
+        let node = self.node(state.file);
+        for repair in &state.repairs {
+            match repair {
+                Repair::Resize(size) => node.resize(*size),
+                Repair::Overwrite(patch) if patch.offset < node.size => {
+                    node.write(patch.offset, patch.below(node.size))
+                }
+                Repair::Overwrite(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn unname(&mut self, inode: Inode, at: &Link) -> Result<(), Self::Error> {
+        self.detach(inode, at);
+        Ok(())
+    }
+
+    fn name_again(&mut self, inode: Inode, at: &Link) -> Result<(), Self::Error> {
+        self.attach(inode, at);
+        Ok(())
+    }
+
+    fn reset(&mut self, inode: Inode, old: &Attribute) -> Result<(), Self::Error> {
+        if let Attribute::Access { mode, .. } = old {
+            let form = &mut self.node(inode).form;
+            form.mode = form.mode & libc::S_IFMT | mode & !libc::S_IFMT;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,240 @@
+//! Draws short runs of a lone node, each of which then tries its crash states.
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde::Serialize;
+
+use super::Strategy;
+use super::classes::{ClassId, Hit};
+use super::matrix::FIRST_WORKLOADS;
+use super::space::{Draft, Load, Space};
+use super::swarm::Lessons;
+use crate::backend;
+use crate::faults::crash_states::{FAMILY, StatesTried, Variant};
+use crate::faults::disk_fault::Failure;
+use crate::faults::request::Request;
+use crate::faults::trigger::{Event, FileEvent, Operation, Side, Trigger};
+use crate::faults::{KILL, fail_once};
+use crate::plan::script::{Entry, Script};
+use crate::seed::Seed;
+use crate::topology::node::NodeId;
+
+const LOAD_MS: u64 = 2_000;
+/// The number of states is chosen so that they take about this long.
+const STATES_MS: u64 = 8_000;
+/// The numbers for the first run, before the speed is known.
+const LIBRARY_STATES: u64 = 150;
+const SERVER_STATES: u64 = 8;
+/// A class under which the store has failed gets only one of this many turns.
+const TURNS_PER_REPEAT: usize = 4;
+const ERRORS_PER_RUN: u64 = 3;
+
+#[derive(Clone, Copy)]
+enum Turn {
+    Plain(Variant),
+    /// The recording has failed operations, and whatever the store does next.
+    After(Operation, Failure),
+    /// The recording has a kill, after which the store finds data that it has not synced.
+    AfterKill,
+}
+
+const TURNS: [Turn; 11] = [
+    Turn::Plain(Variant::Usual),
+    Turn::After(Operation::Write, Failure::Io),
+    Turn::Plain(Variant::Controls),
+    Turn::Plain(Variant::Usual),
+    Turn::After(Operation::Sync, Failure::Io),
+    Turn::Plain(Variant::Strict),
+    Turn::After(Operation::Write, Failure::NoSpace),
+    Turn::AfterKill,
+    Turn::After(Operation::Sync, Failure::DropPages),
+    Turn::Plain(Variant::Usual),
+    Turn::After(Operation::Write, Failure::ShortWrite),
+];
+
+/// The sums over all recordings.
+#[derive(Default, Serialize)]
+pub struct CrashStates {
+    pub recordings: usize,
+    #[serde(flatten)]
+    pub states: StatesTried,
+    #[serde(skip)]
+    pub(super) turns: usize,
+}
+
+impl CrashStates {
+    pub(super) fn learn(&mut self, more: &StatesTried) {
+        let sum = &mut self.states;
+        self.recordings += 1;
+        sum.distinct += more.distinct;
+        sum.tried += more.tried;
+        sum.of_second_crashes += more.of_second_crashes;
+        sum.failed += more.failed;
+        sum.took_ms += more.took_ms;
+        for (class, is_caught) in &more.controls {
+            *sum.controls.entry(class.clone()).or_default() |= is_caught;
+        }
+        sum.warnings.extend(more.warnings.iter().cloned());
+        sum.warnings.sort();
+        sum.warnings.dedup();
+    }
+
+    /// The next run, unless the `passes` are over or nothing is left to learn.
+    pub(super) fn draw(
+        &mut self,
+        space: &Space,
+        lessons: &Lessons,
+        passes: Option<usize>,
+        seed: u64,
+    ) -> Option<Draft> {
+        let end = passes.map_or(self.turns + TURNS_PER_REPEAT * TURNS.len(), |it| {
+            it * TURNS.len()
+        });
+        let workloads = workloads(space)
+            .ok()
+            .filter(|_| !lessons.sizes.contains(&1))?;
+        while self.turns < end {
+            let turn = TURNS[self.turns % TURNS.len()];
+            self.turns += 1;
+            let is_worthwhile = |id: &ClassId| {
+                let repeats =
+                    space.classes[*id].is_promised && self.turns.is_multiple_of(TURNS_PER_REPEAT);
+                lessons.appeal[id.0] > 0.0 && (repeats || !lessons.broken.contains(id))
+            };
+            let classes = turn.classes(space);
+            if classes.iter().all(is_worthwhile) {
+                let workload = workloads[(self.turns - 1) / 3 % workloads.len()];
+                let mut draft = turn.draft(space, workload, self.states_max(space), seed);
+                draft.settings.extend(
+                    classes
+                        .iter()
+                        .find_map(|it| space.classes[*it].setting.clone()),
+                );
+                return Some(draft);
+            }
+        }
+        None
+    }
+
+    fn states_max(&self, space: &Space) -> u32 {
+        let first = if space.target.is_library() { LIBRARY_STATES } else { SERVER_STATES };
+        let measured = (self.states.tried * STATES_MS).checked_div(self.states.took_ms);
+        measured.unwrap_or(first).clamp(first / 2, u32::MAX.into()) as u32
+    }
+}
+
+/// The workloads that can have crash states, or else the reason why none can.
+pub(super) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
+    let mut problem = format!("{} needs a target that can run on one node", FAMILY.name);
+    let mut all = Vec::new();
+    for workload in space
+        .matrix
+        .workloads
+        .iter()
+        .filter(|_| space.sizes().contains(&1))
+    {
+        let draft = TURNS[0].draft(space, workload, 1, 1);
+        let check = || -> Result<(), String> {
+            let plan = space
+                .combination(&draft, 0, 1)
+                .case
+                .outline()
+                .map_err(|error| error.to_string())?;
+            backend::check_faults(&plan).map_err(|error| error.to_string())?;
+            backend::crash_states::check(&plan, &space.target)
+        };
+        match check() {
+            Ok(()) => all.push(workload.as_str()),
+            Err(why) => problem = why,
+        }
+        // A server has time for few states, which are best spent on a read of all its data.
+        if all == FIRST_WORKLOADS[..1] && !space.target.is_library() {
+            break;
+        }
+    }
+    if all.is_empty() { Err(problem) } else { Ok(all) }
+}
+
+impl Turn {
+    fn variant(self) -> Variant {
+        if let Turn::Plain(variant) = self { variant } else { Variant::Usual }
+    }
+
+    /// Of classes for different settings, the promised one.
+    fn classes(self, space: &Space) -> Vec<ClassId> {
+        let error =
+            if let Turn::After(_, failure) = self { Some(fail_once(failure)) } else { None };
+        let class = |what: Request| {
+            let hit = Hit {
+                what: &what,
+                nodes: &[NodeId(0)],
+                topology: &space.target.topology(1),
+            };
+            space
+                .classes
+                .all_of(&hit)
+                .into_iter()
+                .min_by_key(|it| !space.classes[*it].is_promised)
+        };
+        [self.variant().power_cut()]
+            .into_iter()
+            .chain(error)
+            .filter_map(class)
+            .collect()
+    }
+
+    fn draft(self, space: &Space, workload: &str, states_max: u32, seed: u64) -> Draft {
+        let rng = &mut Seed(seed).stream("campaign", 0);
+        let placed = |it: Request| if it.is_open() { it.on(space.place(NodeId(0))) } else { it };
+        // Controls go through the states once for each class of file, and errors often show at once.
+        let is_full = matches!(self, Turn::Plain(Variant::Usual));
+        let states =
+            self.variant()
+                .action(if is_full { states_max } else { states_max.div_ceil(3) });
+        let mut entries = vec![Entry::new(Request::of_action(states)).at_ms(0).for_ms(1)];
+        let mut at_operation = |fault: Request, operation, nth_max| {
+            let event = FileEvent {
+                side: Side::Before,
+                operation,
+                pattern: "*".to_owned(),
+            };
+            let trigger = Trigger {
+                nth: rng.random_range(1..=nth_max),
+                ..Trigger::new(Event::File(event), 1)
+            };
+            Entry::triggered(placed(fault), trigger)
+        };
+        let step_ms = LOAD_MS / (ERRORS_PER_RUN + 1);
+        let fault = match self {
+            Turn::Plain(Variant::Strict) => "strict crash states",
+            Turn::Plain(_) => "crash states",
+            Turn::After(operation, failure) => {
+                entries.extend((1..=ERRORS_PER_RUN).map(|it| {
+                    at_operation(fail_once(failure), operation, 8)
+                        .at_ms(it * step_ms - step_ms / 2)
+                        .within_ms(step_ms - 10)
+                }));
+                "crash states after errors"
+            }
+            Turn::AfterKill => {
+                entries.push(at_operation(Request::of(&KILL), Operation::Sync, 8).at_ms(step_ms));
+                "crash states after a kill"
+            }
+        };
+        let work = space.maintenance(workload).choose(rng).cloned();
+        entries.extend(work.map(|it| Entry::new(placed(it)).at_ms(LOAD_MS / 2).for_ms(step_ms)));
+        Draft {
+            strategy: Strategy::CrashStates,
+            settings: space.stress(workload, 0.8, rng),
+            workload: workload.to_owned(),
+            nodes: 1,
+            load: if space.target.is_library() { Load::Heavy } else { Load::Usual },
+            network: None,
+            schedule: Script { entries },
+            fault: fault.to_owned(),
+            during: None,
+            length_ms: LOAD_MS,
+            is_exclusive: false,
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Calls a library through its driver: a program that is the node, and that speaks the protocol of
+//! client programs on its standard streams. All clients share it, and take turns.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use faultbench_workloads::storage::StorageCall;
+use faultbench_workloads::{Call, CustomCall, Failure, Outcome};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use serde_json::Value as Json;
+
+use super::location::Pipes;
+use super::outcomes::unavailable;
+use super::stdio::Running;
+use crate::runner::client::Client;
+
+#[derive(Clone, Default)]
+pub struct Library {
+    turn: Arc<tokio::sync::Mutex<Turn>>,
+    /// The process that has started since the last request.
+    started: Arc<Mutex<Option<Process>>>,
+}
+
+#[derive(Default)]
+struct Turn {
+    process: Option<Process>,
+    /// The last call has succeeded, so a restart has left no trace in the history yet.
+    has_served: bool,
+    is_restarted: bool,
+}
+
+struct Process {
+    running: Running,
+    data: Json,
+    requests: u64,
+    is_open: bool,
+}
+
+enum Request {
+    Open,
+    Close,
+    Call(Call),
+}
+
+const DOWN: &str = "the driver is not running";
+
+impl Library {
+    /// Sends further requests to a new process, which keeps its files in `data`.
+    pub fn attach(&self, pipes: Pipes, data: &Path) {
+        *self.started.lock() = Some(Process {
+            running: Running::on(pipes),
+            data: data.to_string_lossy().into(),
+            requests: 0,
+            is_open: false,
+        });
+    }
+
+    /// Any call does this first.
+    pub async fn open(&self) -> Outcome {
+        self.request(Request::Open).await
+    }
+
+    pub async fn close(&self) -> Outcome {
+        self.request(Request::Close).await
+    }
+
+    /// Whether the driver has closed its output.
+    pub fn has_ended(&self) -> bool {
+        self.turn.try_lock().is_ok_and(|it| it.process.is_none())
+    }
+
+    /// A task makes the request, so that a caller who gives up leaves no half of a line behind.
+    async fn request(&self, request: Request) -> Outcome {
+        let mut turn = Arc::clone(&self.turn).lock_owned().await;
+        if let Some(process) = self.started.lock().take() {
+            turn.process = Some(process);
+            turn.is_restarted = true;
+        }
+        let task = tokio::spawn(async move { turn.request(request).await });
+        task.await
+            .unwrap_or_else(|error| Outcome::Info(error.to_string()))
+    }
+}
+
+impl Client for Library {
+    fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
+        Box::pin(self.request(Request::Call(call.clone())))
+    }
+}
+
+impl Turn {
+    async fn request(&mut self, request: Request) -> Outcome {
+        let is_call = matches!(request, Request::Call(_));
+        // A checker learns of a crash from a call that fails.
+        let must_fail = is_call && std::mem::take(&mut self.is_restarted) && self.has_served;
+        let outcome = match (&mut self.process, request) {
+            (None, _) => unavailable(DOWN),
+            _ if must_fail => unavailable("the driver was restarted"),
+            (Some(process), Request::Open) => process.open().await,
+            (Some(process), Request::Close) => process.close().await,
+            (Some(process), Request::Call(call)) => process.call(&call).await,
+        };
+        if is_call {
+            self.has_served = matches!(outcome, Outcome::Ok(_));
+        }
+        if matches!(outcome, Outcome::ClientEnded(_)) {
+            self.process = None;
+            return Outcome::Info("the driver ended without an answer".to_owned());
+        }
+        outcome
+    }
+}
+
+impl Process {
+    async fn ask(&mut self, call: &Call) -> Outcome {
+        self.requests += 1;
+        self.running.ask(self.requests, call).await.0
+    }
+
+    async fn tell(&mut self, f: &'static str, value: Json) -> Outcome {
+        match self
+            .ask(
+                &CustomCall {
+                    f,
+                    key: None,
+                    value,
+                }
+                .into(),
+            )
+            .await
+        {
+            Outcome::Ok(_) => Outcome::Ok(None),
+            other => other,
+        }
+    }
+
+    async fn open(&mut self) -> Outcome {
+        if !self.is_open {
+            match self.tell("start", self.data.clone()).await {
+                // A driver may open its engine by itself.
+                Outcome::Ok(_) | Outcome::Fail(Failure::Unsupported(_)) => self.is_open = true,
+                Outcome::Info(why)
+                | Outcome::Fail(Failure::Declined(why) | Failure::Unavailable(why)) => {
+                    return unavailable(format!("the engine did not open: {why}"));
+                }
+                other => return other,
+            }
+        }
+        Outcome::Ok(None)
+    }
+
+    /// After an error, the engine counts as closed, as a file does.
+    async fn close(&mut self) -> Outcome {
+        let outcome = self.tell("stop", Json::Null).await;
+        self.is_open &= matches!(outcome, Outcome::Fail(Failure::Unsupported(_)));
+        outcome
+    }
+
+    async fn call(&mut self, call: &Call) -> Outcome {
+        match self.open().await {
+            Outcome::Ok(_) if *call == StorageCall::Reopen.into() => match self.close().await {
+                Outcome::Ok(_) => self.open().await,
+                other => other,
+            },
+            Outcome::Ok(_) => self.ask(call).await,
+            other => other,
+        }
+    }
+}

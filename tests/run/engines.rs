@@ -1,0 +1,238 @@
+//! A library is a target, and crash states find each flaw of a storage engine.
+
+use std::fs;
+
+use nix::sys::signal::Signal;
+
+use crate::blame::{expect, with_disks};
+use crate::lab::{self, Ended, Lab, until_covered};
+use crate::real;
+use crate::trials::{Outcome, Skipped, Test, skip, tests};
+
+pub const TESTS: &[Test] = tests![
+    the_rust_driver_recovers_from_its_crash_states,
+    what_cannot_work_is_refused,
+    [slow]
+    a_correct_engine_passes_and_its_controls_fail,
+    a_library_takes_process_and_disk_faults,
+    a_buffered_engine_owes_only_what_it_has_flushed,
+    half_a_batch_is_found => gives("splits-batches", STATES, 1, "Unsynced changes that survived").map(drop),
+    damaged_values_are_found => gives("clips-values", STATES, 1, "1000 damaged bytes").map(drop),
+    a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", STATES, 1, "A second power cut").map(drop),
+    only_strict_states_lose_names,
+    the_search_goes_on_after_a_driver_has_failed,
+    a_finding_keeps_its_files_and_replays_and_shrinks,
+    a_server_on_one_node_has_crash_states,
+    an_interrupt_leaves_no_scratch_space,
+];
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes");
+const STATES: &str = "--schedule=crash-states=150";
+
+fn lab() -> Result<Lab, Skipped> {
+    with_disks()?;
+    real::lab(&["python3"])
+}
+
+/// `options` are separated by `|`.
+fn run(lab: &Lab, flaw: &str, options: &str) -> Ended {
+    until_covered(|factor| {
+        let all = format!(
+            "--target={FIXTURES}/engine.toml|--with=flaw={flaw}|--rate=40|--time-limit={}s|{options}",
+            3 * factor
+        );
+        let workload = (!options.contains("--workload")).then_some("--workload=storage");
+        lab.run(&Vec::from_iter(all.split('|').chain(workload)))
+    })
+}
+
+#[track_caller]
+fn gives(flaw: &str, options: &str, code: i32, text: &str) -> Result<Ended, Skipped> {
+    let run = run(&lab()?, flaw, options);
+    expect(&run, code, text);
+    Ok(run)
+}
+
+fn the_rust_driver_recovers_from_its_crash_states() -> Outcome {
+    let lab = with_disks()?;
+    let built =
+        std::path::Path::new(env!("CARGO_BIN_EXE_faultbench")).with_file_name("examples/driver");
+    if !built.exists() {
+        return skip("needs `cargo build --example driver`");
+    }
+    expect(
+        &lab.faultbench(&["new", "driver", "--lang=rust"]),
+        0,
+        "cargo build",
+    );
+    fs::create_dir_all(lab.path("target/release")).unwrap();
+    std::os::unix::fs::symlink(built, lab.path("target/release/driver")).unwrap();
+    let run = until_covered(|factor| {
+        let limit = format!("--time-limit={factor}s");
+        lab.run(&[
+            "--target=engine.toml",
+            "--schedule=crash-states=20",
+            "--rate=30",
+            &limit,
+        ])
+    });
+    expect(&run, 0, "; 0 failed");
+    assert!(
+        run.results()["crash_states"]["tried"].as_u64() > Some(5),
+        "{run}"
+    );
+    Ok(())
+}
+
+fn what_cannot_work_is_refused() -> Outcome {
+    let lab = Lab::anywhere();
+    let file = "workloads = ['storage']\n[[process]]\ncommand = ['cat']";
+    for (fields, option, problem) in [
+        ("client = 'stdio'", "--concurrency=2", "one call at a time"),
+        (
+            "client = 'stdio'",
+            "--schedule=crash-states for 1s; power:clean at 2s",
+            "a run without `power:clean`",
+        ),
+        ("client = 'stdio'\nnodes = 2", STATES, "one local node"),
+        (
+            "client = 'resp'\nnodes = 1",
+            STATES,
+            "faultbench new driver",
+        ),
+    ] {
+        fs::write(lab.path("it.toml"), format!("{fields}\n{file}")).unwrap();
+        expect(&lab.run(&["--target=it.toml", option]), 254, problem);
+    }
+    expect(&lab.run(&["--workload=set", STATES]), 254, "pass --nodes 1");
+    Ok(())
+}
+
+fn a_correct_engine_passes_and_its_controls_fail() -> Outcome {
+    let caught = "ignoring the syncs of `./log` failed, as expected";
+    gives("none", "--schedule=crash-states:controls=150", 0, caught).map(drop)
+}
+
+fn a_library_takes_process_and_disk_faults() -> Outcome {
+    for fault in [
+        "kill",
+        "pause",
+        "restart",
+        "power:torn",
+        "disk:fail-once=eio",
+    ] {
+        gives(
+            "none",
+            &format!("--schedule={fault} on n1 when write:log #5 for 100ms"),
+            0,
+            "1 observed fault",
+        )?;
+    }
+    Ok(())
+}
+
+fn a_buffered_engine_owes_only_what_it_has_flushed() -> Outcome {
+    for fault in [
+        STATES,
+        "--schedule=power:clean on n1 when sync:log #2 for 1ms",
+    ] {
+        gives(
+            "buffers",
+            &format!("--workload=buffered-storage|{fault}"),
+            0,
+            "valid",
+        )?;
+    }
+    gives(
+        "never-syncs",
+        &format!("--workload=buffered-storage|{STATES}"),
+        1,
+        "lost-write",
+    )
+    .map(drop)
+}
+
+fn only_strict_states_lose_names() -> Outcome {
+    gives("unsynced-names", STATES, 0, "; 0 failed")?;
+    gives(
+        "unsynced-names",
+        "--schedule=crash-states:strict",
+        1,
+        "whose directory was not synced",
+    )
+    .map(drop)
+}
+
+fn the_search_goes_on_after_a_driver_has_failed() -> Outcome {
+    for (flaw, text) in [
+        ("crashes", "ValueError: the log is torn"),
+        ("chatters", "with repairing the log"),
+        ("hangs", "no answer within 5s"),
+    ] {
+        let run = gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
+        expect(&run, 3, "; 3 failed");
+    }
+    Ok(())
+}
+
+fn a_finding_keeps_its_files_and_replays_and_shrinks() -> Outcome {
+    let lab = lab()?;
+    expect(&run(&lab, "buffers", STATES), 1, "if all of `log` is kept");
+    assert!(lab.latest().join("nodes/n1/data/log").exists());
+    expect(
+        &lab.faultbench(&["check", "store/latest/history.jsonl"]),
+        1,
+        "lost-write",
+    );
+    expect(
+        &lab.faultbench(&["check", "store/latest/recording.jsonl"]),
+        0,
+        "valid",
+    );
+    expect(&lab.faultbench(&["replay"]), 1, "lost-write");
+    let smallest = fs::canonicalize(lab.latest())
+        .unwrap()
+        .join("smallest.json");
+    let shrunk = lab.faultbench(&["shrink"]);
+    let plan: serde_json::Value = fs::read_to_string(smallest).unwrap().parse().unwrap();
+    assert!(plan["ops"].as_array().unwrap().len() <= 3, "{shrunk}");
+    Ok(())
+}
+
+fn a_server_on_one_node_has_crash_states() -> Outcome {
+    let lab = lab()?;
+    for (habit, code, text) in [
+        ("exits", 0, "; 0 failed"),
+        ("never-syncs", 1, "of `journal`, which was never synced"),
+    ] {
+        let run = until_covered(|factor| {
+            let all = format!(
+                "--target={FIXTURES}/journal.toml|--with=habit={habit}|--time-limit={factor}s|--schedule=crash-states=16"
+            );
+            lab.run(&Vec::from_iter(all.split('|')))
+        });
+        expect(&run, code, text);
+    }
+    Ok(())
+}
+
+fn an_interrupt_leaves_no_scratch_space() -> Outcome {
+    let lab = lab()?;
+    let target = format!("--target={FIXTURES}/engine.toml");
+    let mut child = lab.start(&[
+        &target,
+        "--workload=storage",
+        "--with=flaw=hangs",
+        STATES,
+        "--time-limit=1s",
+        "--recovery-deadline=1h",
+    ]);
+    lab::wait("the crash states", || {
+        fs::read_to_string(lab.latest().join("run.log"))
+            .is_ok_and(|it| it.contains("crash states derived"))
+    });
+    lab::signal(&child, Signal::SIGINT);
+    assert_eq!(lab::ended(&mut child).code(), Some(4));
+    assert!(lab::mounts().iter().all(|it| !it.contains(&lab.store())));
+    Ok(())
+}
