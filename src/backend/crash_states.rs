@@ -139,9 +139,7 @@ impl Recording {
         drop(trials);
         let evidence = match tally.tried {
             0 if tally.distinct > 1 => Evidence::indeterminate("no crash state got a verdict"),
-            0 => {
-                Evidence::indeterminate("nothing was written to the data directory during the load")
-            }
+            0 => Evidence::indeterminate("no update reached the data directory during the load"),
             _ => Evidence::installed(format!("crash states {tally}")),
         };
         set_evidence(&mut run, &evidence);

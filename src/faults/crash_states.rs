@@ -84,6 +84,9 @@ pub struct StatesTried {
     /// The sentences about the state that the verdict is of.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
+    /// The class of the one file whose lost data made that state fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unsynced: Option<String>,
     /// Why some states were not derived, or were slow to try.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,

@@ -43,6 +43,7 @@ enum Request {
     Call(Call),
 }
 
+const ERRORS_PER_CLOSE: u64 = 2;
 const DOWN: &str = "the driver is not running";
 
 impl Library {
@@ -163,7 +164,16 @@ impl Process {
                 Outcome::Ok(_) => self.open().await,
                 other => other,
             },
-            Outcome::Ok(_) => self.ask(call).await,
+            Outcome::Ok(_) => {
+                let outcome = self.ask(call).await;
+                // After an error, some applications go on, and others close the engine.
+                if matches!(outcome, Outcome::Info(_))
+                    && self.requests.is_multiple_of(ERRORS_PER_CLOSE)
+                {
+                    self.close().await;
+                }
+                outcome
+            }
             other => other,
         }
     }

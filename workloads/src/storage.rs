@@ -11,11 +11,11 @@ use crate::workload::{Claim, Pace, Paces, Workload};
 
 /// Half of the writes go to the hot keys. The others stay long enough to reach the engine's oldest
 /// files.
-const KEYS: i64 = 128;
+const KEYS: i64 = 64;
 const HOT_KEYS: i64 = 8;
 const WRITES_PER_BATCH_MAX: usize = 8;
 /// No call of the load writes a value this large.
-const FINAL_VALUE_MIN: i64 = 1 << 40;
+const FINAL_VALUE_MIN: i64 = 1_000_000_000;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Storage {
@@ -58,12 +58,7 @@ impl Workload for Storage {
     }
 
     fn examples(&self) -> Vec<Call> {
-        let others = [
-            StorageCall::Maintain.into(),
-            StorageCall::Reopen.into(),
-            StorageCall::Get(0).into(),
-            self.probe(),
-        ];
+        let others = [StorageCall::Get(0).into(), self.probe()];
         self.final_updates(0).into_iter().chain(others).collect()
     }
 
@@ -77,7 +72,12 @@ impl Workload for Storage {
         };
         let batch = StorageCall::Batch((0..3).map(write).collect());
         let flush = self.is_buffered.then_some(StorageCall::Flush);
-        [batch].into_iter().chain(flush).map(Call::from).collect()
+        [batch]
+            .into_iter()
+            .chain(flush)
+            .chain([StorageCall::Maintain, StorageCall::Reopen])
+            .map(Call::from)
+            .collect()
     }
 
     fn probe(&self) -> Call {

@@ -7,10 +7,17 @@ use super::trial::{Trials, Tried};
 use crate::faults::loss::{Discarded, Loss, Reason};
 use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
+use crate::text::pattern::file_class;
 use crate::topology::node::NodeId;
 
 /// The most files that are tried as the cause, and the most surviving changes that are named.
 const FILES_MAX: usize = 6;
+
+pub struct Account {
+    pub text: String,
+    /// The class of the file that lacks a sync, if it is one.
+    pub unsynced: Option<String>,
+}
 
 pub struct Crash<'a> {
     pub states: &'a States<'a>,
@@ -42,7 +49,7 @@ impl Crash<'_> {
         self.states.make(&[recipe]).remove(0)
     }
 
-    pub async fn account(&self, trials: &mut Trials<'_>, state: &State) -> Result<String, String> {
+    pub async fn account(&self, trials: &mut Trials<'_>, state: &State) -> Result<Account, String> {
         let mut text = String::new();
         let story = self.before.cut(self.recipe, &state.losses);
         for (lead, crash) in ["A", "The store recovered from that. A second"]
@@ -68,23 +75,45 @@ impl Crash<'_> {
             let _ = write!(text, "Unsynced changes that survived: {named}{more}. ");
         }
         if state.losses.is_empty() || self.fails(trials, &self.shaped(Shape::All)).await? {
-            return Ok(text + "The store fails at this point even if every write survives.");
+            text += "The store fails at this point even if every write survives.";
+            return Ok(Account {
+                text,
+                unsynced: None,
+            });
         }
-        let what = self.needed(trials, state).await?;
-        Ok(text
-            + &match survivors.is_empty() || self.fails(trials, &clean).await? {
-                true => format!(
-                    "The store recovers if {what} is kept, so a sync of it is missing before this point."
-                ),
-                false => format!(
-                    "The store recovers if {what} is kept, or if nothing unsynced is. So it relies on \
-                 whole writes, or on an order that only a sync between them would give."
-                ),
-            })
+        let file = self.needed_file(trials, state).await?;
+        let has_lost_names = state.losses.iter().any(Loss::is_of_a_name);
+        let what = match &file {
+            Some(file) => format!("all of `{}`", file.escape_debug()),
+            None if has_lost_names
+                && !self
+                    .fails(trials, &self.states.sparing(self.recipe, None))
+                    .await? =>
+            {
+                "each directory".to_owned()
+            }
+            None => "what was discarded".to_owned(),
+        };
+        let lacks_sync = survivors.is_empty() || self.fails(trials, &clean).await?;
+        let conclusion = match lacks_sync {
+            true => "so a sync of it is missing before this point",
+            false => {
+                "or if nothing unsynced is. So it relies on whole writes, or on an order that \
+                 only a sync between them would give"
+            }
+        };
+        Ok(Account {
+            text: format!("{text}The store recovers if {what} is kept, {conclusion}."),
+            unsynced: file.filter(|_| lacks_sync).map(|it| file_class(&it)),
+        })
     }
 
-    /// The part of the losses without which the state passes.
-    async fn needed(&self, trials: &mut Trials<'_>, state: &State) -> Result<String, String> {
+    /// The file without whose loss the state passes.
+    async fn needed_file(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+    ) -> Result<Option<String>, String> {
         let foremost = Discarded::new(NodeId(0), &state.losses)
             .map(|it| it.losses)
             .unwrap_or_default();
@@ -97,14 +126,10 @@ impl Crash<'_> {
                 .fails(trials, &self.states.sparing(self.recipe, Some(&loss.file)))
                 .await?
             {
-                return Ok(format!("all of `{}`", loss.file.escape_debug()));
+                return Ok(Some(loss.file.clone()));
             }
         }
-        let is_of_names = state.losses.iter().any(Loss::is_of_a_name)
-            && !self
-                .fails(trials, &self.states.sparing(self.recipe, None))
-                .await?;
-        Ok(if is_of_names { "the directory" } else { "what was discarded" }.to_owned())
+        Ok(None)
     }
 }
 

@@ -62,9 +62,12 @@ impl<'a> Search<'a> {
         story: &Story,
         load: Range<Instant>,
     ) -> Result<(), String> {
-        if !trace.has_writes(&load) {
+        let first = story
+            .first_update(&*self.trials.workload)
+            .filter(|it| *it < load.end && trace.has_writes(&load));
+        let Some(load) = first.map(|first| first..load.end) else {
             return Ok(());
-        }
+        };
         let began = Instant::now();
         self.go_through(trace, story, load.clone()).await?;
         self.tally.took_ms = began.elapsed().as_millis() as u64;
@@ -122,6 +125,13 @@ impl<'a> Search<'a> {
             } else {
                 STATES_OF_RECOVERY
             });
+        } else {
+            // The next compaction may well cover up what an error or a kill has done.
+            let aftermaths = story.aftermaths();
+            let is_near = |it: &Recipe| aftermaths.iter().any(|time| time.contains(&it.at));
+            recipes.sort_by_key(|it| {
+                !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
+            });
         }
         let mut since_recovery = FIRSTS_PER_RECOVERY - 2;
         for some in recipes.chunks(STATES_PER_REPLAY) {
@@ -175,7 +185,9 @@ impl<'a> Search<'a> {
         self.found = Some(Found { failure, image });
         // An interrupt must not leave the account of an earlier failure.
         self.tally.account = None;
-        self.tally.account = Some(crash.account(&mut self.trials, state).await?);
+        let account = crash.account(&mut self.trials, state).await?;
+        self.tally.account = Some(account.text);
+        self.tally.unsynced = account.unsynced;
         Ok(())
     }
 

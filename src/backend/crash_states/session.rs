@@ -68,8 +68,10 @@ impl<'a> Session<'a> {
         let issued = self.story.issued();
         if goes_on {
             self.call(&workload.probe()).await?;
-            for call in (0..UPDATE_ROUNDS).flat_map(|round| workload.final_updates(issued + round))
-            {
+            let updates =
+                (0..UPDATE_ROUNDS).flat_map(|round| workload.final_updates(issued + round));
+            // Maintenance could repair what the recovery has left in disorder.
+            for call in updates.filter(|it| !it.is_optional()) {
                 self.call(&call).await?;
             }
         }

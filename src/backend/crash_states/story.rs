@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Op, OpType, Process, Value};
-use faultbench_workloads::{Call, Outcome};
+use faultbench_workloads::{Call, Outcome, Workload};
 
 use crate::faults::crash_states::FAMILY;
 use crate::faults::loss::{Discarded, Loss};
@@ -17,6 +17,8 @@ use crate::runner::faults::{FaultRecord, fault_event};
 use crate::runner::phase_event;
 use crate::runner::recorder::{completion, event, invocation};
 use crate::topology::node::NodeId;
+
+const AFTERMATH_CALLS: usize = 6;
 
 #[derive(Clone)]
 pub struct Story {
@@ -78,11 +80,37 @@ impl Story {
 
     /// The time of the run's load.
     pub fn load(&self) -> Option<Range<Instant>> {
-        let start = |phase| {
-            let time_ns = self.ops().find(|it| begins(it, phase))?.time?;
-            Some(self.since + Duration::from_nanos(time_ns.unsigned_abs()))
-        };
+        let start = |phase| self.moment(self.ops().find(|it| begins(it, phase))?);
         Some(start(Phase::Load)?..start(Phase::Heal)?)
+    }
+
+    /// Just after the first update of the load was acknowledged. A crash before that is one in the
+    /// first start, which few stores promise to survive.
+    pub fn first_update(&self, workload: &dyn Workload) -> Option<Instant> {
+        let mut load = self.ops().skip_while(|it| !begins(it, Phase::Load));
+        let mut updates = workload.examples();
+        updates.retain(|it| !it.is_read() && !it.is_optional());
+        let first =
+            load.find(|op| op.kind == OpType::Ok && updates.iter().any(|it| op.f == it.f()))?;
+        Some(self.moment(first)? + Duration::from_nanos(1))
+    }
+
+    /// The time of the next calls after each of the run's other faults.
+    pub fn aftermaths(&self) -> Vec<Range<Instant>> {
+        let faults = self
+            .ops()
+            .enumerate()
+            .filter(|(_, it)| it.process == Process::NEMESIS);
+        let aftermath = |(at, fault)| {
+            let later = self.ops().skip(at).filter(|it| it.kind == OpType::Ok);
+            Some(self.moment(fault)?..self.moment(later.take(AFTERMATH_CALLS).last()?)?)
+        };
+        faults.filter_map(aftermath).collect()
+    }
+
+    /// Only for the run's own story.
+    fn moment(&self, op: &Op) -> Option<Instant> {
+        Some(self.since + Duration::from_nanos(op.time?.unsigned_abs()))
     }
 
     /// The number of calls since the load began, until the first crash.

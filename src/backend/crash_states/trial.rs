@@ -73,7 +73,7 @@ impl Drop for Node {
 
 pub struct Trials<'a> {
     of: &'a Recording,
-    workload: Box<dyn Workload>,
+    pub workload: Box<dyn Workload>,
     request: Request,
     /// A driver that has closed its engine, and can open the next state.
     idle: Option<Node>,

@@ -74,7 +74,9 @@ fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     let all = campaign.findings.distinct();
     let symptoms = row.findings.iter().map(|number| &all[number - 1].symptom);
     let harms = symptoms.map(|symptom| match symptom {
-        _ if symptom.is_named("lost") => (0, "LOSES acknowledged writes"),
+        _ if symptom.is_named("lost") || symptom.is_named("lost-write") => {
+            (0, "LOSES acknowledged writes")
+        }
         _ if symptom.is_named("nodes-disagree") => (2, "replicas DIFFER"),
         Symptom::Anomaly {
             subject: Some(_), ..

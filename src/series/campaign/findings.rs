@@ -54,6 +54,9 @@ pub struct Sighting {
     during: Option<String>,
     #[serde(skip)]
     symptom: Symptom,
+    /// The class of file whose missing sync has caused it.
+    #[serde(skip)]
+    unsynced: Option<String>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -64,6 +67,13 @@ impl Sighting {
     /// The harshest class of its own faults.
     pub(super) fn harshest(&self) -> ClassId {
         self.classes.last().copied().unwrap_or(ClassId(0))
+    }
+
+    /// A store has many ways to refuse one file. A loss stays a finding of its own, because it is worse.
+    fn fails_on_same_file(&self, other: &Sighting) -> bool {
+        self.unsynced.is_some()
+            && self.unsynced == other.unsynced
+            && self.symptom.is_of_liveness() == other.symptom.is_of_liveness()
     }
 
     /// Whether the same went wrong in this run, with no other classes of fault than in `other`.
@@ -112,6 +122,7 @@ impl Findings {
                 classes: combination.classes.clone(),
                 is_alone: combination.case.spec.nodes == Some(1),
                 during: combination.during.clone(),
+                unsynced: results.and_then(|it| it.crash_states.as_ref()?.unsynced.clone()),
                 symptom,
             });
         }
@@ -129,7 +140,8 @@ impl Findings {
             let mildest = mildest.unwrap_or(sighting);
             let blamed = mildest.harshest();
             let known = self.0.iter().position(|it| {
-                has_same_cause(&it.symptom, &sighting.symptom)
+                (has_same_cause(&it.symptom, &sighting.symptom)
+                    || it.runs.iter().any(|run| run.fails_on_same_file(sighting)))
                     && it.is_promised == mildest.is_promised
                     && (it.is_promised || it.runs[0].blamed == blamed)
             });

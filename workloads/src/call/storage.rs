@@ -87,8 +87,8 @@ fn filling(value: i64) -> &'static str {
     let draw = |nth: u64, below: usize| (mixed(mixed(value as u64) ^ nth) % below as u64) as usize;
     let sizes = match draw(0, 100) {
         0..60 => 0..64,
-        60..88 => 64..1_000,
-        88..98 => 1_000..9_000,
+        60..91 => 64..1_000,
+        91..99 => 1_000..9_000,
         _ => 30_000..FILLING_BYTES_MAX,
     };
     &LETTERS[draw(1, OFFSETS)..][..sizes.start + draw(2, sizes.len())]
