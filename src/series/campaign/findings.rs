@@ -63,17 +63,24 @@ pub struct Sighting {
 #[serde(transparent)]
 pub struct Findings(pub Vec<Finding>);
 
+impl Finding {
+    /// The file that lacks a sync says more than the symptom, since a store has many ways to refuse
+    /// it. A loss still differs from a refusal, because it is worse.
+    fn takes(&self, sighting: &Sighting) -> bool {
+        let own = self.runs.iter().find_map(|it| it.unsynced.as_ref());
+        match own.zip(sighting.unsynced.as_ref()) {
+            Some((own, other)) => {
+                own == other && self.symptom.is_of_liveness() == sighting.symptom.is_of_liveness()
+            }
+            None => has_same_cause(&self.symptom, &sighting.symptom),
+        }
+    }
+}
+
 impl Sighting {
     /// The harshest class of its own faults.
     pub(super) fn harshest(&self) -> ClassId {
         self.classes.last().copied().unwrap_or(ClassId(0))
-    }
-
-    /// A store has many ways to refuse one file. A loss stays a finding of its own, because it is worse.
-    fn fails_on_same_file(&self, other: &Sighting) -> bool {
-        self.unsynced.is_some()
-            && self.unsynced == other.unsynced
-            && self.symptom.is_of_liveness() == other.symptom.is_of_liveness()
     }
 
     /// Whether the same went wrong in this run, with no other classes of fault than in `other`.
@@ -140,8 +147,7 @@ impl Findings {
             let mildest = mildest.unwrap_or(sighting);
             let blamed = mildest.harshest();
             let known = self.0.iter().position(|it| {
-                (has_same_cause(&it.symptom, &sighting.symptom)
-                    || it.runs.iter().any(|run| run.fails_on_same_file(sighting)))
+                it.takes(sighting)
                     && it.is_promised == mildest.is_promised
                     && (it.is_promised || it.runs[0].blamed == blamed)
             });
