@@ -69,6 +69,8 @@ for server; do
         from_debian $release libzookeeper-java zookeeper
         # The jar looks for the libraries that it needs in its own directory.
         cp --recursive --no-clobber --symbolic-link /usr/share/java/*.jar "$into/usr/share/java/"
+        # `zkServer.sh version` would ask the installed jar. sed replaces this link to /etc with a copy.
+        sed -i "\$a CLASSPATH='$into/usr/share/java/zookeeper.jar'" "$into/usr/share/zookeeper/bin/zkEnv.sh"
         ;;
     postgres-*) from_conda "postgresql=$version" ;;
     patroni-*)

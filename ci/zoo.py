@@ -108,8 +108,9 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
             if not is_found and bug.get("counts", True):
                 missed.append(bug["name"])
         for campaign in campaigns if server.get("fixed") else []:
-            if campaign["exit"] != 0:
-                new = [it["signature"] for it in campaign["findings"] if it["promised"]]
+            broken = [it["signature"] for it in campaign["findings"] if it["promised"]]
+            new = [it for it in broken if not re.search(server.get("accepted", "^$"), it)]
+            if new or campaign["exit"] != 0 and not broken:
                 problems.append(f"{server['name']} is fixed, but exited with {campaign['exit']}: {new}")
     print(f"\nmissed: {', '.join(missed) or 'none'}")
     if len(missed) > zoo["misses-allowed"]:

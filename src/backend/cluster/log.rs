@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 pub use crate::compat::node_log::*;
-use crate::verdict::logs::failure::{is_error, is_fatal};
+use crate::verdict::logs::failure::{is_error, is_exception, is_fatal};
 pub use crate::verdict::logs::failure::{is_failure, is_panic};
 
 pub(crate) const QUOTE: &str = "\n    | ";
@@ -47,9 +47,18 @@ pub fn excerpt(texts: &[String]) -> String {
 
 fn chosen_lines(texts: &[String]) -> Vec<String> {
     let lines = || texts.iter().flat_map(|text| text.lines());
-    let mut excerpt: Vec<&str> = lines()
-        .filter(|line| is_error(line) || is_fatal(line))
-        .collect();
+    let is_complaint = |line: &str| is_error(line) || is_fatal(line);
+    let mut excerpt = Vec::new();
+    let mut previous = "";
+    // One message can stand for many causes, which the exception below it tells apart.
+    for line in lines() {
+        let is_cause = line.starts_with("Caused by: ")
+            && excerpt.last().is_some_and(|it: &&str| is_exception(it));
+        if is_complaint(line) || is_exception(line) && (is_complaint(previous) || is_cause) {
+            excerpt.push(line);
+        }
+        previous = line;
+    }
     if excerpt.is_empty() {
         excerpt = lines().filter(|line| !line.trim().is_empty()).collect();
     }
@@ -124,6 +133,16 @@ mod tests {
         let log = dir.path().join("stderr.log");
         std::fs::write(&log, text).unwrap();
         failure_excerpt(&[log, dir.path().join("missing")])
+    }
+
+    #[test]
+    fn the_exception_below_an_error_names_the_failure() {
+        let log = "WARN no peer\njava.net.ConnectException: refused\nERROR cannot start\n\
+                   java.lang.RuntimeException: stop\n\tat Main\nCaused by: java.io.EOFException\nERROR exiting";
+        let lines = chosen_lines(&[log.to_owned()]);
+        assert_eq!(lines.len(), 4, "{lines:?}");
+        let reason = crate::verdict::logs::failure::FailureOutput::of(lines).reason();
+        assert!(reason.unwrap().ends_with("EOFException"));
     }
 
     #[test]

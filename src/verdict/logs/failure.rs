@@ -49,7 +49,8 @@ pub fn is_fatal(line: &str) -> bool {
 }
 
 /// Whether the line names an uncaught exception, as Python, Node.js and the JVM do.
-fn is_exception(line: &str) -> bool {
+pub fn is_exception(line: &str) -> bool {
+    let line = line.trim_start_matches("Caused by: ");
     let name = line.split([':', ' ']).next().unwrap_or_default();
     name.ends_with("Error") || name.ends_with("Exception")
 }
