@@ -1,5 +1,5 @@
-//! Crash states: a power cut at every point of the load. The fault leaves the load alone. The disk is
-//! recorded, and afterwards the local backend recovers the store on each state.
+//! Crash states: a power cut at every point of the load. The fault leaves the load alone. The disk
+//! is recorded, and afterwards the local backend recovers the store on each state.
 
 use std::fmt;
 use std::sync::Arc;

@@ -14,8 +14,8 @@ use crate::text::shell::command;
 const INTRO: &str = "\
 # Findings in real databases
 
-[What databases tolerate](tolerance.md) has the results of campaigns, for each class of fault. This page
-has single commands, which show what a setting or a design gives up.
+[What databases tolerate](tolerance.md) has the results of campaigns, for each class of fault.
+This page has single commands, which show what a setting or a design gives up.
 
 `faultbench findings --page docs/results/findings.md` runs each command below with seeds 1, 2, … and
 generates this page. Runs without a violation were valid unless noted, which proves nothing about

@@ -2,8 +2,8 @@
 //!
 //! Its runs come from four strategies: [single faults](Matrix), sequences of faults (`swarm`),
 //! [crash points](CrashPoints) and [crash states](CrashStates). `space` holds what they can choose
-//! from, `classes` is its fault model, and `search` divides the time. [`Tolerance`] is the answer for
-//! each class. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
+//! from, `classes` is its fault model, and `search` divides the time. [`Tolerance`] is the answer
+//! for each class. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
 mod classes;

@@ -14,6 +14,9 @@ use crate::workload::{Claim, Pace, Paces, Workload};
 const KEYS: i64 = 64;
 const HOT_KEYS: i64 = 8;
 const WRITES_PER_BATCH_MAX: usize = 8;
+/// Every other stretch of calls, and so the first, has no maintenance and no reopening. These empty
+/// the logs and buffers, and sync what the engine has forgotten.
+const CALLS_PER_STRETCH: u64 = 80;
 /// No call of the load writes a value this large.
 const FINAL_VALUE_MIN: i64 = 1_000_000_000;
 
@@ -45,14 +48,22 @@ impl Workload for Storage {
         } else {
             batch(n, 1).boxed()
         };
+        let unless_calm = |call: StorageCall| match (n / CALLS_PER_STRETCH).is_multiple_of(2) {
+            true => batch(n, 1).boxed(),
+            false => Just(call).boxed(),
+        };
+        let scan = |(from, keys): (i64, i64)| StorageCall::Scan {
+            from,
+            to: from + keys,
+        };
         let calls = prop_oneof![
-            40 => batch(n, 1),
+            37 => batch(n, 1),
             22 => batch(n, WRITES_PER_BATCH_MAX),
             8 => flush,
             12 => key().prop_map(StorageCall::Get),
-            13 => (0..KEYS, 1..KEYS / 2).prop_map(|(from, keys)| StorageCall::Scan { from, to: from + keys }),
-            3 => Just(StorageCall::Maintain),
-            2 => Just(StorageCall::Reopen),
+            13 => (0..KEYS, 1..KEYS / 2).prop_map(scan),
+            4 => unless_calm(StorageCall::Maintain),
+            4 => unless_calm(StorageCall::Reopen),
         ];
         calls.prop_map(Call::from).boxed()
     }

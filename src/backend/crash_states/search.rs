@@ -14,7 +14,7 @@ use crate::host::disk::{Conduct, Image, Recipe, Shape, State, States, Trace};
 use crate::seed::Seed;
 
 /// The number of states in memory at once.
-const STATES_PER_REPLAY: usize = 256;
+const STATES_PER_REPLAY: usize = 512;
 /// A violation ends the search at once, and other failures when there are this many.
 const FAILURES_MAX: u64 = 3;
 /// Of this many states, at most one has its recovery recorded. That costs two new processes.

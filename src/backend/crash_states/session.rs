@@ -57,6 +57,7 @@ impl<'a> Session<'a> {
         workload: &dyn Workload,
         goes_on: bool,
     ) -> Result<Instant, Unserved> {
+        self.story.enter(Phase::Recover);
         // This shows the crash to the checker of a buffered engine.
         let down = Outcome::Fail(Failure::Unavailable("the power is off".to_owned()));
         self.story

@@ -1,5 +1,5 @@
-//! The files of a disk, in memory. A copy shares all pages with the original, so it is cheap to make
-//! one for each crash state, and to tell whether two are equal.
+//! The files of a disk, in memory. A copy shares all pages with the original, so it is cheap to
+//! make one for each crash state, and to tell whether two are equal.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;

@@ -73,7 +73,8 @@ pub struct State {
 struct Kind {
     point: Option<(Operation, String)>,
     shape: Shape,
-    losing: BTreeSet<String>,
+    /// The classes of the files that lose something, and whether these were never synced.
+    losing: BTreeSet<(String, bool)>,
 }
 
 pub struct States<'a> {
@@ -149,7 +150,12 @@ impl States<'_> {
             for shape in SHAPES {
                 let seed = rng.random();
                 let state = restored(&replay, crash(&replay.model, shape, seed));
-                let losing = BTreeSet::from_iter(state.losses.iter().map(|it| class(&it.file)));
+                let losing = BTreeSet::from_iter(
+                    state
+                        .losses
+                        .iter()
+                        .map(|it| (class(&it.file), it.reason == Reason::NeverSynced)),
+                );
                 let is_ignored = |it: &Loss| it.reason == Reason::SyncIgnored;
                 let recipe = Recipe {
                     lacks_ignored: state.losses.iter().any(is_ignored),

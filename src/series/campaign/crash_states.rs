@@ -21,9 +21,9 @@ use crate::topology::node::NodeId;
 
 const LOAD_MS: u64 = 2_000;
 /// The number of states is chosen so that they take about this long.
-const STATES_MS: u64 = 8_000;
+const STATES_MS: u64 = 15_000;
 /// The numbers for the first run, before the speed is known.
-const LIBRARY_STATES: u64 = 150;
+const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 8;
 /// A class under which the store has failed gets only one of this many turns.
 const TURNS_PER_REPEAT: usize = 4;
@@ -60,12 +60,16 @@ pub struct CrashStates {
     pub states: StatesTried,
     #[serde(skip)]
     pub(super) turns: usize,
+    /// How many states the fastest run would have tried in [`STATES_MS`].
+    #[serde(skip)]
+    most: u64,
 }
 
 impl CrashStates {
     pub(super) fn learn(&mut self, more: &StatesTried) {
         let sum = &mut self.states;
         self.recordings += 1;
+        self.most = self.most.max(more.tried * STATES_MS / more.took_ms.max(1));
         sum.distinct += more.distinct;
         sum.tried += more.tried;
         sum.of_second_crashes += more.of_second_crashes;
@@ -118,8 +122,8 @@ impl CrashStates {
 
     fn states_max(&self, space: &Space) -> u32 {
         let first = if space.target.is_library() { LIBRARY_STATES } else { SERVER_STATES };
-        let measured = (self.states.tried * STATES_MS).checked_div(self.states.took_ms);
-        measured.unwrap_or(first).clamp(first / 2, u32::MAX.into()) as u32
+        let states = if self.most == 0 { first } else { self.most.max(first / 2) };
+        states.try_into().unwrap_or(u32::MAX)
     }
 }
 
@@ -186,7 +190,8 @@ impl Turn {
     fn draft(self, space: &Space, workload: &str, states_max: u32, seed: u64) -> Draft {
         let rng = &mut Seed(seed).stream("campaign", 0);
         let placed = |it: Request| if it.is_open() { it.on(space.place(NodeId(0))) } else { it };
-        // Controls go through the states once for each class of file, and errors often show at once.
+        // Controls go through the states once for each class of file, and errors often show at
+        // once.
         let is_full = matches!(self, Turn::Plain(Variant::Usual));
         let states =
             self.variant()

@@ -36,7 +36,7 @@ use drawing::Queue;
 const FIRST_SINGLES: usize = 6;
 
 /// What the crash states of a server take of the machine, relative to the load that they are of.
-const SERVER_STATES_COST: f64 = 16.0;
+const SERVER_STATES_COST: f64 = 24.0;
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
 const SHRINKING_SHARE: f64 = 0.2;

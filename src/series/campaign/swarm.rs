@@ -162,7 +162,12 @@ pub fn without(space: &Space, draft: &Draft, id: ClassId) -> Option<Draft> {
             .iter()
             .any(|kind| kind.request.covers(&it.request))
     };
-    let mut milder = draft.clone();
+    let mut milder = draft
+        .schedule
+        .entries
+        .iter()
+        .any(is_its)
+        .then(|| draft.clone())?;
     milder.is_exclusive = false;
     milder
         .schedule

@@ -1,5 +1,6 @@
-//! The calls of a storage engine. Plans and histories have numbers for keys and values, and the engine
-//! gets text. A value's number decides its size and its content, so each byte that returns is verified.
+//! The calls of a storage engine. Plans and histories have numbers for keys and values, and the
+//! engine gets text. A value's number decides its size and its content, so each byte that returns
+//! is verified.
 
 use std::sync::LazyLock;
 

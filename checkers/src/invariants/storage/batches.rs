@@ -186,6 +186,9 @@ impl Batches {
         let Row { key, value } = row;
         let failed = failed.filter(|_| is_asked).map(|it| self.all[it.batch].at);
         let summary = match failed {
+            _ if !is_asked && !self.by_key.contains_key(key) => {
+                "a scan returned a key that nobody had written".to_owned()
+            }
             _ if !is_asked => format!("a scan returned key {key} twice, or outside its range"),
             Some(_) => format!("key {key} held {value}, although its batch had failed"),
             None => format!("key {key} held {value}, which nobody had written to it"),
