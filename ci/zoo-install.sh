@@ -44,6 +44,7 @@ for server; do
     if [ -e "$into/installed" ]; then continue; fi
     rm -rf "$into"
     case $server in
+    etcd-3.4.3) from_conda "etcd=$version" ;;
     etcd-3.4.23) from_debian bookworm etcd-server ;;
     etcd-3.5.16) from_debian trixie etcd-server ;;
     etcd-3.5.1)
