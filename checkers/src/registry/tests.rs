@@ -132,7 +132,8 @@ fn mixed_functions_give_a_helpful_error() {
 
 /// Returns one of the model's functions that takes no arguments.
 fn bare(kind: &ModelKind) -> &'static str {
-    const BARE: [&str; 15] = [
+    const BARE: [&str; 16] = [
+        "maintain",
         "etcd/defragment",
         "echo",
         "txn",

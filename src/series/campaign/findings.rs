@@ -164,7 +164,15 @@ impl Findings {
             });
         }
         for finding in &mut self.0 {
-            (finding.runs).sort_by_key(|it| (!it.is_promised, !it.is_main, it.faults, it.calls));
+            (finding.runs).sort_by_key(|it| {
+                (
+                    !it.is_promised,
+                    !it.is_main,
+                    it.unsynced.is_none(),
+                    it.faults,
+                    it.calls,
+                )
+            });
         }
         self.0.sort_by_key(|it| !it.is_promised);
     }
