@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Measures which known bugs of released servers a campaign finds without hints.
 
-Runs `faultbench campaign TARGET --binary PROGRAM=PATH` on each server in zoo.toml, and prints a
-table. Fails if too few bugs are found, or if a campaign accuses a fixed version.
+Runs `faultbench campaign TARGET --binary PROGRAM=PATH` on each server in zoo.toml, and prints
+what each tolerates and which bugs showed. Fails if too few bugs are found, or if a campaign accuses
+a fixed version.
 
     ci/zoo.py                       # every server, once
     ci/zoo.py --tries 3 etcd-3.5.1  # only this one, three times
@@ -52,14 +53,33 @@ def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -
     (into / "ended.json").write_text(json.dumps(ended))
 
 
-def findings_of(server: Json, into: Path) -> list[Json]:
+def report_of(server: Json, into: Path) -> Json:
     report = into / "store/gate" / f"campaign-{server['target']}" / "report.json"
-    return list(json.loads(report.read_text())["findings"]) if report.exists() else []
+    return dict(json.loads(report.read_text())) if report.exists() else {"findings": []}
+
+
+def findings_of(server: Json, into: Path) -> list[Json]:
+    return list(report_of(server, into)["findings"])
 
 
 def finished_campaigns(server: Json, store: Path) -> list[Json]:
     ended = sorted((store / server["name"]).glob("*/ended.json"))
-    return [{**json.loads(it.read_text()), "findings": findings_of(server, it.parent)} for it in ended]
+    return [{**report_of(server, it.parent), **json.loads(it.read_text())} for it in ended]
+
+
+def print_tolerance(servers: list[Json], store: Path) -> None:
+    """Prints what each server has tolerated in its last campaign. Promised classes are bold."""
+    last = {it["name"]: one for it in servers for one in finished_campaigns(it, store)}
+    rows: dict[str, dict[str, str]] = {}
+    for name, campaign in last.items():
+        for it in campaign.get("tolerance", []):
+            cells = rows.setdefault(it["title"], {})
+            if text := {"holds": f"holds ({it['faults']})", "fails": "fails"}.get(it["answer"]):
+                cells[name] = f"**{text}**" if it["promised"] else text
+    print(f"\n| class | {' | '.join(last)} |\n|---|{'---|' * len(last)}")
+    for title, cells in rows.items():
+        if cells:
+            print(f"| {title} | {' | '.join(cells.get(name, '') for name in last)} |")
 
 
 def sightings(bug: Json, findings: list[Json]) -> list[Json]:
@@ -138,6 +158,7 @@ def main() -> None:
         if subprocess.run([HERE / "zoo-install.sh", installed, *names], check=False).returncode == 0:
             into = args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S")
             run_campaign(server, installed, into, args.until_found and "bug" in server)
+    print_tolerance(servers, args.store)
     if problems := judge(zoo, servers, args.store):
         sys.exit("\n".join(problems))
 
