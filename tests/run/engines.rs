@@ -18,7 +18,7 @@ pub const TESTS: &[Test] = tests![
     a_buffered_engine_owes_only_what_it_has_flushed,
     half_a_batch_is_found => gives("splits-batches", STATES, 1, "Unsynced changes that survived").map(drop),
     damaged_values_are_found => gives("clips-values", STATES, 1, "1000 damaged bytes").map(drop),
-    a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", STATES, 1, "A second power cut").map(drop),
+    a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", "--schedule=crash-states", 1, "A second power cut").map(drop),
     only_strict_states_lose_names,
     the_search_goes_on_after_a_driver_has_failed,
     a_finding_keeps_its_files_and_replays_and_shrinks,
