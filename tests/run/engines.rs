@@ -21,6 +21,7 @@ pub const TESTS: &[Test] = tests![
     a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", "--schedule=crash-states", 1, "A second power cut").map(drop),
     only_strict_states_lose_names,
     the_search_goes_on_after_a_driver_has_failed,
+    a_driver_must_stop_after_its_recovery,
     a_finding_keeps_its_files_and_replays_and_shrinks,
     a_server_on_one_node_has_crash_states,
     an_interrupt_leaves_no_scratch_space,
@@ -171,6 +172,26 @@ fn the_search_goes_on_after_a_driver_has_failed() -> Outcome {
     ] {
         let run = gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
         expect(&run, 3, "; 3 failed");
+    }
+    Ok(())
+}
+
+fn a_driver_must_stop_after_its_recovery() -> Outcome {
+    let ways = [
+        (
+            "stop-errs",
+            "`stop` did not succeed after a power cut: the log is still in repair",
+        ),
+        ("stop-chatters", "with repairing the log"),
+        ("stop-crashes", "ValueError: the log is torn"),
+        (
+            "stop-hangs",
+            "`stop` did not succeed after a power cut: no answer within 5s",
+        ),
+    ];
+    let is_full = std::env::var_os("FAULTBENCH_FULL_MATRIX").is_some();
+    for (flaw, text) in if is_full { &ways } else { &ways[..1] } {
+        gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
     }
     Ok(())
 }

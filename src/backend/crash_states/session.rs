@@ -11,6 +11,7 @@ use super::story::Story;
 use crate::backend::cluster::Cluster;
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
+use crate::targets::library::Library;
 use crate::topology::node::NodeId;
 
 /// How often each kind of update is made after a recovery that is recorded.
@@ -85,14 +86,42 @@ impl<'a> Session<'a> {
         Ok(end)
     }
 
+    /// Closes a library's engine. Returns true if its process can go on with other files.
+    pub async fn close(&mut self) -> Result<bool, Unserved> {
+        let Some(library) = self.cluster.library() else {
+            return Ok(false);
+        };
+        let began = Instant::now();
+        let why = match in_time(self.within, library.close()).await {
+            Outcome::Ok(_) => return Ok(true),
+            Outcome::Fail(Failure::Unsupported(_)) => return Ok(false),
+            Outcome::Fail(refusal) => refusal.reason().to_owned(),
+            Outcome::Info(why) | Outcome::ClientEnded(why) => why,
+            Outcome::Malformed(why) | Outcome::ClientBroken(why) => {
+                return Err(Unserved::Malformed(why));
+            }
+        };
+        self.until_exit_is_known(began).await;
+        Err(Unserved::Refused { f: "stop", why })
+    }
+
+    fn is_over(&self, began: Instant) -> bool {
+        self.cluster.has_crashed() || began.elapsed() >= self.within
+    }
+
+    /// A driver closes its output a moment before it exits.
+    async fn until_exit_is_known(&mut self, began: Instant) {
+        while self.cluster.library().is_some_and(Library::has_ended) && !self.is_over(began) {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
     /// A server may need time. A library that has answered is done with its recovery.
     async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
         let first = Instant::now();
-        let late = || format!("no answer within {:?} (--recovery-deadline)", self.within);
         while self.cluster.supports(call) {
             let began = Instant::now();
-            let answer = timeout(self.within, self.client.call(call)).await;
-            let outcome = answer.unwrap_or_else(|_| Outcome::Info(late()));
+            let outcome = in_time(self.within, self.client.call(call)).await;
             let is_in_doubt = !call.is_read() && !matches!(outcome, Outcome::Fail(_));
             let why = match &outcome {
                 Outcome::Ok(_) => None,
@@ -111,13 +140,8 @@ impl<'a> Session<'a> {
             let Some(why) = why else {
                 break;
             };
-            let is_over = || self.cluster.has_crashed() || first.elapsed() >= self.within;
-            if let Some(library) = self.cluster.library() {
-                while library.has_ended() && !is_over() {
-                    sleep(RETRY_PAUSE).await;
-                }
-            }
-            if self.cluster.library().is_some() || is_over() {
+            self.until_exit_is_known(first).await;
+            if self.cluster.library().is_some() || self.is_over(first) {
                 return Err(Unserved::Refused { f: call.f(), why });
             }
             self.client = self.cluster.connect(NodeId(0));
@@ -129,4 +153,9 @@ impl<'a> Session<'a> {
         }
         Ok(())
     }
+}
+
+async fn in_time(within: Duration, answer: impl Future<Output = Outcome>) -> Outcome {
+    let late = |_| Outcome::Info(format!("no answer within {within:?} (--recovery-deadline)"));
+    timeout(within, answer).await.unwrap_or_else(late)
 }

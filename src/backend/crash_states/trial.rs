@@ -175,7 +175,6 @@ impl<'a> Trials<'a> {
         story: &Story,
         goes_on: bool,
     ) -> Result<Tried, String> {
-        let within = self.of.setting.recovery_deadline();
         node.states += 1;
         node.cluster.put_files(image)?;
         if goes_on {
@@ -184,19 +183,20 @@ impl<'a> Trials<'a> {
         let mut session = Session::new(&node.cluster, &self.of.setting, story);
         let began = Instant::now();
         let served = session.serve(&*self.workload, goes_on).await;
+        let trace = node.cluster.take_trace();
+        let closed = match &served {
+            Ok(_) => session.close().await,
+            Err(unserved) => Err(unserved.clone()),
+        };
+        let is_closed = matches!(closed, Ok(true));
         let story = session.into_story();
         let validity = self.request.validity(story.ops())?;
         let problem = if validity == Validity::Invalid {
             Some(Problem::Violation)
         } else {
-            served.clone().err().map(Problem::from)
+            closed.err().map(Problem::from)
         };
-        let trace = node.cluster.take_trace();
-        let is_idle = problem.is_none()
-            && !goes_on
-            && self.reuses
-            && node.cluster.close_library(within).await;
-        if is_idle {
+        if problem.is_none() && !goes_on && self.reuses && is_closed {
             self.idle = Some(node);
         } else {
             self.reuses &= goes_on || problem.is_some();
