@@ -28,7 +28,12 @@ pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
             agree: false,
             ..check
         };
-        let last = until(context, &check, FIRST_PASS_WITHIN, &[CommandResult::Passed]).await?;
+        let last = until(
+            || run(context, &check),
+            FIRST_PASS_WITHIN,
+            &[CommandResult::Passed],
+        )
+        .await?;
         if last.result != CommandResult::Passed {
             return Err(format!(
                 "the check {:?} must pass before the load, but it {}",
@@ -66,7 +71,7 @@ pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let is_alone = |check: &CheckRules| check.group(&context.topology).size() == 1;
     checks.retain(|check| !(is_alone(check) && check.agree && check.may_have_peers));
     let wanted = &[CommandResult::Passed, CommandResult::Violated];
-    let last = |check| until(context, check, within, wanted);
+    let last = |check| until(move || run(context, check), within, wanted);
     let results = join_all(checks.iter().map(last)).await.into_iter();
     results
         .filter_map(|result| result.map(|result| record(context, &result)).err())
@@ -74,17 +79,24 @@ pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
 }
 
 /// Repeats a check until it has one of the `wanted` results or time runs out.
-async fn until(
-    context: &RunContext,
-    check: &CheckRules,
+async fn until<F: Future<Output = Result<CommandCheck, String>>>(
+    attempt: impl Fn() -> F,
     within: Duration,
     wanted: &[CommandResult],
 ) -> Result<CommandCheck, String> {
-    let deadline = Instant::now() + within;
+    let start = Instant::now();
+    let mut difference = None;
     loop {
-        let last = run(context, check).await?;
-        if wanted.contains(&last.result) || Instant::now() >= deadline {
+        let last = attempt().await?;
+        if wanted.contains(&last.result) {
             return Ok(last);
+        }
+        // An early difference may be lag. A late one stands until the nodes are seen to agree.
+        if last.result == CommandResult::Disagreed && start.elapsed() >= within / 2 {
+            difference = Some(last.clone());
+        }
+        if start.elapsed() >= within {
+            return Ok(difference.unwrap_or(last));
         }
         sleep(RETRY_PAUSE).await;
     }
@@ -131,4 +143,32 @@ async fn outputs(
 pub(super) fn record(context: &RunContext, result: &CommandCheck) {
     let value = json::value(&serde_json::json!(result)).unwrap_or_default();
     context.record_event(EVENT, value);
+}
+
+#[cfg(test)]
+mod tests {
+    use CommandResult::*;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_agreement_takes_back_a_lasting_difference() {
+        for (seconds, then, expected) in [
+            (9, Unknown, Disagreed),
+            (9, Passed, Passed),
+            (1, Unknown, Unknown),
+        ] {
+            let start = Instant::now();
+            let attempt = || async move {
+                Ok(CommandCheck {
+                    name: String::new(),
+                    result: if start.elapsed().as_secs() < seconds { Disagreed } else { then },
+                    nodes: String::new(),
+                    text: String::new(),
+                })
+            };
+            let last = until(attempt, Duration::from_secs(10), &[Passed]).await;
+            assert_eq!(last.unwrap().result, expected);
+        }
+    }
 }

@@ -72,7 +72,10 @@ impl CheckRules {
                     self.unknown
                 ));
             }
-            (.., Some((node, output))) => (CommandResult::Unknown, output.failure(node)),
+            // Nodes that differ do so whatever another would have printed.
+            (.., Some((node, output))) => (self.agree.then(|| compare(outputs)))
+                .filter(|(result, _)| *result == CommandResult::Disagreed)
+                .unwrap_or_else(|| (CommandResult::Unknown, output.failure(node))),
             _ if outputs.is_empty() => (
                 CommandResult::Unknown,
                 "found no leader to run on".to_owned(),
@@ -90,10 +93,11 @@ impl CheckRules {
     }
 }
 
-/// Quotes the first line on which the nodes differ.
+/// Quotes the first line on which the nodes that could tell differ.
 fn compare(outputs: &[(String, Output)]) -> (CommandResult, String) {
     let mut readers: Vec<_> = outputs
         .iter()
+        .filter(|(_, output)| output.status == 0)
         .map(|(node, output)| (&**node, output.stdout.trim().lines()))
         .collect();
     let mut number = 0;
@@ -120,7 +124,7 @@ fn compare(outputs: &[(String, Output)]) -> (CommandResult, String) {
                 ),
             );
         }
-        match (groups.contains_key(&None), number) {
+        match (groups.keys().all(Option::is_none), number) {
             (true, 1) => {
                 return (
                     CommandResult::Unknown,
@@ -184,6 +188,9 @@ mod tests {
         assert_eq!(result(&[(0, "a"), (0, "a\n")]), Passed);
         assert_eq!(result(&[(0, ""), (0, "")]), Unknown);
         assert_eq!(result(&[(0, "a"), (1, "refused")]), Unknown);
+        assert_eq!(result(&[(2, ""), (2, "")]), Unknown);
+        assert_eq!(result(&[(0, "a"), (0, "a"), (2, "")]), Unknown);
+        assert_eq!(result(&[(0, "a"), (0, "b"), (2, "")]), Disagreed);
         let check = judge(true, &[(0, "a\nb"), (0, "a"), (0, "a\nb")]).unwrap();
         assert_eq!(
             check.text,
