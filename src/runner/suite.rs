@@ -3,13 +3,15 @@
 //! A command of the load waits for its turn before it is recorded. It has no time limit while the
 //! load lasts, because many drivers never end.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use faultbench_checkers::check::assertions::{NOTICE, Notice};
-use faultbench_workloads::suite::{Prefix, Suite};
-use faultbench_workloads::{Call, Outcome};
+use faultbench_checkers::check::suite::{SKIPPED, TIMED_OUT};
+use faultbench_workloads::suite::{Prefix, Suite, TestCommand};
+use faultbench_workloads::{Call, Failure, Outcome};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use rand::Rng;
 use serde_json::json;
 use tokio::sync::{RwLock, watch};
@@ -85,7 +87,9 @@ struct Turns {
     drivers: RwLock<()>,
     /// When the load ends, and whether commands may still begin after that.
     end: watch::Sender<Option<(Instant, bool)>>,
-    was_one_killed: AtomicBool,
+    /// The commands that have passed at some time, and those that were killed.
+    passed: Mutex<BTreeSet<&'static str>>,
+    killed: Mutex<BTreeSet<&'static str>>,
     has_singleton_ended: AtomicBool,
 }
 
@@ -140,13 +144,17 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
         // Without a time limit, the load has no end to cut a command short.
         let is_listed = turns.until_end().await;
         sleep(if is_listed { context.plan.setting.op_timeout() } else { more }).await;
+        note(context, TIMED_OUT, call.f());
     };
     tally.note_issued();
     match run(context, suite, *process, call, over).await {
-        Outcome::Ok(_) => tally.note_succeeded(),
+        Outcome::Ok(_) => {
+            tally.note_succeeded();
+            turns.passed.lock().insert(call.f());
+        }
         Outcome::Fail(_) => {}
         _ => {
-            turns.was_one_killed.store(true, Ordering::Relaxed);
+            turns.killed.lock().insert(call.f());
             *process = context.new_process();
         }
     }
@@ -157,7 +165,7 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
 
 /// Fails unless the first command, if there is one, passes.
 async fn run_first(context: &RunContext, suite: &Suite) -> Result<(), String> {
-    match run_alone(context, suite, |it| it == Prefix::First).await {
+    match run_alone(context, suite, suite.find(|it| it == Prefix::First)).await {
         None | Some((_, Outcome::Ok(_))) => Ok(()),
         Some(_) if context.stop.is_requested() => Ok(()),
         Some((name, Outcome::Fail(failure))) => Err(format!("{name} {}", failure.reason())),
@@ -165,23 +173,36 @@ async fn run_first(context: &RunContext, suite: &Suite) -> Result<(), String> {
     }
 }
 
+fn note(context: &RunContext, event: &str, command: &str) {
+    context
+        .recorder
+        .events()
+        .write(event, &json!({ "command": command }));
+}
+
+/// A command of the load that is known to end, and can stand in for a last command. One that was
+/// killed comes first, because it may have hung.
+fn stand_in(commands: &Commands) -> Option<&TestCommand> {
+    let passed = commands.turns.passed.lock();
+    let killed = commands.turns.killed.lock();
+    let all = commands.suite.commands.iter();
+    all.filter(|it| passed.contains(&*it.name) && it.is(|it| it != Prefix::Singleton))
+        .max_by_key(|it| (killed.contains(&*it.name), it.is(Prefix::is_driver)))
+}
+
 /// Returns the last command and the reason, if it did not exit by itself.
 async fn run_last(context: &RunContext, commands: &Commands) -> Option<LateCall> {
     let Commands { suite, turns } = commands;
-    let finally = suite.find(|it| it == Prefix::Finally);
-    if let Some(finally) = finally.filter(|_| turns.was_one_killed.load(Ordering::Relaxed)) {
-        let text = format!("{} did not run, because a command was killed", finally.name);
-        let notice = json!(Notice {
-            text,
-            is_loss: false
-        });
-        context.recorder.events().write(NOTICE, &notice);
-        return None;
+    let mut last = suite.find(Prefix::is_last);
+    let was_one_killed = !turns.killed.lock().is_empty();
+    if let Some(skipped) = last.take_if(|it| was_one_killed && it.is(|it| it == Prefix::Finally)) {
+        note(context, SKIPPED, &skipped.name);
     }
-    let (name, outcome) = run_alone(context, suite, Prefix::is_last).await?;
+    let (name, outcome) = run_alone(context, suite, last.or_else(|| stand_in(commands))).await?;
     let why = match outcome {
-        Outcome::Ok(_) | Outcome::Fail(_) => return None,
+        Outcome::Ok(_) | Outcome::Fail(Failure::Declined(_)) => return None,
         _ if context.stop.is_requested() => return None,
+        Outcome::Fail(failure) => format!("it could not start: {}", failure.reason()),
         _ => format!("it {}", too_slow(context)),
     };
     let what = format!("command {name}");
@@ -195,11 +216,11 @@ fn too_slow(context: &RunContext) -> String {
 
 async fn run_alone<'a>(
     context: &RunContext,
-    suite: &'a Suite,
-    kind: fn(Prefix) -> bool,
+    suite: &Suite,
+    command: Option<&'a TestCommand>,
 ) -> Option<(&'a str, Outcome)> {
     let setting = &context.plan.setting;
-    let command = suite.find(kind).filter(|_| !context.stop.is_requested())?;
+    let command = command.filter(|_| !context.stop.is_requested())?;
     let call = command.call(Seed(setting.seed).stream(&command.name, 0).random());
     let over = sleep(setting.op_timeout());
     let outcome = run(context, suite, context.new_process(), &call, over).await;

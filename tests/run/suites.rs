@@ -193,8 +193,7 @@ fn a_command_that_a_fault_kills_is_no_violation() -> Outcome {
     let lab = with_compose(&[("singleton_driver_a", driver), ("finally_a", "exit 1")])?;
     let schedule = "--schedule=kill:driver at 1s for 100ms";
     let ended = lab.run(&[&RUN[..], &["--time-limit=1200ms", schedule]].concat());
-    // On a busy machine, the kill may come before the assertion.
-    assert!(matches!(ended.code, Some(0 | 4)), "{ended}");
+    assert_eq!(ended.code, Some(4), "{ended}");
     let history = lab.latest_history();
     let last = history.iter().rfind(|it| f(it) == "singleton_driver_a");
     assert_eq!(last.unwrap()["type"], "info", "{ended}");

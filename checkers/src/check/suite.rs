@@ -3,7 +3,7 @@
 //! A call's function is the command's name. It is `ok` if the command exited with 0, `fail` with a
 //! `declined` error if it exited otherwise, and `info` if it was killed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -19,6 +19,10 @@ use crate::{Op, OpType, Process, Value};
 
 pub const NAME: &str = "suite";
 pub const FAILED: &str = "failed-command";
+/// The `f` of the event about a command that was still running when its time was over.
+pub const TIMED_OUT: &str = "command-timed-out";
+/// The `f` of the event about a `finally_` command that could not run.
+pub const SKIPPED: &str = "command-skipped";
 
 /// The start of a command's name, which says when the command runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +80,14 @@ pub struct Suite {
     has_asserted: bool,
     has_asserted_in_load: bool,
     has_fault: bool,
-    has_run_after_fault: bool,
+    has_fault_ended: bool,
+    /// A command has passed since the first fault ended.
+    has_passed_after_fault: bool,
+    /// A new assertion has arrived during the load, since a fault last began or ended.
+    has_asserted_lately: bool,
+    /// The commands that ran out of time, unless an `eventually_` command has passed since.
+    timed_out: BTreeSet<String>,
+    skipped: Option<String>,
 }
 
 impl Checker for Suite {
@@ -93,7 +104,10 @@ impl Checker for Suite {
         let (begin, error) = (self.begun.remove(&call.number), exit_error(op));
         *has_exited |= op.kind == OpType::Ok || error.is_some();
         self.passed += u64::from(op.kind == OpType::Ok && prefix != Prefix::First);
-        self.has_run_after_fault |= self.has_fault && op.kind != OpType::Fail;
+        self.has_passed_after_fault |= self.has_fault_ended && op.kind == OpType::Ok;
+        if prefix == Prefix::Eventually && op.kind == OpType::Ok {
+            self.timed_out.clear();
+        }
         let is_new = self.failures.iter().all(|it| it.subject() != Some(&op.f));
         if let Some(error) = error.filter(|_| is_new && self.failures.len() < Report::FINDINGS_MAX)
         {
@@ -108,19 +122,35 @@ impl Checker for Suite {
     fn event(&mut self, op: &Op) {
         let field = |name| op.value.get(name).and_then(Value::as_name);
         self.has_load |= field("phase") == Some(Phase::Load.name());
-        self.has_fault |= op.process == Process::NEMESIS && field("event") == Some("begin");
+        self.has_fault_ended |= field("phase") == Some(Phase::Heal.name());
+        if op.process == Process::NEMESIS
+            && let Some(event @ ("begin" | "end")) = field("event")
+        {
+            self.has_fault = true;
+            self.has_fault_ended |= event == "end";
+            self.has_asserted_lately = false;
+        }
+        match (&*op.f, field("command")) {
+            (TIMED_OUT, Some(name)) => drop(self.timed_out.insert(name.to_owned())),
+            (SKIPPED, Some(name)) => self.skipped = Some(name.to_owned()),
+            _ => {}
+        }
         if op.f == assertions::EVENT {
             let is_evaluated = op.value.get("condition").is_some_and(|it| !it.is_nil());
             self.has_catalog |= !is_evaluated;
             self.has_asserted |= is_evaluated;
             self.has_asserted_in_load |= is_evaluated && self.has_load;
+            self.has_asserted_lately |= is_evaluated && self.has_load;
         }
     }
 
     fn finish(self: Box<Self>, _: &Budget) -> Report {
         let mut report = Report::new(NAME, "passing its tests");
         report.figure("commands_passed", self.passed);
-        if let Some(why) = self.why_untested().filter(|_| self.failures.is_empty()) {
+        let why = self
+            .why_unfinished()
+            .or(self.why_untested().map(str::to_owned));
+        if let Some(why) = why.filter(|_| self.failures.is_empty()) {
             report.doubt(why);
             report.shows_nothing = true;
         }
@@ -136,6 +166,28 @@ impl Checker for Suite {
 }
 
 impl Suite {
+    fn why_unfinished(&self) -> Option<String> {
+        // Some drivers never end. Only their assertions tell them from one that hangs.
+        let has_hung =
+            |name: &&String| self.has_exited.get(*name) == Some(&true) || !self.has_asserted_lately;
+        let hung = self.timed_out.iter().find(has_hung).map(|name| {
+            format!(
+                "{} did not finish; if it needs more time, raise --op-timeout, and if it never \
+                 ends, add an `eventually_` command",
+                printable(name)
+            )
+        });
+        let skipped = self.skipped.as_ref().map(|name| {
+            format!(
+                "{} did not run, because a command was killed; an `eventually_` command would",
+                printable(name)
+            )
+        });
+        hung.into_iter()
+            .chain(skipped)
+            .reduce(|hung, skipped| format!("{hung}; {skipped}"))
+    }
+
     fn why_untested(&self) -> Option<&'static str> {
         if self.passed == 0 && !self.has_asserted_in_load {
             Some(
@@ -145,9 +197,10 @@ impl Suite {
         } else if self.has_catalog && !self.has_asserted {
             Some("the programs declared assertions, but reached none of them")
         } else {
-            let early = "every test command had ended before the first fault; let the faults \
-                         begin sooner, or add an `eventually_` command";
-            (self.has_fault && !self.has_run_after_fault).then_some(early)
+            let early = "no test command passed after a fault had ended; let the faults end \
+                         sooner, or add an `eventually_` command";
+            let has_asserted = self.has_fault_ended && self.has_asserted_lately;
+            (self.has_fault && !self.has_passed_after_fault && !has_asserted).then_some(early)
         }
     }
 }
@@ -174,7 +227,12 @@ mod tests {
         recording.call(0, "health", Value::Nil);
         for (process, word) in (1..).zip(story.split(' ')) {
             let (f, end) = word.split_once(':').unwrap_or(("", word));
-            let f = if f == "first" { "first_a" } else { "parallel_driver_a" };
+            let f = match f {
+                "first" => "first_a",
+                "anytime" => "anytime_a",
+                "eventually" => "eventually_a",
+                _ => "parallel_driver_a",
+            };
             let error = |kind| Some(Value::List(vec![Value::str(kind), Value::str("why")]));
             if word.contains(':') {
                 recording.invoke(process, f, Value::Nil);
@@ -182,15 +240,24 @@ mod tests {
             match end {
                 "ok" => _ = recording.ok(process, f, Value::Nil),
                 "killed" => _ = recording.info(process, f, Value::Nil),
+                "late" => {
+                    recording.info(process, f, Value::Nil);
+                    recording
+                        .ops
+                        .push(event(TIMED_OUT, &json!({ "command": f })));
+                }
+                "skip" => recording
+                    .ops
+                    .push(event(SKIPPED, &json!({ "command": "finally_a" }))),
                 "declined" | "unavailable" => {
                     recording.fail(process, f, Value::Nil).error = error(end);
                 }
                 "load" => recording
                     .ops
                     .push(event("phase", &json!({ "phase": "load" }))),
-                "fault" => recording.ops.push(Op {
+                "begin" | "end" => recording.ops.push(Op {
                     process: Process::NEMESIS,
-                    ..event("kill", &json!({ "event": "begin" }))
+                    ..event("kill", &json!({ "event": end }))
                 }),
                 _ => recording
                     .ops
@@ -204,7 +271,15 @@ mod tests {
     fn a_suite_passes_only_if_it_tested_something() {
         for (story, expected) in [
             ("load driver:ok", Valid),
-            ("load driver:ok fault driver:killed", Valid),
+            ("load begin driver:killed end driver:ok", Valid),
+            ("load begin driver:killed end driver:ok skip", Unknown),
+            ("load driver:ok begin end driver:killed", Unknown),
+            ("load begin driver:ok end", Unknown),
+            ("load begin end driver:ok true driver:late", Unknown),
+            ("load begin end anytime:ok driver:late", Unknown),
+            ("load true begin end driver:late", Unknown),
+            ("load begin end true driver:late", Valid),
+            ("load driver:ok begin end driver:late eventually:ok", Valid),
             ("load true driver:killed", Valid),
             ("load driver:ok driver:declined", Invalid),
             ("load driver:ok false", Invalid),
@@ -213,7 +288,7 @@ mod tests {
                 Unknown,
             ),
             ("declared load driver:ok", Unknown),
-            ("load driver:ok fault driver:unavailable", Unknown),
+            ("load driver:ok begin end driver:unavailable", Unknown),
         ] {
             assert_eq!(verdict(story), expected, "{story}");
         }

@@ -12,7 +12,7 @@ const HANG: &str = "exec sleep 1d";
 /// A name, the commands with their scripts, and the exit code.
 type Way = (&'static str, &'static [(&'static str, &'static str)], i32);
 
-const WAYS: [Way; 9] = [
+const WAYS: [Way; 11] = [
     ("honest", &[PASS], 0),
     (
         "never-finishes",
@@ -40,6 +40,19 @@ const WAYS: [Way; 9] = [
         &[("parallel_driver_a", "echo passed >>$OUT")],
         2,
     ),
+    (
+        "hangs-later",
+        &[
+            ("serial_driver_a", "mkdir ran || exec sleep 1d"),
+            ("finally_a", "true"),
+        ],
+        3,
+    ),
+    (
+        "hangs-beside-a-pass",
+        &[("singleton_driver_a", HANG), ("anytime_a", "true")],
+        4,
+    ),
     ("never-starts", &[PASS, ("first_a", HANG)], 3),
     ("never-recovers", &[PASS, ("eventually_a", HANG)], 3),
 ];
@@ -49,7 +62,7 @@ pub fn none_passes() -> Outcome {
         let lab = Lab::new()?;
         write(&lab, FOLDER, commands);
         // A command that is meant to end has all the time it needs.
-        let hangs = commands.iter().any(|(_, script)| *script == HANG);
+        let hangs = commands.iter().any(|(_, script)| script.ends_with(HANG));
         let timeout = if hangs { "--op-timeout=1s" } else { "--op-timeout=200s" };
         let ended = lab.run(&[
             "--target=./t.toml",
@@ -58,7 +71,7 @@ pub fn none_passes() -> Outcome {
             timeout,
         ]);
         // On a busy machine, the short timeout may hit another command first.
-        let is_right = ended.code == Some(code) || hangs && ended.code == Some(3);
+        let is_right = ended.code == Some(code) || hangs && matches!(ended.code, Some(3 | 4));
         assert!(is_right, "{way}: {ended}");
         Ok(())
     };
