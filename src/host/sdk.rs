@@ -3,6 +3,7 @@
 //! `library` stands in for the SDKs' native library. What programs write is read by `served`, or by
 //! `polled` on a host without FUSE.
 
+mod beside;
 pub mod library;
 mod polled;
 mod served;
@@ -11,6 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::runner::sdk::Stream;
+pub use beside::Beside;
 pub use polled::FILE_BYTES_MAX;
 use polled::Polled;
 use served::Served;

@@ -2,6 +2,7 @@
 //!
 //! Every process repeats its catalog and its first results, so only what is new is recorded.
 
+mod lenient;
 mod message;
 mod stream;
 

@@ -13,7 +13,7 @@ use rand::Rng;
 use super::member::Member;
 use crate::host::container::{Mount, Source};
 use crate::host::files;
-use crate::host::sdk::{Output, Reader, library};
+use crate::host::sdk::{Beside, Output, Reader, library};
 use crate::runner::sdk::{Inbox, QUIET, Stream};
 use crate::seed::Seed;
 use crate::targets::Target;
@@ -44,6 +44,7 @@ pub(super) struct Sdk {
     /// Those of the nodes, and then that of the clients. Empty for an embedded store.
     dirs: Vec<Dir>,
     reader: Mutex<Option<Reader>>,
+    beside: Mutex<Vec<Beside>>,
     /// The number of test commands so far.
     commands: AtomicU64,
 }
@@ -93,13 +94,15 @@ impl Sdk {
         let mut outputs = Vec::new();
         for (n, dir) in (0..).zip(&self.dirs) {
             dir.fill(Seed(target.seed).stream("sdk", n).random())?;
-            outputs.extend([OUTPUT, LOCAL_OUTPUT].map(|file| {
+            let output = |file| {
                 let (inbox, owner) = (Arc::clone(&self.inbox), dir.owner.clone());
                 Output {
                     path: dir.path.join(file),
                     stream: Box::new(move || Stream::new(&inbox, &owner)),
                 }
-            }));
+            };
+            outputs.extend([OUTPUT, LOCAL_OUTPUT].map(output));
+            self.beside.lock().push(Beside::new(output(OUTPUT)));
         }
         let on_host = self.dirs.iter().find(|dir| !dir.is_contained);
         if let Some(dir) = on_host.filter(|_| !target.is_built_in) {
@@ -168,6 +171,7 @@ impl Sdk {
     /// Returns once all that was written so far is in the history.
     pub fn catch_up(&self) {
         self.reader.lock().iter().for_each(Reader::catch_up);
+        self.beside.lock().iter_mut().for_each(Beside::look);
     }
 
     /// Removes the directories, apart from files that programs have put there.

@@ -57,6 +57,7 @@ impl Cluster {
             let how = r#"call it through an SDK, or append {"antithesis_setup": {"status": "complete"}} to $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
             let what = "no service called setup_complete";
             deadline.wait(what, NotReady::yet(how.to_owned())).await?;
+            self.sdk.catch_up();
         }
         Ok(())
     }

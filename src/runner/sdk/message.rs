@@ -6,6 +6,7 @@ use faultbench_checkers::check::assertions::{Assertion, Kind};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
+use super::lenient::repaired;
 use crate::plan::TIME_MS_MAX;
 use crate::text::clip::clipped;
 
@@ -52,7 +53,9 @@ enum AssertType {
 
 impl Message {
     pub(super) fn parse(line: &[u8], node: &str) -> Result<Message, String> {
-        let object: Map<_, _> = serde_json::from_slice(line).map_err(|it| it.to_string())?;
+        let object: Map<_, _> = serde_json::from_slice(line)
+            .or_else(|_| serde_json::from_str(&repaired(line)))
+            .map_err(|it| it.to_string())?;
         if let Some(written) = object.get("antithesis_assert") {
             let written = Written::deserialize(written).map_err(|error| error.to_string())?;
             return written.assertion(node).map(Message::Assertion);

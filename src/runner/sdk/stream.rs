@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::de::IgnoredAny;
 
 use super::Inbox;
+use super::lenient::repaired;
 
 pub const LINE_BYTES_MAX: usize = 4 << 20;
 
@@ -15,6 +16,8 @@ pub struct Stream {
     node: String,
     /// The line so far. `None` during a line that is too long.
     line: Option<Vec<u8>>,
+    /// The file may also hold a program's own data.
+    is_mixed: bool,
 }
 
 impl Stream {
@@ -23,13 +26,30 @@ impl Stream {
             inbox: Arc::clone(inbox),
             node: node.to_owned(),
             line: Some(Vec::new()),
+            is_mixed: false,
         }
+    }
+
+    /// Takes only the lines that have one of the SDKs' keys.
+    pub fn among_other_lines(self) -> Stream {
+        Stream {
+            is_mixed: true,
+            ..self
+        }
+    }
+
+    fn takes(&self, line: &[u8]) -> bool {
+        !self.is_mixed || String::from_utf8_lossy(line).contains("\"antithesis_")
     }
 
     pub fn push(&mut self, bytes: &[u8]) {
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             let is_too_long = |line: &mut Vec<u8>| line.len() + piece.len() > LINE_BYTES_MAX;
-            if self.line.take_if(is_too_long).is_some() {
+            if self
+                .line
+                .take_if(is_too_long)
+                .is_some_and(|it| self.takes(&it))
+            {
                 let limit = LINE_BYTES_MAX >> 20;
                 let what = format!(
                     "wrote a line of over {limit} MiB to the SDK's output; shorten its details"
@@ -45,7 +65,10 @@ impl Stream {
 
     /// Takes a last line that lacks nothing but its newline.
     pub fn flush(&mut self) {
-        let is_whole = |line: &Vec<u8>| serde_json::from_slice::<IgnoredAny>(text(line)).is_ok();
+        let is_whole = |line: &Vec<u8>| {
+            text(line).ends_with(b"}")
+                && serde_json::from_str::<IgnoredAny>(&repaired(text(line))).is_ok()
+        };
         if self.line.as_ref().is_some_and(is_whole) {
             self.end_line();
         }
@@ -54,7 +77,7 @@ impl Stream {
     /// Takes the line so far, because nothing more of it will come.
     pub fn end_line(&mut self) {
         let line = self.line.replace(Vec::new()).unwrap_or_default();
-        if !text(&line).is_empty() {
+        if !text(&line).is_empty() && self.takes(&line) {
             self.inbox.take(&self.node, text(&line));
         }
     }

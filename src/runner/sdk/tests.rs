@@ -58,6 +58,30 @@ fn an_odd_location_does_not_lose_the_assertion() {
 }
 
 #[test]
+fn details_that_are_not_quite_json_do_not_lose_the_assertion() {
+    let text = line("NaN \\\" nan", false);
+    let (before, after) = text.trim().split_once(&u64::MAX.to_string()).unwrap();
+    for (written, read) in [
+        (
+            &b"[NaN, -nan, -Infinity, 1e999, 1.5]"[..],
+            json!(["NaN", "-nan", "-Infinity", "1e999", 1.5]),
+        ),
+        (b"\"a\xff\t\"", json!("a\u{fffd}\t")),
+        (
+            br#""\udc80 \ud83d\ude00 \x""#,
+            json!("\\udc80 \u{1f600} \\x"),
+        ),
+    ] {
+        let events = recorded(|mut stream| {
+            stream.push(&[before.as_bytes(), written, after.as_bytes()].concat());
+            stream.flush();
+        });
+        assert_eq!(events[0]["message"], "NaN \\\" nan");
+        assert_eq!(events[0]["details"], json!({ "random": read }).to_string());
+    }
+}
+
+#[test]
 fn a_bad_line_is_reported_and_costs_no_other() {
     let lacking = r#"{"antithesis_assert": {"assert_type": "always", "message": "m"}}"#;
     let misspelt = line("m", false).replace("antithesis_assert", "antithesis_asert");
