@@ -1,6 +1,7 @@
 //! Linux support for running real clusters. This is the only module in the crate with `unsafe`.
 //!
 //! - `sandbox` ensures that no process outlives a run.
+//! - `claim` removes the scratch files of commands that were killed.
 //! - `fabric` is the network between nodes.
 //! - `process`, `clock` and `disk` provide a node's processes, fake clock and virtual disk.
 //! - `image` unpacks container images, `container` runs them, and `dns` resolves their names.
@@ -11,6 +12,7 @@
 
 pub mod abilities;
 mod bpf;
+pub mod claim;
 pub mod clock;
 pub mod container;
 pub mod disk;

@@ -4,7 +4,6 @@
 //! and stderr with an [`Exec`]. The controller starts the command, so the command ends with the
 //! sandbox like any node. It also ends if the connection does.
 
-use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -21,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::Cluster;
 use super::cluster::exec::Exec;
 use crate::faults::testbed::Testbed;
+use crate::host::claim::Claim;
 use crate::host::handover;
 use crate::host::process::exit_code;
 use crate::runner::stop::Stop;
@@ -43,7 +43,10 @@ pub struct Kept {
 }
 
 /// The socket of a kept cluster. Dropping this removes it.
-pub struct Socket(UnixListener, PathBuf);
+pub struct Socket {
+    listener: UnixListener,
+    _file: Claim,
+}
 
 #[derive(Serialize, Deserialize)]
 struct Request {
@@ -80,13 +83,6 @@ impl Drop for Kept {
     }
 }
 
-impl Drop for Socket {
-    fn drop(&mut self) {
-        // A socket without a listener does no harm.
-        let _ = fs::remove_file(&self.1);
-    }
-}
-
 fn socket_of(run: &RunDir) -> PathBuf {
     run.path().join("exec.sock")
 }
@@ -94,8 +90,9 @@ fn socket_of(run: &RunDir) -> PathBuf {
 impl Kept {
     pub fn listen(&self) -> Result<Socket, String> {
         let path = socket_of(&self.dir);
+        let _file = Claim::of(&path);
         let listener = handover::listen(&path).map_err(|error| cannot_write(&path, &error))?;
-        Ok(Socket(listener, path))
+        Ok(Socket { listener, _file })
     }
 
     /// The name of each node, and whether it has a process.
@@ -113,7 +110,8 @@ impl Kept {
     pub fn serve(&self, socket: &Socket, stop: &Stop) {
         thread::scope(|scope| {
             while !stop.is_requested() {
-                let accepted = is_readable(socket.0.as_fd()).then(|| socket.0.accept());
+                let accepted =
+                    is_readable(socket.listener.as_fd()).then(|| socket.listener.accept());
                 let started = accepted.transpose().and_then(|accepted| {
                     let answer = |(stream, _)| {
                         let work = move || self.answer(&stream, stop);

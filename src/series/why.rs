@@ -23,6 +23,7 @@ use super::{Deadline, Ending, Job, Keep, Next, Ran, Series, Source};
 use crate::backend::guest::forks::Forks;
 use crate::backend::lifecycle::Judged;
 use crate::backend::{Options, RunError};
+use crate::host::claim::Claim;
 use crate::plan::Plan;
 use crate::verdict::analysis::{Examples, Limits};
 use crate::verdict::logs::window;
@@ -90,6 +91,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         return Err(RunError::Refused(problem));
     }
     let _held = run.hold();
+    let _scratch = Claim::of(&run.scratch());
     let plan = Plan::load(&run.plan()).map_err(RunError::Refused)?;
     let results = Results::read(&run.results());
     let results = results.map_err(|error| RunError::Refused(error.to_string()))?;
@@ -114,8 +116,6 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         let span = avoidable.map_or(0, ns)..=ns(inevitable);
         Evidence::of((run, &results), &traced, span)
     });
-    // The next search removes whatever is left.
-    let _ = fs::remove_dir_all(run.scratch());
     let branches = |(at_ms, seen): (&u64, &Outcomes)| Branches {
         time_ns: ns(*at_ms),
         failed: seen.failed,

@@ -75,7 +75,7 @@ fn a_plain_user_keeps_a_cluster_to_themselves() -> Outcome {
 }
 
 fn a_shell_gets_a_terminal_and_dies_with_the_controller() -> Outcome {
-    let lab = Lab::new()?;
+    let lab = Lab::new()?.with_own_cache();
     let mut run = kept(&lab);
     let pair = nix::pty::openpty(None, None).unwrap();
     let end = || pair.slave.try_clone().unwrap();
@@ -105,6 +105,13 @@ fn a_shell_gets_a_terminal_and_dies_with_the_controller() -> Outcome {
     lab.wait_until_no_process_is_left();
     let late = lab.faultbench(&["exec", "n1", "--", "true"]);
     assert!(late.stderr.contains("no cluster is being kept"), "{late}");
+    let socket = fs::canonicalize(lab.latest()).unwrap().join("exec.sock");
+    assert!(socket.exists());
+    // The killed controller keeps its claim until the kernel has closed its files.
+    wait("a later run to remove the socket", || {
+        lab.run(&["-t=idle.toml", "--recovery-deadline=10ms"]);
+        !socket.exists()
+    });
     Ok(())
 }
 

@@ -9,13 +9,13 @@ use std::sync::{Arc, Once, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tempfile::TempDir;
 
 use super::exchange::{self, KERNEL_LOG};
 use super::follow::{Followed, Follower};
 use super::start::Start;
 use super::steps::Script;
 use super::{Fallible, text};
+use crate::host::claim::Claim;
 use crate::host::machine;
 use crate::host::uml::{Guest, STEPS};
 use crate::runner::stop::Stop;
@@ -54,7 +54,7 @@ struct Checkpoint {
 
 struct Stopped {
     guest: Mutex<Guest>,
-    dir: TempDir,
+    dir: Claim,
 }
 
 impl Forks {
@@ -164,9 +164,7 @@ impl Checkpoint {
     /// Runs a guest up to this checkpoint.
     fn reach(&self, parent: &Path, abandoned: &Stop) -> Fallible<Option<Stopped>> {
         fs::create_dir_all(parent)?;
-        let dir = tempfile::Builder::new()
-            .prefix(".fork")
-            .tempdir_in(parent)?;
+        let dir = Claim::new_dir(parent, ".fork")?;
         let (run, steps) = (RunDir::open(dir.path()), self.script.text());
         let from = self.from.lock().take();
         let guest = from.and_then(|from| from.copy(parent, &run, &steps, abandoned));

@@ -17,6 +17,7 @@ use super::start::Start;
 use super::steps::Script;
 use super::{Fallible, Kernel};
 use crate::backend::{self, Options, RunError};
+use crate::host::claim::Claim;
 use crate::plan::Plan;
 use crate::runner::stop::Stop;
 use crate::verdict::logs::Logs;
@@ -52,9 +53,7 @@ impl Visit<'_> {
         backend::check(&self.plan)?;
         backend::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
         let kernel = Kernel::for_run(&mut self.plan).map_err(RunError::Harness)?;
-        let dir = tempfile::Builder::new()
-            .prefix("faultbench-replay")
-            .tempdir();
+        let dir = Claim::new_dir(&std::env::temp_dir(), "faultbench-replay");
         let dir = dir.map_err(RunError::harness("cannot create a temporary directory"))?;
         let visited = self.visit(&kernel, &RunDir::open(dir.path()), options, stop);
         visited.map_err(RunError::harness("the replay in virtual time failed"))?

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use super::archive::Archive;
 use super::{Image, Store};
+use crate::host::claim::Claim;
 
 const ENGINES: [&str; 2] = ["docker", "podman"];
 const SKOPEO: &str = "skopeo";
@@ -38,7 +39,8 @@ impl Store {
         if let Some(image) = self.recall(name)? {
             return Ok((image, Source::Cache));
         }
-        let scratch = tempfile::tempdir_in(&self.dir).map_err(|error| self.cannot_write(&error))?;
+        let scratch =
+            Claim::new_dir(&self.dir, ".pull").map_err(|error| self.cannot_write(&error))?;
         let file = scratch.path().join("image.tar");
         let to = format!("docker-archive:{}", file.display());
         let copy = ["copy", "--quiet", &format!("docker://{name}"), &to];

@@ -16,6 +16,7 @@ use super::reruns::{Reproduction, Reruns, StopReason, Watch};
 use super::{Smallest, smallest};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
+use crate::host::claim::Claim;
 use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
 use crate::series::Series;
@@ -99,6 +100,7 @@ pub fn shrink(
     }
     // Continue even if locking fails, although concurrent searches could then interfere.
     let _held = run.hold();
+    let _scratch = Claim::of(&run.scratch());
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let series = series(run, &plan, options, jobs)?;
     let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
@@ -115,8 +117,6 @@ pub fn shrink(
         starts.push(plan.clone());
     }
     let found = search(&starts, &symptom, started + within, series, watch);
-    // The next search removes whatever is left.
-    let _ = fs::remove_dir_all(run.scratch());
     let found = found?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
