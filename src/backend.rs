@@ -11,6 +11,7 @@ pub mod kept;
 pub mod lifecycle;
 mod local;
 pub mod log_limit;
+mod log_search;
 pub mod log_watch;
 pub mod maelstrom;
 pub mod outcome;
@@ -298,6 +299,7 @@ impl Options {
 
 /// Enters the backend's sandbox, if it has one. The process must still have a single thread.
 pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunError> {
+    crate::host::claim::sweep();
     let Some(kept_by) = backend.sandbox(options)? else {
         return Ok(());
     };

@@ -39,6 +39,7 @@ use tokio::task::block_in_place;
 
 pub use super::drive::{Deployment, Ending};
 use super::images::Images;
+use super::log_search::LogSearch;
 use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
 use crate::faults::testbed::StartMode;
@@ -95,6 +96,7 @@ pub struct Cluster {
     is_kept: AtomicBool,
     /// Lasts until the nodes are stopped.
     log_watch: Mutex<Option<Watching>>,
+    log_search: Arc<LogSearch>,
 }
 
 impl Cluster {
@@ -152,7 +154,7 @@ impl Cluster {
         };
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
         let disks = Disks::new(&members, needs);
-        Ok(Cluster {
+        let mut cluster = Cluster {
             clients: network(target.description.clients),
             watch: network(ClientPlacement::Outside),
             access: target.access(&addresses)?,
@@ -171,7 +173,11 @@ impl Cluster {
             membership: Arc::default(),
             is_kept: AtomicBool::new(false),
             log_watch: Mutex::default(),
-        })
+            log_search: Arc::default(),
+        };
+        let logs = cluster.all().flat_map(|node| cluster.all_logs(node));
+        cluster.log_search = Arc::new(LogSearch::new(&cluster.target.description.log, logs));
+        Ok(cluster)
     }
 
     /// The nodes will run until [`Cluster::stop`], not only until the end of their run.
@@ -268,6 +274,11 @@ impl Cluster {
         };
         let dir = self.members[node.0].dir();
         ["stdout.log", "stderr.log"].map(|log| dir.join(format!("{prefix}{log}")))
+    }
+
+    fn all_logs(&self, node: NodeId) -> impl Iterator<Item = PathBuf> {
+        let processes = 0..self.target.description.processes(node).len();
+        processes.flat_map(move |process| self.logs(node, process))
     }
 
     /// The name of a process in messages: `NAME of n1`, or just `n1` for an unnamed process.
@@ -393,7 +404,8 @@ impl Deployment for Cluster {
         clients.into_iter().chain(nodes).collect()
     }
 
-    fn watch_logs(&self, watch: LogWatch) -> std::io::Result<Option<Watching>> {
+    fn watch_logs(&self, mut watch: LogWatch) -> std::io::Result<Option<Watching>> {
+        watch.search = Arc::clone(&self.log_search);
         *self.log_watch.lock() = Some(watch.in_background()?);
         Ok(None)
     }
@@ -410,14 +422,15 @@ impl Deployment for Cluster {
 
     fn poll(&self) {
         self.watch();
+        self.sdk.catch_up();
     }
 
     fn finish(&self) -> Ending {
+        let mut crashes = self.crashes_in_order();
+        crashes.extend(self.logged_failures(&crashes));
         // The nodes are stopped one by one, which their assertions need not expect.
         self.sdk.catch_up();
         self.sdk.inbox.close();
-        let mut crashes = self.crashes_in_order();
-        crashes.extend(self.logged_failures(&crashes));
         if !self.is_kept.load(Ordering::Relaxed) {
             self.stop();
         }

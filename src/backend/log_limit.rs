@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use super::log_search::LogSearch;
 use crate::verdict::logs::stamps::Stamp;
 
 pub const LOG_BYTES_MAX: u64 = 64 << 20;
@@ -22,8 +23,9 @@ pub(super) struct Cut {
     new_end: u64,
 }
 
-/// If the log exceeds `most` bytes, keeps an eighth of that from each end.
-pub(super) fn limit(log: &Path, most: u64) -> io::Result<Option<Cut>> {
+/// If the log exceeds `most` bytes, keeps an eighth of that from each end. The `search` sees the
+/// rest before it goes.
+pub(super) fn limit(log: &Path, most: u64, search: &LogSearch) -> io::Result<Option<Cut>> {
     if fs::metadata(log)?.len() <= most {
         return Ok(None);
     }
@@ -35,8 +37,11 @@ pub(super) fn limit(log: &Path, most: u64) -> io::Result<Option<Cut>> {
     end.resize(note + kept as usize, 0);
     let bytes = file.metadata()?.len().max(kept);
     file.read_exact_at(&mut end[note..], bytes - kept)?;
+    search.catch_up(log);
     file.set_len(kept)?;
     file.write_all(&end)?;
+    // The search must see that the log is shorter before it has grown again.
+    search.catch_up(log);
     Ok(Some(Cut {
         kept,
         old_end: bytes - kept..bytes,
@@ -66,6 +71,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_panic_in_the_middle_is_found_before_it_is_cut() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let search = LogSearch::new(&Default::default(), [log.path().to_owned()].into_iter());
+        fs::write(&log, "starting\npanic: the log is torn\nserving again\n").unwrap();
+        limit(log.path(), 40, &search).unwrap();
+        assert!(!fs::read_to_string(&log).unwrap().contains("panic"));
+        assert_eq!(
+            search.found(log.path()).unwrap(),
+            ["panic: the log is torn"]
+        );
+    }
+
+    #[test]
     fn a_long_log_keeps_both_ends_and_says_what_is_missing() {
         let dir = tempfile::tempdir().unwrap();
         let log = dir.path().join("stderr.log");
@@ -75,10 +93,10 @@ mod tests {
             .open(&log)
             .unwrap();
         write!(node, "first{}last.", "x".repeat(30)).unwrap();
-        limit(&log, 40).unwrap();
+        limit(&log, 40, &LogSearch::default()).unwrap();
         assert_eq!(fs::metadata(&log).unwrap().len(), 40);
         write!(node, "!").unwrap();
-        limit(&log, 40).unwrap();
+        limit(&log, 40, &LogSearch::default()).unwrap();
         write!(node, "more").unwrap();
         assert_eq!(
             fs::read_to_string(&log).unwrap(),

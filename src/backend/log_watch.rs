@@ -17,6 +17,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
 use tokio::time::Instant;
 
 use super::log_limit::{self, LOG_BYTES_MAX};
+use super::log_search::LogSearch;
 use crate::verdict::logs::is_log;
 use crate::verdict::logs::stamps::{self, Stamp};
 
@@ -34,6 +35,8 @@ pub struct LogWatch {
     dirs: HashMap<WatchDescriptor, PathBuf>,
     /// `None` for a log whose stamps cannot be written.
     logs: BTreeMap<PathBuf, Option<Stamped>>,
+    /// Hears of each log that has grown.
+    pub(super) search: Arc<LogSearch>,
 }
 
 /// A [`LogWatch`] on a thread of its own. Dropping this takes a last look.
@@ -64,6 +67,7 @@ impl LogWatch {
             events: events.inspect_err(warn_of_polling).ok(),
             dirs: HashMap::new(),
             logs: BTreeMap::new(),
+            search: Arc::default(),
         };
         watch.look_at_all();
         Ok(watch)
@@ -145,14 +149,14 @@ impl LogWatch {
         let slot = self.logs.entry(log.to_owned()).or_insert_with(open);
         let stamped = slot
             .as_mut()
-            .map(|it| it.stamp(log, self.zero, LOG_BYTES_MAX));
+            .map(|it| it.stamp(log, self.zero, LOG_BYTES_MAX, &self.search));
         if let Some(Err(error)) = &stamped {
             warn(error);
             *slot = None;
         }
         // A log may well be the reason why the disk is full.
         if slot.is_none()
-            && let Err(error) = log_limit::limit(log, LOG_BYTES_MAX)
+            && let Err(error) = log_limit::limit(log, LOG_BYTES_MAX, &self.search)
         {
             tracing::debug!("cannot shorten {}: {error}", log.display());
         }
@@ -186,7 +190,13 @@ impl Stamped {
         })
     }
 
-    fn stamp(&mut self, log: &Path, zero: Instant, bytes_max: u64) -> io::Result<()> {
+    fn stamp(
+        &mut self,
+        log: &Path,
+        zero: Instant,
+        bytes_max: u64,
+        search: &LogSearch,
+    ) -> io::Result<()> {
         let bytes = self.log.metadata()?.len();
         if bytes == self.bytes {
             return Ok(());
@@ -198,8 +208,9 @@ impl Stamped {
         // The clock is read after the size, so no line is stamped before it was written.
         let time_ns = zero.elapsed().as_nanos() as i64;
         self.write(&[Stamp { time_ns, bytes }])?;
+        search.catch_up(log);
         if bytes > bytes_max
-            && let Some(cut) = log_limit::limit(log, bytes_max)?
+            && let Some(cut) = log_limit::limit(log, bytes_max, search)?
         {
             let mut all = stamps::read(log).0;
             all.push(Stamp {
@@ -269,7 +280,9 @@ mod tests {
         for second in 10..=43 {
             tokio::time::sleep_until(zero + Duration::from_secs(second)).await;
             append(&log, &format!("at {second}\n"));
-            stamped.stamp(&log, zero, 192).unwrap();
+            stamped
+                .stamp(&log, zero, 192, &LogSearch::default())
+                .unwrap();
         }
         let mut lines = timed(&run);
         assert_eq!(lines.drain(4..6).next_back().unwrap(), "14 [faultbench");

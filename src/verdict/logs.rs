@@ -7,7 +7,9 @@ pub mod baseline;
 pub mod cluster;
 pub mod failure;
 pub mod line;
+pub mod reports;
 pub mod stamps;
+pub mod traces;
 pub mod unusual;
 pub mod window;
 

@@ -104,41 +104,44 @@ impl Cluster {
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
     }
 
+    /// Whatever the node logs from now on is no failure.
+    pub(super) fn end_log_search(&self, node: NodeId) {
+        self.all_logs(node)
+            .for_each(|log| self.log_search.end(&log));
+    }
+
     /// The first panic, failed assertion or sanitizer report of each process, unless one of the
     /// known `crashes` quotes it.
     pub(super) fn logged_failures(&self, crashes: &[Crash]) -> Vec<Crash> {
-        let description = &self.target.description;
         let mut failures = Vec::new();
-        let must_not_fail = |node: &NodeId| {
-            let state = self.members[node.0].lock();
-            !state.was_starved && !state.disk.was_damaged
-        };
-        for node in self.all().filter(must_not_fail) {
-            for process in 0..description.processes(node).len() {
-                let is_failure =
-                    |line: &str| description.log.is_failure(line, log::is_failure(line));
-                let found = self.logs(node, process).into_iter().find_map(|file| {
-                    let line = log::lines(&file).find(|line| is_failure(line))?;
-                    Some((log::shortened(&line), file))
-                });
-                let is_new = |line: &String| {
-                    !crashes
-                        .iter()
-                        .any(|crash| crash.output.lines.contains(line))
-                };
-                failures.extend(found.filter(|(line, _)| is_new(line)).map(|(line, file)| {
-                    let name = self.name(node, process);
-                    let output = FailureOutput::of(vec![line]);
-                    let message = format!(
-                        "{name} reported a failure in its log; see {}{}",
-                        file.display(),
-                        log::quoted(&output.lines)
-                    );
-                    Crash { message, output }
-                }));
-            }
+        for node in self.all() {
+            self.end_log_search(node);
+            let processes = 0..self.target.description.processes(node).len();
+            failures.extend(processes.filter_map(|it| self.logged_failure(node, it)));
         }
+        let is_quoted = |line: &String| crashes.iter().any(|it| it.output.lines.contains(line));
+        failures.retain(|it| !is_quoted(&it.output.lines[0]));
         failures
+    }
+
+    fn logged_failure(&self, node: NodeId, process: usize) -> Option<Crash> {
+        let name = self.name(node, process);
+        let lose = |why: &String| {
+            let what = format!("has a log that was not searched to its end: {why}");
+            self.sdk.inbox.lose(&name, "log", &what);
+        };
+        self.logs(node, process).iter().find_map(|file| {
+            let found = self.log_search.found(file).inspect_err(lose);
+            let lines = found.ok().filter(|lines| !lines.is_empty())?;
+            Some(Crash {
+                message: format!(
+                    "{name} reported a failure in its log; see {}{}",
+                    file.display(),
+                    log::quoted(&lines)
+                ),
+                output: FailureOutput::of(lines.iter().map(|it| log::shortened(it)).collect()),
+            })
+        })
     }
 
     pub fn crashes(&self) -> Vec<String> {

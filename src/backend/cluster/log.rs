@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 pub use crate::compat::node_log::*;
 use crate::verdict::logs::failure::{is_error, is_exception, is_fatal};
 pub use crate::verdict::logs::failure::{is_failure, is_panic};
+use crate::verdict::logs::reports::plain;
+use crate::verdict::logs::traces::{self, Said};
 
 pub(crate) const QUOTE: &str = "\n    | ";
 const SHOWN_LINES: usize = 6;
@@ -45,26 +47,39 @@ pub fn excerpt(texts: &[String]) -> String {
     quoted(chosen_lines(texts))
 }
 
-fn chosen_lines(texts: &[String]) -> Vec<String> {
-    let lines = || texts.iter().flat_map(|text| text.lines());
+/// The errors among a log's messages, and the exceptions that explain them or end the log.
+fn complaints<'a>(said: &'a [Said<'a>]) -> Vec<&'a Said<'a>> {
     let is_complaint = |line: &str| is_error(line) || is_fatal(line);
-    let mut excerpt = Vec::new();
+    let mut found: Vec<&Said> = Vec::new();
     let mut previous = "";
     // One message can stand for many causes, which the exception below it tells apart.
-    for line in lines() {
-        let is_cause = line.starts_with("Caused by: ")
-            && excerpt.last().is_some_and(|it: &&str| is_exception(it));
-        if is_complaint(line) || is_exception(line) && (is_complaint(previous) || is_cause) {
-            excerpt.push(line);
+    for (n, it) in said.iter().enumerate() {
+        let is_cause = it.line.starts_with("Caused by: ")
+            && found.last().is_some_and(|it| is_exception(it.line));
+        if is_complaint(it.line)
+            || is_exception(it.line) && (is_complaint(previous) || is_cause)
+            || it.is_uncaught && said.len() - n <= SHOWN_LINES
+        {
+            found.push(it);
         }
-        previous = line;
+        previous = it.line;
     }
-    if excerpt.is_empty() {
-        excerpt = lines().filter(|line| !line.trim().is_empty()).collect();
+    found
+}
+
+fn chosen_lines(texts: &[String]) -> Vec<String> {
+    let texts = Vec::from_iter(texts.iter().map(|text| plain(text)));
+    let logs = Vec::from_iter(texts.iter().map(|text| traces::said(text.lines())));
+    let mut chosen = Vec::from_iter(logs.iter().flat_map(|said| complaints(said)));
+    if chosen.is_empty() {
+        chosen.extend(logs.iter().flatten());
     }
+    let excerpt = chosen
+        .iter()
+        .flat_map(|it| it.frame.into_iter().chain([it.line]));
     // Retries repeat the same message, so drop duplicates.
     let mut shown: Vec<&str> = Vec::new();
-    for line in excerpt.into_iter().rev() {
+    for line in excerpt.rev() {
         if shown.len() < SHOWN_LINES && !shown.contains(&line) {
             shown.push(line);
         }
@@ -73,7 +88,7 @@ fn chosen_lines(texts: &[String]) -> Vec<String> {
 }
 
 pub fn shortened(line: &str) -> String {
-    line.chars().take(SHOWN_LINE_CHARS).collect()
+    plain(line).chars().take(SHOWN_LINE_CHARS).collect()
 }
 
 pub fn quoted(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
@@ -143,6 +158,38 @@ mod tests {
         assert_eq!(lines.len(), 4, "{lines:?}");
         let reason = crate::verdict::logs::failure::FailureOutput::of(lines).reason();
         assert!(reason.unwrap().ends_with("EOFException"));
+    }
+
+    #[test]
+    fn the_reason_for_a_real_crash_is_the_programs_own_error() {
+        let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/logs/failures");
+        for (sample, expected) in [
+            ("c-assert", "store store c main Assertion rows failed"),
+            ("cpp-uncaught", "what the log is torn"),
+            (
+                "gcc-address-colored",
+                "ERROR AddressSanitizer heap buffer overflow",
+            ),
+            ("go-panic", "panic assignment to entry in nil map"),
+            ("java-cause", "Caused by java io EOFException torn"),
+            ("java-signal", "A fatal error has been detected"),
+            ("java-thread", "java lang IllegalStateException no leader"),
+            ("node-uncaught", "RangeError the log is torn"),
+            ("python-assert", "AssertionError rows are sorted"),
+            ("python-cause", "Damaged no epoch"),
+            ("python-signal", "Fatal Python error Segmentation fault"),
+            ("python-struct", "struct error unpack requires a buffer"),
+            ("rust-panic", "the log is torn"),
+        ] {
+            let logs = [PathBuf::new(), samples.join(format!("{sample}.txt"))];
+            let lines = panic_lines(&logs, [0, 0]).unwrap_or_else(|| failure_lines(&logs));
+            let output = crate::verdict::logs::failure::FailureOutput::of(lines);
+            let reason = output.reason().unwrap();
+            assert!(
+                reason.starts_with(expected),
+                "{sample}: {reason}: {output:?}"
+            );
+        }
     }
 
     #[test]

@@ -62,8 +62,6 @@ pub struct State {
     pub disk: DiskState,
     /// A memory fault is active.
     pub starved: bool,
-    /// A memory fault has been active.
-    pub was_starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: HashSet<usize>,
     /// Processes that have exited with 0, as they may.
@@ -81,7 +79,6 @@ pub struct DiskState {
     pub supplied: HashSet<PathBuf>,
     pub has_exited_after_error: bool,
     pub is_damaged: bool,
-    pub was_damaged: bool,
     pub has_refused_to_run: bool,
     pub is_left_out: bool,
 }
@@ -331,7 +328,6 @@ impl State {
         let refused = refused.sum::<Result<u64, _>>();
         // An exit during a memory fault does not count as a crash.
         self.starved = refuse;
-        self.was_starved = true;
         refused.map_err(|error| format!("cannot limit the memory of {}: {error}", self.name))
     }
 

@@ -6,8 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_workloads::Outcome;
-
 use super::bring_up::Deadline;
 use super::sdk::Sdk;
 use super::{Cluster, disks};
@@ -99,17 +97,6 @@ impl Cluster {
         self.target.library.as_ref()
     }
 
-    /// Returns true if the node's process can go on with other files.
-    pub(in crate::backend) async fn close_library(&self, within: Duration) -> bool {
-        let Some(library) = self.library() else {
-            return false;
-        };
-        matches!(
-            tokio::time::timeout(within, library.close()).await,
-            Ok(Outcome::Ok(_))
-        )
-    }
-
     pub(in crate::backend) fn has_crashed(&self) -> bool {
         self.ended();
         !self.members[NODE.0].lock().crashes.is_empty()
@@ -117,9 +104,8 @@ impl Cluster {
 
     /// The end of each of the node's logs, by its path.
     pub(in crate::backend) fn log_ends(&self, bytes: u64) -> Vec<(std::path::PathBuf, String)> {
-        let processes = 0..self.target.description.processes(NODE).len();
-        let logs = processes
-            .flat_map(|it| self.logs(NODE, it))
+        let logs = self
+            .all_logs(NODE)
             .filter(|it| fs::exists(it).unwrap_or(false));
         logs.map(|it| (it.clone(), super::log::end_of(&it, bytes)))
             .collect()

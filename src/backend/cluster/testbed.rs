@@ -239,9 +239,8 @@ impl Files for Cluster {
     }
 
     fn note_damage(&self, node: NodeId) {
-        let disk = &mut self.members[node.0].lock().disk;
-        disk.is_damaged = true;
-        disk.was_damaged = true;
+        self.end_log_search(node);
+        self.members[node.0].lock().disk.is_damaged = true;
     }
 
     fn disk_report(&self, node: NodeId) -> DiskReport {
@@ -297,6 +296,9 @@ impl Resources for Cluster {
     fn refuse_memory(&self, node: NodeId, refuse: bool) -> Result<u64, String> {
         // Record exits first, because whether an exit is a crash depends on the memory fault.
         self.watch();
+        if refuse {
+            self.end_log_search(node);
+        }
         self.members[node.0].lock().refuse_memory(refuse)
     }
 }

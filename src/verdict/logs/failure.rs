@@ -2,31 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::reports::{is_continued, uncaught_in_java};
+pub use super::reports::{is_failure, is_panic};
+use super::traces::{self, Said};
 use crate::text::pattern;
 
 /// Words that mark an error in most log formats.
 const ERROR_WORDS: &[&str] = &["error", "fatal", "panic", "panicked", "critical"];
-
-/// How the runtimes of Go and Rust begin the report of a panic, and what libc prints for a failed
-/// assertion.
-const PANIC_MARKS: [&str; 4] = ["panic: ", "fatal error: ", " panicked at ", ": Assertion "];
-
-pub fn is_panic(line: &str) -> bool {
-    let (first, anywhere) = PANIC_MARKS.split_at(2);
-    first.iter().any(|mark| line.starts_with(mark)) || anywhere.iter().any(|it| line.contains(it))
-}
-
-/// How sanitizers, Go's race detector and the JVM report a bug in a program that may go on.
-const REPORT_MARKS: [&str; 3] = [
-    "Sanitizer: ",
-    "WARNING: DATA RACE",
-    "java.lang.AssertionError",
-];
-
-/// Whether the line reports a bug in the program that wrote it.
-pub fn is_failure(line: &str) -> bool {
-    is_panic(line) || REPORT_MARKS.iter().any(|mark| line.contains(mark))
-}
 
 fn has_word(line: &str, wanted: &[&str]) -> bool {
     let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
@@ -50,7 +32,7 @@ pub fn is_fatal(line: &str) -> bool {
 
 /// Whether the line names an uncaught exception, as Python, Node.js and the JVM do.
 pub fn is_exception(line: &str) -> bool {
-    let line = line.trim_start_matches("Caused by: ");
+    let line = uncaught_in_java(line).unwrap_or(line.trim_start_matches("Caused by: "));
     let name = line.split([':', ' ']).next().unwrap_or_default();
     name.ends_with("Error") || name.ends_with("Exception")
 }
@@ -73,35 +55,41 @@ impl FailureOutput {
 
     /// The words of the line that says why, without those that vary from run to run.
     pub fn reason(&self) -> Option<String> {
-        let lines = || self.lines.iter();
-        let fatal = || lines().rfind(|line| is_fatal(line));
-        let exception = || lines().rfind(|line| is_exception(line));
-        let last = || self.last_complaint().filter(|_| !self.is_cut_short);
-        let line = self
-            .bug_report()
+        let said = traces::said(self.lines.iter().map(String::as_str));
+        let uncaught = || said.last().filter(|it| it.is_uncaught);
+        let fatal = || said.iter().rfind(|it| is_fatal(it.line));
+        let exception = || {
+            said.iter()
+                .rfind(|it| it.is_uncaught || is_exception(it.line))
+        };
+        let last = || last_complaint(&said).filter(|_| !self.is_cut_short);
+        let line = bug_report(&said)
+            .or_else(uncaught)
             .or_else(fatal)
             .or_else(exception)
-            .or_else(last)?;
+            .or_else(last)?
+            .line;
+        let line = uncaught_in_java(line).unwrap_or(line);
         Some(pattern::message(line)).filter(|words| !words.is_empty())
     }
+}
 
-    fn bug_report(&self) -> Option<&String> {
-        let mut lines = self.lines.iter();
-        let first = lines.find(|line| is_failure(line))?;
-        // Rust puts a panic's message on the next line.
-        lines
-            .next()
-            .filter(|_| first.ends_with(':'))
-            .or(Some(first))
-    }
+fn bug_report<'a>(said: &'a [Said<'a>]) -> Option<&'a Said<'a>> {
+    let mut said = said.iter();
+    let first = said.find(|it| is_failure(it.line))?;
+    said.next()
+        .filter(|_| is_continued(first.line))
+        .or(Some(first))
+}
 
-    fn last_complaint(&self) -> Option<&String> {
-        let lines = self.lines.iter().rev();
-        let mut lines = lines.filter(|line| !line.to_lowercase().contains("info"));
-        // After the cause, a program often logs that it is giving up, and that it exits.
-        let errors = lines.clone().filter(|line| is_error(line));
-        errors.take(3).last().or_else(|| lines.next())
-    }
+fn last_complaint<'a>(said: &'a [Said<'a>]) -> Option<&'a Said<'a>> {
+    let mut said = said
+        .iter()
+        .rev()
+        .filter(|it| !it.line.to_lowercase().contains("info"));
+    // After the cause, a program often logs that it is giving up, and that it exits.
+    let errors = said.clone().filter(|it| is_error(it.line));
+    errors.take(3).last().or_else(|| said.next())
 }
 
 #[cfg(test)]
