@@ -1,12 +1,15 @@
 name: faultbench
-description: Run a gate of fault-injection tests against a distributed store
+description: Run a gate or a campaign of fault-injection tests against a distributed store
 branding:
   icon: zap
   color: orange
 
 inputs:
   gate:
-    description: Path of the gate file. Without `gate` or `merge`, the action only installs faultbench.
+    description: Path of the gate file. Without `gate`, `campaign` or `merge`, the action only installs faultbench.
+    default: ""
+  campaign:
+    description: The target of a campaign, in place of `gate`. Each goes on from the last. Set it in the job with `merge` too.
     default: ""
   shard:
     description: Run one shard, such as `2/4`. A later job with `merge` gives the verdict.
@@ -15,10 +18,10 @@ inputs:
     description: Set to `true` to download the results of all shards and give the verdict.
     default: "false"
   args:
-    description: More options for `faultbench gate`, separated by whitespace.
+    description: More options for `faultbench gate` or `faultbench campaign`, separated by whitespace.
     default: ""
   name:
-    description: Prefix of the artifact names. Each gate in a workflow needs its own.
+    description: Prefix of the artifact names. Each gate or campaign in a workflow needs its own.
     default: faultbench
 
 outputs:
@@ -78,17 +81,33 @@ runs:
         path: ${{ runner.temp }}/${{ inputs.name }}-shards
         merge-multiple: true
 
-    - name: Run the gate
+    - name: Restore what earlier campaigns have tried and found
+      if: inputs.campaign != ''
+      uses: actions/cache/restore@v5
+      with:
+        path: ${{ runner.temp }}/${{ inputs.name }}-memory
+        key: ${{ inputs.name }}-memory-${{ github.run_id }}-${{ github.run_attempt }}
+        restore-keys: ${{ inputs.name }}-memory-
+
+    - name: Run the gate or the campaign
       id: gate
-      if: inputs.gate != '' || inputs.shard != '' || inputs.merge == 'true'
+      if: inputs.gate != '' || inputs.campaign != '' || inputs.shard != '' || inputs.merge == 'true'
       shell: bash
       run: '"$GITHUB_ACTION_PATH/ci/action/gate.sh"'
       env:
         INPUT_GATE: ${{ inputs.gate }}
+        INPUT_CAMPAIGN: ${{ inputs.campaign }}
         INPUT_SHARD: ${{ inputs.shard }}
         INPUT_MERGE: ${{ inputs.merge }}
         INPUT_ARGS: ${{ inputs.args }}
         INPUT_NAME: ${{ inputs.name }}
+
+    - name: Keep what this campaign has tried and found
+      if: always() && inputs.campaign != '' && inputs.shard == ''
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ runner.temp }}/${{ inputs.name }}-memory
+        key: ${{ inputs.name }}-memory-${{ github.run_id }}-${{ github.run_attempt }}
 
     - name: Upload the shard or the unexpected results
       if: always() && steps.gate.outputs.artifact != ''

@@ -182,6 +182,12 @@ check_slurm() {
     diff target/here.txt target/there.txt
     # The shard on the killed node must have been restarted.
     ls store/slurm/gate/short/*-2.jsonl
+    # Two workers of a campaign share its crash points, and try none twice.
+    ci/slurm.sh faultbench campaign fixtures/crashes/store.toml --only crash-points --json \
+        --on slurm --workers 2 --store store/slurm >target/campaign.json
+    python3 -c 'import json, sys
+points = json.load(sys.stdin)["crash_points"]
+assert max(point["crashes"] for point in points) == 1' <target/campaign.json
 }
 
 if [ $# -eq 0 ]; then set -- "${checks[@]}"; fi

@@ -11,6 +11,7 @@ import argparse
 import json
 import subprocess
 import sys
+import time
 import tomllib
 from pathlib import Path
 
@@ -30,7 +31,7 @@ def is_found(name: str, time_limit: str) -> bool:
     """Runs the campaign, and prints its row of the table."""
     target, bug = name.split("/")
     options = ["--until-fails", "--no-shrink", "--json", "--quiet", f"--time-limit={time_limit}"]
-    store = f"--store=store/planted/{name}"
+    store = f"--store=store/planted/{name}/{time.time_ns()}"
     command = ["faultbench", "campaign", target, *options, store, "--", "--bug", bug]
     ended = subprocess.run(command, stdout=subprocess.PIPE, check=False)
     findings = json.loads(ended.stdout)["findings"] if ended.stdout else []

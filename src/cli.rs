@@ -38,6 +38,8 @@ mod matrix;
 mod new;
 #[cfg(can_run)]
 mod node;
+#[cfg(can_run)]
+mod on;
 #[cfg(feature = "run")]
 mod options;
 mod own_run;

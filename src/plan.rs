@@ -9,6 +9,7 @@ mod generator;
 pub mod images;
 mod op;
 pub mod origin;
+pub mod portable;
 pub mod schedule;
 pub mod script;
 pub mod steps;

@@ -7,6 +7,7 @@ pub mod campaign;
 pub mod compare;
 pub mod gate;
 pub mod journal;
+pub mod known;
 pub mod probe;
 pub mod record;
 #[cfg(can_run)]

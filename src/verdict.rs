@@ -202,6 +202,8 @@ fn disk_doubt(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> 
     Some(format!("{what}, but {doubt}"))
 }
 
+const OVERLOADED: &str = "the machine was overloaded";
+
 /// The anomalies of nodes that have not converged yet.
 const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
 
@@ -219,7 +221,7 @@ fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
         missed.problems.first()?.lines().next()?
     };
     Some(format!(
-        "the machine was overloaded ({evidence}), and {what}. Use fewer nodes or a less busy machine"
+        "{OVERLOADED} ({evidence}), and {what}. Use fewer nodes or a less busy machine"
     ))
 }
 
@@ -228,6 +230,13 @@ impl Verdict {
     pub fn cause(&self) -> Option<Cause> {
         let parts = [&self.harness, &self.liveness, &self.coverage];
         parts.into_iter().find(|part| !part.ok())?.cause
+    }
+
+    /// Whether the run is undecided because of a busy machine, not because of a virtual disk.
+    pub fn is_overloaded(&self) -> bool {
+        self.overload
+            .as_ref()
+            .is_some_and(|it| it.starts_with(OVERLOADED))
     }
 
     pub fn exit(&self) -> Exit {

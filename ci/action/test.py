@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import yaml
@@ -31,6 +32,8 @@ class Job:
         self.context = {
             "github.action_repository": "owner/faultbench",
             "github.action_ref": ref,
+            "github.run_id": str(time.time_ns()),
+            "github.run_attempt": "1",
             "runner.temp": str(self.temp),
             "runner.environment": "self-hosted",
         }
@@ -79,8 +82,8 @@ class Job:
         args = self.expand(step["with"])
         match step["uses"].partition("@")[0]:
             case "actions/cache/restore":
-                if (self.hub / args["key"]).exists():
-                    shutil.copytree(self.hub / args["key"], args["path"], dirs_exist_ok=True)
+                if found := sorted(self.hub.glob(args.get("restore-keys", args["key"]) + "*")):
+                    shutil.copytree(found[-1], args["path"], dirs_exist_ok=True)
                     return {"cache-hit": "true"}
             case "actions/cache/save":
                 shutil.copytree(args["path"], self.hub / args["key"])
@@ -116,6 +119,11 @@ def test(hub):
     assert job.code == 1 and "VIOLATION" in (job.temp / "summary").read_text()
     archive = next(hub.glob("faultbench-unexpected/*"))
     assert b"results.json" in subprocess.check_output(["tar", "tf", archive])
+
+    options = "-w bank --nemesis kill --seeds 1 --until-fails --no-shrink --jobs 1"
+    for expected in "wrong-total", "(still there)":
+        job = Job(hub, campaign="raft", args=f"{options} -- --bug split-transfer --rate 500 --time-limit 2s")
+        assert job.code == 1 and expected in (job.temp / "summary").read_text()
 
     (release / "SHA256SUMS").write_text(f"{'0' * 64}  {TARBALL.name}\n")
     assert Job(hub).code == 1, "a wrong checksum must fail the job"

@@ -1,11 +1,15 @@
 //! `faultbench campaign`: tests a target for a fixed time and writes one report.
 
 mod files;
+pub mod shards;
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use super::matrix::{Files, KnownOption};
+use super::on::OnOptions;
 use super::options::{Offer, RunOptions};
 use super::series::OutputOptions;
 use super::shrink::Shrinking;
@@ -13,18 +17,22 @@ use super::{CommandResult, Failure, matrix};
 use crate::backend;
 use crate::backend::guest::forks::Forks;
 use crate::host::machine::Headroom;
+use crate::report::campaign::status::StatusLine;
 use crate::report::{campaign as report, progress};
 use crate::series::campaign::{
-    Campaign, Earlier, Exploration, Selection, Shrinker, Strategy, usual_jobs,
+    Campaign, Earlier, Exploration, Memory, Selection, Shrinker, Space, Strategy, Worker, build_of,
+    usual_jobs,
 };
-use crate::series::gate::journal::Folder;
+use crate::series::gate::file::Case;
 use crate::series::gate::seeds::SeedList;
+use crate::series::gate::shard::Shard;
 use crate::series::journal::Records;
 use crate::series::spec::RunSpec;
 use crate::series::{Ending, Series};
 use crate::text::names;
 use crate::verdict::Exit;
-use files::{PAGE, earlier, save};
+use crate::verdict::run_dir::RunDir;
+use files::{BRIEF, Home};
 
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -39,7 +47,8 @@ const VIRTUAL_HELP: &str =
 /// Search a target for bugs, and write one report
 ///
 /// Tries every class of fault, alone, in sequences and at each kind of file operation, and says
-/// which of them the store tolerates. Groups the findings, and shrinks one of each kind.
+/// which of them the store tolerates. Groups the findings, and shrinks one of each kind. In the
+/// same --store, the next campaign replays them, and goes on to what this one has not tried.
 #[derive(Args)]
 #[command(mut_arg("with", |arg| arg.help(WITH_HELP)))]
 #[command(mut_arg("rate", |arg| arg.help(RATE_HELP)))]
@@ -52,8 +61,10 @@ Examples:
   faultbench campaign etcd --binary etcd=./old/etcd --upgrade-to etcd=./new/etcd
   faultbench campaign ./mystore.toml --only crash-points
   faultbench campaign patroni --with synchronous-mode=on --time-limit 1h --resume
+  faultbench campaign ./mystore.toml --known known.toml --junit campaign.xml
+  faultbench campaign etcd --on slurm --workers 20
 
-The worst finding under a promised fault sets the exit code, as for `run`.")]
+The worst finding under a promised fault sets the exit code, as for `run`, unless it is known.")]
 pub struct CampaignArgs {
     #[command(flatten)]
     run: RunOptions<CampaignArgs>,
@@ -86,7 +97,7 @@ pub struct CampaignArgs {
     only: Vec<Only>,
 
     /// Make one pass for each of these seeds, as time allows [default: go on until the time limit;
-    /// 1-3 with --nemesis]
+    /// three new seeds with --nemesis]
     #[arg(long, value_name = "SEEDS")]
     seeds: Option<SeedList>,
 
@@ -106,8 +117,29 @@ pub struct CampaignArgs {
     #[arg(long)]
     list: bool,
 
+    /// Do only shard I of N, such as 2/4. `faultbench gate merge` makes one report of all
+    #[arg(long, value_name = "I/N")]
+    shard: Option<Shard>,
+
+    /// Exit with 0 whatever was found, leaving the verdict to `faultbench gate merge`
+    #[arg(long)]
+    unjudged: bool,
+
+    /// What a scheduler's worker is to do, in place of the options
+    #[arg(long, hide = true)]
+    brief: Option<PathBuf>,
+
+    #[command(flatten)]
+    known: KnownOption,
+
+    #[command(flatten)]
+    files: Files,
+
     #[command(flatten)]
     output: OutputOptions,
+
+    #[command(flatten)]
+    on: OnOptions,
 
     /// More options for every run, such as --nodes 5. They override the campaign's choices
     #[arg(last = true, value_name = "RUN OPTIONS")]
@@ -147,71 +179,170 @@ impl Offer for CampaignArgs {
 }
 
 pub fn main(args: &CampaignArgs) -> CommandResult {
-    let (options, output) = (
-        args.output.options(progress::bar_on_terminal),
-        &args.output.series,
-    );
     if args.time_limit > TIME_LIMIT_MAX {
         return Err(Failure::usage("--time-limit can be at most 365 days"));
     }
-    let selection = args.selection()?;
+    let mut selection = args.selection()?;
+    let home = Home::of(&args.output.series.store, &selection, args.shard)?;
+    args.recall(&mut selection, &home, args.resume)?;
+    if let Some(engine) = args.on.engine() {
+        return shards::submit(args, engine.as_ref(), &selection, &home);
+    }
     let (mut campaign, mut space) = selection.plan()?;
-    let cases = Vec::from_iter(campaign.combinations.iter().map(|one| one.case.clone()));
     if args.list {
-        for case in &cases {
+        for case in cases(&campaign) {
             outln!("{}: seeds {}", case.name, case.seeds);
         }
         campaign.notes.iter().for_each(|note| outln!("{note}"));
         return Ok(Exit::Valid);
     }
-    let like = cases[0].outline()?;
-    let backend = backend::of(&like.setting);
-    let strategies = selection.fit(backend, &options, &mut space, &mut campaign)?;
-    let jobs = output.jobs.or(usual_jobs(backend));
-    // Runs in real time mostly wait.
-    let is_paced = output.jobs.is_none() && jobs.is_some() && !backend.forks();
-    let mut series = output.start_with(&[like], options, jobs)?;
-    super::unoptimized::warn();
-    let folder = Folder::of(&output.store, &format!("campaign-{}", campaign.target));
-    let broken = |error| matrix::broken(&folder, error);
-    let _held = folder.hold(false).map_err(broken)?;
-    folder.prepare(&cases, None, args.resume).map_err(broken)?;
-    let earlier = if args.resume { earlier(&folder)? } else { Earlier::default() };
-    series.journal(folder.journal(None).map_err(broken)?, Records::default());
-    series.options.forks = Some(Forks::in_dir(folder.path()));
-    let exploration = Exploration {
-        campaign: &mut campaign,
-        space: &space,
-        strategies: &strategies,
-        seeds: selection.seeds(),
-        passes: selection.passes(),
-        until_fails: args.until_fails,
-        watch: &mut |campaign, run| {
-            if !output.quiet {
-                errln!("{}", report::ended(campaign, run));
-            }
-            save(campaign, &folder)
-        },
-        headroom: is_paced.then(Headroom::default),
-        started: series.options.started,
-        time_limit: args.time_limit,
-        shrinks: !args.no_shrink,
-    };
-    let ending = exploration.carry_out(&mut series, earlier)?;
-    series.options.forks = None;
-    if ending != Ending::Interrupted && !args.no_shrink {
-        args.shrink(&mut campaign, &series, is_paced);
+    let build = build_of(&campaign.combinations[0].case.outline()?.setting)?;
+    let resumes = args.resume && home.folder.path().exists();
+    let mut earlier = resumes.then(|| home.earlier(&selection)).transpose()?;
+    let journal = earlier.iter().flat_map(|it| &it.journal);
+    if journal.filter_map(Worker::of).any(|it| it.build != build) {
+        earlier = None;
+        args.recall(&mut selection, &home, false)?;
+        (campaign, space) = selection.plan()?;
+        let note = "Not resumed: the target file or its programs have changed, so no pass counts.";
+        campaign.notes.insert(note.to_owned());
     }
-    campaign.conclude(ending);
-    save(&campaign, &folder)?;
-    super::print_either(&campaign, output.json, |campaign| {
-        report::text(campaign, &folder.path().join(PAGE))
+    campaign.shard = args.shard.unwrap_or_default();
+    let start = Start {
+        selection: &selection,
+        home: &home,
+        build,
+        earlier,
+    };
+    args.search(start, &mut campaign, space)?;
+    Ok(match campaign.exit() {
+        Exit::Harness => Exit::Harness,
+        _ if args.unjudged && !campaign.is_interrupted => Exit::Valid,
+        exit => exit,
+    })
+}
+
+/// What a search begins with.
+struct Start<'a> {
+    selection: &'a Selection,
+    home: &'a Home,
+    build: String,
+    /// `None` for a new campaign.
+    earlier: Option<Earlier>,
+}
+
+fn cases(campaign: &Campaign) -> Vec<Case> {
+    campaign
+        .combinations
+        .iter()
+        .map(|it| it.case.clone())
+        .collect()
+}
+
+/// Saves and prints the final report, and points `latest` to the first finding.
+fn present(
+    campaign: &Campaign,
+    selection: &Selection,
+    home: &Home,
+    files: &Files,
+    as_json: bool,
+) -> Result<(), Failure> {
+    home.save(campaign, selection)?;
+    let findings = campaign.findings.distinct();
+    if let Some(dir) = findings.first().and_then(|it| it.runs[0].dir.as_ref()) {
+        let linked = RunDir::open(Path::new(dir)).make_latest(&home.store);
+        linked.map_err(|error| {
+            Failure::harness(format!("cannot update the link `latest`: {error}"))
+        })?;
+    }
+    super::print_either(campaign, as_json, |campaign| {
+        report::text(campaign, &home.page())
     });
-    Ok(campaign.exit())
+    files.write_with(&|| report::ci::junit(campaign), &|| {
+        report::ci::markdown(campaign)
+    })
 }
 
 impl CampaignArgs {
+    fn recall(&self, selection: &mut Selection, home: &Home, resumes: bool) -> Result<(), Failure> {
+        if self.brief.is_none() {
+            selection.memory = home.memory(selection, resumes)?;
+        }
+        Ok(())
+    }
+
+    fn search(
+        &self,
+        start: Start<'_>,
+        campaign: &mut Campaign,
+        mut space: Space,
+    ) -> Result<(), Failure> {
+        let Start {
+            selection, home, ..
+        } = start;
+        let options = self.output.options(|| Box::new(progress::Silent));
+        let output = &self.output.series;
+        let cases = cases(campaign);
+        let like = cases[0].outline()?;
+        let backend = backend::of(&like.setting);
+        let excluded = || backend.left_out_of_mixes(options.fabric.as_ref());
+        let strategies = selection.fit(backend, excluded, &mut space, campaign)?;
+        let jobs = output.jobs.or(usual_jobs(backend));
+        // Runs in real time mostly wait.
+        let is_paced = output.jobs.is_none() && jobs.is_some() && !backend.forks();
+        let mut series = output.start_with(&[like], options, jobs)?;
+        super::unoptimized::warn();
+        let folder = &home.folder;
+        let broken = |error| matrix::broken(folder, error);
+        let _held = folder.hold(self.shard.is_some()).map_err(broken)?;
+        folder
+            .prepare(&cases, self.shard, start.earlier.is_some())
+            .map_err(broken)?;
+        home.write(BRIEF, &files::json(selection)?)?;
+        series.journal(
+            folder.journal(self.shard).map_err(broken)?,
+            Records::default(),
+        );
+        series.options.forks = Some(Forks::in_dir(folder.path()));
+        let started = series.options.started;
+        let mut status = StatusLine::begin(Some(started + self.time_limit), output.quiet);
+        let exploration = Exploration {
+            worker: Worker::new(campaign, &space, start.build),
+            campaign,
+            space: &space,
+            strategies: &strategies,
+            seeds: &selection.seeds(),
+            passes: selection.passes(),
+            until_fails: self.until_fails,
+            watch: &mut |campaign, run| {
+                status.update(campaign, Some(run).filter(|_| output.verbose > 0));
+                home.save(campaign, selection)
+            },
+            headroom: is_paced.then(Headroom::default),
+            started,
+            time_limit: self.time_limit,
+            shrinks: !self.no_shrink,
+        };
+        let ending = exploration.carry_out(&mut series, start.earlier.unwrap_or_default())?;
+        drop(status);
+        series.options.forks = None;
+        if ending != Ending::Interrupted && !self.no_shrink {
+            self.shrink(campaign, &series, is_paced);
+        }
+        campaign.conclude(ending);
+        present(campaign, selection, home, &self.files, output.json)
+    }
+
     pub(super) fn selection(&self) -> Result<Selection, Failure> {
+        if let Some(file) = &self.brief {
+            let missing = || {
+                Failure::usage(format!(
+                    "{}: there is no such file; submit with --on",
+                    file.display()
+                ))
+            };
+            return files::read(file)?.ok_or_else(missing);
+        }
         let more = RunSpec::parse(&self.more)
             .map_err(|error| Failure::usage(format!("after `--`: {error}")))?;
         let strategy = |only: &Only| match only {
@@ -225,6 +356,8 @@ impl CampaignArgs {
             workloads: self.workload.clone(),
             faults: self.nemesis.clone(),
             survives: self.survives.clone(),
+            known: self.known.load()?,
+            memory: Memory::default(),
             strategies: self.only.iter().map(strategy).collect(),
             seeds: self.seeds.as_ref().map_or(Vec::new(), |it| it.0.clone()),
         })

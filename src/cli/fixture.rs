@@ -1,4 +1,4 @@
-//! `faultbench fixture`: saves histories as regression tests.
+//! `faultbench fixture`: saves histories as tests of a checker.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use crate::plan::Plan;
 use crate::report::fixture::{self, SHRINK_FOR_MAX};
 use crate::report::reading::Shrinking;
 use crate::verdict::Exit;
+use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 
 /// Save a violation as a minimal history with its verdict
@@ -25,7 +26,9 @@ enum FixtureCommand {
     Add(AddArgs),
 }
 
-/// Create a regression test from a run with a safety violation
+/// Save a run's violation as a small history, to test a checker or a model
+///
+/// Checking the history starts no store. For a regression test of a store, use `gate add`.
 ///
 /// Removes as many operations as it can without changing the verdict or the anomalies found. Writes
 /// the remaining history to NAME.jsonl. NAME.md describes the violation and contains the original
@@ -65,6 +68,12 @@ pub fn main(args: &FixtureArgs) -> CommandResult {
 fn add(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let plan = Plan::load(&run.plan()).map_err(Failure::usage)?;
+    if Results::read(&run.results()).is_ok_and(|it| it.verdict.exit() == Exit::Liveness) {
+        return Err(Failure::usage(
+            "the run is `not live`, which its history alone does not show; to keep it as a test, \
+             use `faultbench gate add`",
+        ));
+    }
     let name = args.name.clone().unwrap_or_else(|| {
         let what = plan.setting.bug.as_ref().unwrap_or(&plan.setting.workload);
         format!("{}-{what}", plan.setting.target_name())
@@ -94,5 +103,8 @@ fn add(args: &AddArgs) -> CommandResult {
     let (left, calls) = (made.left, made.calls);
     outln!("{path}: {left} of {calls} operations");
     outln!("{}", document.display());
+    errln!(
+        "This tests the checker. For a regression test of the store, use `faultbench gate add`."
+    );
     Ok(Exit::Valid)
 }

@@ -1,5 +1,6 @@
 //! `faultbench gate`: runs a test matrix and compares the results with expectations.
 
+mod add;
 mod merge;
 mod on;
 
@@ -8,11 +9,14 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::matrix::{self, Formatters, MatrixOptions};
+use super::matrix::{self, Formatters, KnownOption, MatrixOptions};
+use super::on::OnOptions;
 use super::{CommandResult, Failure};
+use crate::plan::portable::dir_of;
 use crate::report::gate as text;
 use crate::series::gate::file::{self, Gate};
 use crate::series::gate::journal::Folder;
+use crate::series::known::Known;
 
 /// Run a test matrix and fail on any unexpected result
 ///
@@ -27,6 +31,8 @@ use crate::series::gate::journal::Folder;
 Examples:
   faultbench gate gate.toml
   faultbench gate gate.toml --list
+  faultbench gate gate.toml --known known.toml
+  faultbench gate add latest
   faultbench gate gate.toml --shard 2/4 --junit gate.xml --markdown \"$GITHUB_STEP_SUMMARY\"
   faultbench gate gate.toml --resume
   faultbench gate endless.toml --time-limit 8h
@@ -51,6 +57,7 @@ A gate file:
 Exits with 0 if all results were expected. Otherwise the worst unexpected result sets the exit code,
 as for `run`. Code 4 can also mean that an expected anomaly did not occur or the gate was stopped."
 )]
+#[command(mut_arg("worker-image", |arg| arg.visible_alias("image")))]
 pub struct GateArgs {
     #[command(subcommand)]
     parts: Option<GateCommand>,
@@ -63,11 +70,15 @@ pub struct GateArgs {
     matrix: MatrixOptions,
 
     #[command(flatten)]
-    on: on::OnOptions,
+    known: KnownOption,
+
+    #[command(flatten)]
+    on: OnOptions,
 }
 
 #[derive(Subcommand)]
 enum GateCommand {
+    Add(add::AddArgs),
     Merge(merge::MergeArgs),
 }
 
@@ -77,15 +88,15 @@ const WORDS: Formatters = Formatters {
 };
 
 pub fn main(args: &GateArgs) -> CommandResult {
-    if let Some(GateCommand::Merge(args)) = &args.parts {
-        return merge::main(args);
+    match &args.parts {
+        Some(GateCommand::Add(args)) => return add::main(args),
+        Some(GateCommand::Merge(args)) => return merge::main(args),
+        None => {}
     }
     let file = args.file.as_deref().expect("it is required");
-    let (gate, text) = read(file)?;
+    let (gate, text) = read(file, &args.known.load()?)?;
     match &args.on.engine() {
-        Some(engine) => args
-            .on
-            .carry_out(engine.as_ref(), &args.matrix, file, text, &gate),
+        Some(engine) => on::carry_out(args, engine.as_ref(), file, text, &gate),
         None => {
             let folder = Folder::of_file(&args.matrix.output.series.store, file);
             if !args.matrix.list {
@@ -100,13 +111,16 @@ pub fn main(args: &GateArgs) -> CommandResult {
 }
 
 /// Reads the gate file and validates the `run` options of every case.
-fn read(path: &Path) -> Result<(Gate, String), Failure> {
+fn read(path: &Path, known: &Known) -> Result<(Gate, String), Failure> {
     let wrong = |problem: String| Failure::usage(format!("{}: {problem}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let gate = file::parse(&text).map_err(|error| wrong(error.to_string()))?;
-    for case in &gate.cases {
-        case.outline()
+    let text = file::located(&text, dir_of(path)).map_err(|error| wrong(error.to_string()))?;
+    let mut gate = file::parse(&text).map_err(|error| wrong(error.to_string()))?;
+    for case in &mut gate.cases {
+        let plan = case
+            .outline()
             .map_err(|error| wrong(format!("case {}: {error}", case.name)))?;
+        case.expectation.known = known.of_target(plan.setting.target_name());
     }
     Ok((gate, text))
 }

@@ -28,7 +28,7 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Verdict",
-        "model consistency consistency-models budget availability max-msgs-per-op max-median-latency-ms max-latency-ms",
+        "known model consistency consistency-models budget availability max-msgs-per-op max-median-latency-ms max-latency-ms",
     ),
     (
         "Faults",
@@ -36,11 +36,11 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Runs",
-        "time-limit seed runs seeds until-fails shrink no-shrink only survives twice jobs shard resume list unjudged",
+        "time-limit seed runs seeds until-fails shrink no-shrink only survives twice jobs shard resume list unjudged brief",
     ),
     (
         "Where to run",
-        "virtual kernel-seed real-time fabric on print workers cpus memory image ids",
+        "virtual kernel-seed real-time fabric on print workers cpus memory worker-image sbatch privileged claim image ids",
     ),
     (
         "Look inside a virtual run",
@@ -125,7 +125,7 @@ mod tests {
             );
             let is_grouped = ["run", "sim", "maelstrom", "gate", "campaign"].contains(&name);
             for arg in one.get_opts().filter(|_| is_grouped) {
-                assert!(arg.get_help_heading().is_some(), "{name} {arg}");
+                assert!(arg.get_help_heading().is_some(), "{name} {}", arg.get_id());
             }
         }
     }

@@ -16,6 +16,7 @@ use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::shard::Shard;
 use crate::series::gate::summary::{GateEvent, Summary};
 use crate::series::gate::{junit, markdown};
+use crate::series::known::Known;
 use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
@@ -65,6 +66,20 @@ pub struct Files {
     /// Write a summary in Markdown to this file
     #[arg(long, value_name = "FILE")]
     markdown: Option<PathBuf>,
+}
+
+#[derive(Args)]
+pub struct KnownOption {
+    /// Fail only on findings that this file does not list
+    #[arg(long = "known", value_name = "FILE")]
+    pub known_file: Option<PathBuf>,
+}
+
+impl KnownOption {
+    pub fn load(&self) -> Result<Known, Failure> {
+        let known = self.known_file.as_deref().map(Known::load).transpose();
+        Ok(known.map_err(Failure::usage)?.unwrap_or_default())
+    }
 }
 
 /// A command's formatters for progress and summary.
@@ -192,6 +207,16 @@ pub fn broken(folder: &Folder, error: impl std::fmt::Display) -> Failure {
 
 impl Files {
     pub fn write(&self, summary: &Summary) -> Result<(), Failure> {
+        self.write_with(&|| junit::document(summary), &|| {
+            markdown::document(summary)
+        })
+    }
+
+    pub fn write_with(
+        &self,
+        junit: &dyn Fn() -> Result<String, String>,
+        markdown: &dyn Fn() -> String,
+    ) -> Result<(), Failure> {
         let write = |path: &Option<PathBuf>, text: &dyn Fn() -> Result<String, String>| {
             let Some(path) = path else { return Ok(()) };
             let text = text().map_err(Failure::harness)?;
@@ -199,8 +224,8 @@ impl Files {
                 Failure::harness(format!("cannot write {}: {error}", path.display()))
             })
         };
-        write(&self.junit, &|| junit::document(summary))?;
-        write(&self.markdown, &|| Ok(markdown::document(summary)))
+        write(&self.junit, junit)?;
+        write(&self.markdown, &|| Ok(markdown()))
     }
 }
 

@@ -77,7 +77,7 @@ fn a_run_defaults_to_the_latest() {
     }
     assert_eq!(
         seen.join(", "),
-        "fixture add, replay, shrink, logs, exec, why"
+        "gate add, fixture add, replay, shrink, logs, exec, why"
     );
 }
 

@@ -331,8 +331,10 @@ impl Request {
             request = request.with_strength(strength)?;
         }
         for selector in words.chain(on).filter(|selector| !selector.is_empty()) {
-            if request.on.is_some() {
-                return Err(format!("{text:?} names its nodes twice; name them once"));
+            if let Some(first) = &request.on {
+                return Err(format!(
+                    "{name} has no mode named `{first}`, so {text:?} names its nodes twice; remove `{first}` or `{selector}`"
+                ));
             }
             request.on = Some(Places::parse(selector, family.strikes));
         }

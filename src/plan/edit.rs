@@ -78,6 +78,10 @@ pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
 /// Removes a node and renumbers the remaining nodes. Returns `None` if the node is the leader or
 /// has a client. Also returns `None` if a fault or the cluster would be left with no nodes.
 pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
+    // A smaller cluster could fail to start for another reason.
+    if plan.faults.iter().any(PlannedFault::is_at_start_up) {
+        return None;
+    }
     // The target file fixes the size of each role.
     let mut plan = Some(plan).filter(|it| it.setting.roles.is_empty())?.clone();
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;

@@ -99,7 +99,9 @@ impl Plan {
     pub fn load(path: &Path) -> Result<Plan, String> {
         let named = |error: &dyn Display| format!("{}: {error}", path.display());
         let file = File::open(path).map_err(|error| named(&format!("cannot open it: {error}")))?;
-        Plan::read(BufReader::new(file)).map_err(|error| named(&error))
+        let mut plan = Plan::read(BufReader::new(file)).map_err(|error| named(&error))?;
+        plan.setting.locate(super::portable::dir_of(path));
+        Ok(plan)
     }
 
     /// Reads and validates a plan of any supported version.

@@ -1,7 +1,10 @@
 //! The result of a campaign, for the terminal and as a page: what the store tolerates, the
 //! findings, and what was exercised.
 
+pub mod ci;
 mod page;
+mod plot;
+pub mod status;
 mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,11 +16,14 @@ use faultbench_checkers::check::assertions::Listed;
 use super::assertions;
 use super::layout::{Text, counted, field, fields, fitted};
 use super::text::word;
-use crate::series::campaign::{Campaign, Combination, Finding, Strategy, is_decided};
+use crate::series::campaign::{
+    Campaign, Combination, CrashPoints, Finding, Status, Strategy, is_decided,
+};
 use crate::series::record::Record;
 use crate::targets::version::number;
+use crate::text::clip::escaped;
 use crate::text::names::joined;
-use crate::text::shell::quote;
+use crate::text::shell::typed_path;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
@@ -48,20 +54,29 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
     out.push_str(&tolerance::text(campaign));
     for (number, finding) in (1..).zip(campaign.findings.distinct()) {
         let best = &finding.runs[0];
-        let _ = writeln!(out, "\nFinding {number}, {}. {}", title(finding), best.text);
+        let _ = writeln!(
+            out,
+            "\nFinding {number}: {}\n{}",
+            title(campaign, finding),
+            best.text
+        );
         field(&mut out, "seen", &seen(finding));
+        out.copyable("again", [again(finding)]);
         let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
-        match dir.as_ref().map(RunDir::smallest).filter(|it| it.exists()) {
-            Some(plan) => out.copyable(
-                "smallest",
-                [format!(
-                    "faultbench replay {}",
-                    quote(&plan.to_string_lossy())
-                )],
-            ),
-            None => out.copyable("again", [&best.command]),
+        out.copyable("page", dir.map(|dir| typed_path(dir.page())));
+        if finding.counts() {
+            out.copyable("as a test", as_a_test(finding));
+            out.copyable("for --known", finding.as_known());
         }
-        out.copyable("page", dir.map(|dir| dir.page().display().to_string()));
+    }
+    if !(campaign.tallies.is_empty() && earlier(campaign).is_empty()) {
+        out.push_str("\nOther findings\n");
+        fields(&mut out, "earlier", earlier(campaign));
+        fields(
+            &mut out,
+            "known",
+            campaign.tallies.iter().map(|it| it.text()),
+        );
     }
     out.push_str("\nExercised\n");
     for (name, text) in exercised(campaign) {
@@ -79,7 +94,10 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
     }
     for run in undecided.into_iter().take(NAMED_MAX) {
         fields(&mut out, run.exit().word(), [&run.case, &run.problem()]);
-        out.copyable("again", [run.command()]);
+        out.copyable(
+            "again",
+            [run.dir.as_ref().map_or_else(|| run.command(), replay)],
+        );
     }
     let _ = writeln!(out, "\n{}\n", notes(campaign).join("\n"));
     out.copyable("page", [page.to_string_lossy()]);
@@ -89,7 +107,6 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
 pub fn page(campaign: &Campaign) -> String {
     let texts = page::Texts {
         title: headline(campaign),
-        seen: campaign.findings.distinct().into_iter().map(seen).collect(),
         exercised: exercised(campaign),
         assertions: assertions::section(&asserted(campaign)),
         notes: notes(campaign),
@@ -107,31 +124,87 @@ fn headline(campaign: &Campaign) -> String {
         .map(|version| format!(" {}", number(version)))
         .unwrap_or_default();
     let distinct = campaign.findings.distinct();
-    let findings = match distinct.iter().filter(|it| it.is_promised).count() {
+    let findings = match distinct.iter().filter(|it| it.counts()).count() {
         0 => String::new(),
         count => format!(" {} in", counted(count, "finding")),
     };
     let excused = Vec::from_iter(campaign.excused());
-    let others = campaign.runs().filter(|run| !excused.contains(run));
-    let mut tally = Exit::tally(&Vec::from_iter(others.map(Record::exit)));
-    if !excused.is_empty() {
-        let counts = tally
-            .split_once(": ")
-            .map(|(_, counts)| format!("{counts}, "));
-        tally = format!(
-            "{}: {}{} failed under faults that are not promised",
-            counted(campaign.runs().count(), "run"),
-            counts.unwrap_or_default(),
-            excused.len()
-        );
-    }
+    let promised = campaign.runs().filter(|run| !excused.contains(run));
+    let known = promised
+        .clone()
+        .filter(|run| campaign.known.accepts(run))
+        .count();
+    let others = promised.filter(|run| !campaign.known.accepts(run));
+    let others = Exit::tally(&Vec::from_iter(others.map(Record::exit)));
+    let parts = [
+        others.split_once(": ").map(|(_, counts)| counts.to_owned()),
+        (known > 0).then(|| format!("{known} with known findings")),
+        (!excused.is_empty()).then(|| {
+            format!(
+                "{} failed under faults that are not promised",
+                excused.len()
+            )
+        }),
+    ];
+    let tally = match campaign.runs().count() {
+        0 => others,
+        runs => format!(
+            "{}: {}",
+            counted(runs, "run"),
+            Vec::from_iter(parts.into_iter().flatten()).join(", ")
+        ),
+    };
     let lost = tolerance::lost(campaign);
     format!("{}{version},{findings} {tally}{lost}", campaign.target)
 }
 
-fn title(finding: &Finding) -> String {
-    let promise = if finding.is_promised { "" } else { " (not promised)" };
-    format!("{}{promise}", finding.signature)
+/// In a first campaign, there is no need to call a finding new.
+fn label(campaign: &Campaign, finding: &Finding) -> Option<&'static str> {
+    match finding.status {
+        _ if finding.known.is_some() => Some("known"),
+        _ if !finding.is_promised => Some("not promised"),
+        Some(Status::StillThere) => Some("still there"),
+        _ => (campaign.memory.campaigns > 0).then_some("new"),
+    }
+}
+
+fn title(campaign: &Campaign, finding: &Finding) -> String {
+    let label = label(campaign, finding).map(|it| format!(" ({it})"));
+    format!("{}{}", finding.title, label.unwrap_or_default())
+}
+
+fn replay(path: impl AsRef<Path>) -> String {
+    format!("faultbench replay {}", typed_path(path))
+}
+
+/// The shortest command that shows the finding again.
+fn again(finding: &Finding) -> String {
+    let best = &finding.runs[0];
+    let saved = best.smallest().or(best.dir.as_ref().map(Into::into));
+    saved.map_or_else(|| best.command.clone(), replay)
+}
+
+fn as_a_test(finding: &Finding) -> Option<String> {
+    Some(format!(
+        "faultbench gate add {}",
+        typed_path(finding.runs[0].dir.as_ref()?)
+    ))
+}
+
+/// The findings of earlier campaigns that this one has not seen.
+fn earlier(campaign: &Campaign) -> Vec<String> {
+    let lines = campaign.earlier.iter().filter_map(|it| {
+        let status = match it.status {
+            Status::Gone => format!("gone in {}", counted(it.replays, "replay")),
+            Status::NotReplayed => "not replayed in full".to_owned(),
+            Status::New | Status::StillThere => return None,
+        };
+        Some(escaped(&format!(
+            "{status}: {} (first seen {:.10})",
+            it.title, it.since
+        )))
+    });
+    lines.collect()
 }
 
 /// How often and in which runs a finding showed. Different causes can have one symptom.
@@ -192,13 +265,7 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         ("events", listed(events.into_iter().chain(counts))),
     ];
     if !points.all.is_empty() {
-        let crashes = points.crashes();
-        let (tried, known) = (points.tried(), points.all.len());
-        let mut text = format!("tried: {tried} of {known}, with {crashes} crashes in all");
-        if points.unreached() > 0 {
-            let _ = write!(text, "; {} did not come up again", points.unreached());
-        }
-        lines.push(("crash points", text));
+        lines.push(("crash points", points_tried(points)));
     }
     let states = &campaign.crash_states;
     if states.recordings > 0 {
@@ -227,6 +294,28 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     lines.push(("controls", Vec::from_iter(controls).join("; ")));
     lines.retain(|(_, text)| !text.is_empty());
     lines
+}
+
+/// Says how many of `points` had their fault, in this campaign and in earlier ones.
+fn points_tried(points: &CrashPoints) -> String {
+    let crashes = points.crashes();
+    let mut text = format!(
+        "tried: {} of {}, with {crashes} crashes in all",
+        points.tried(),
+        points.all.len()
+    );
+    if points.unreached() > 0 {
+        let _ = write!(text, "; {} did not come up again", points.unreached());
+    }
+    let before = points
+        .all
+        .iter()
+        .filter(|it| it.crashes == 0 && it.earlier > 0)
+        .count();
+    if before > 0 {
+        let _ = write!(text, "; earlier campaigns had {before} of the others");
+    }
+    text
 }
 
 /// Says how many single faults were tested. Returns the number of those that are left.

@@ -170,6 +170,7 @@ mod tests {
         let with = versions.of(&cases);
         let exits = [Exit::Safety, Exit::Safety, Exit::Valid];
         let gate = Summary {
+            known: Vec::new(),
             cases: vec![
                 ran(&with[0], "3.4.1", &[Exit::Valid, Exit::Liveness]),
                 ran(&with[1], "3.5.1", &exits),

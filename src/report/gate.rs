@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::layout::field;
+use super::layout::{field, fields};
 use super::style::{BAD, DIM, GOOD};
 use super::text::word;
 use crate::series::gate::class::classes;
@@ -18,6 +18,7 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
     };
     let record = &run.record;
     let (style, judged) = match run.surprise {
+        None if run.is_known => (DIM, "known"),
         None => (GOOD, "as expected"),
         Some(_) => (BAD, "UNEXPECTED"),
     };
@@ -57,7 +58,13 @@ pub fn summary(summary: &Summary) -> String {
             Exit::tally(&case.exits())
         );
         surprises(&mut out, case);
+        fields(
+            &mut out,
+            "note",
+            case.remarks().iter().map(|it| escaped(it)),
+        );
     }
+    fields(&mut out, "known", summary.known.iter().map(|it| it.text()));
     out
 }
 

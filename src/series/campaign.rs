@@ -6,12 +6,14 @@
 //! for each class. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
+mod build;
 mod classes;
 mod crash_points;
 mod crash_states;
 mod exercised;
 pub(crate) mod findings;
 mod matrix;
+mod memory;
 mod obstacles;
 mod planning;
 mod pruning;
@@ -30,19 +32,23 @@ use serde::{Deserialize, Serialize};
 pub use crate::compat::campaign_findings::*;
 use crate::series::Ending;
 use crate::series::gate::file::Case;
+use crate::series::gate::shard::Shard;
+use crate::series::known::{Known, Tally};
 use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
 use crate::text::names;
 use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
+pub use build::build_of;
 use classes::ClassId;
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use crash_states::CrashStates;
 pub use exercised::Exercised;
-pub use findings::{Finding, Findings};
+pub use findings::{Finding, Findings, Status};
 pub use matrix::Matrix;
+pub use memory::{Memory, Recalled};
 pub use planning::{Selection, usual_jobs};
-pub use resume::Earlier;
+pub use resume::{Earlier, Worker};
 pub use search::Exploration;
 pub use shrinking::{Shrinker, Turn};
 pub use space::Space;
@@ -58,10 +64,12 @@ pub enum Strategy {
     /// A single fault under a weak setting or workload. Its result is not held against the target.
     Control,
     CrashStates,
+    /// A finding of an earlier campaign.
+    Replay,
 }
 
 /// One combination, with its runs so far.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Combination {
     pub strategy: Strategy,
     /// The target options that the campaign chose, as `NAME=VALUE` separated by spaces.
@@ -71,12 +79,18 @@ pub struct Combination {
     /// For crash points, the nodes' activity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during: Option<String>,
+    /// For a replay, the position of the earlier finding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replays: Option<usize>,
     /// Whether the store promises to survive all faults that its runs have had.
     #[serde(rename = "promised", skip_deserializing)]
     pub is_promised: bool,
     /// The classes of those faults.
     #[serde(skip)]
     classes: BTreeSet<ClassId>,
+    /// The faults of its last run.
+    #[serde(skip)]
+    struck: Vec<findings::Struck>,
     #[serde(skip, default = "no_case")]
     pub case: Case,
     pub runs: Vec<Record>,
@@ -87,6 +101,14 @@ pub struct Campaign {
     pub target: String,
     pub tolerance: Tolerance,
     pub findings: Findings,
+    /// The findings of earlier campaigns.
+    pub earlier: Vec<Recalled>,
+    #[serde(rename = "known")]
+    pub tallies: Vec<Tally>,
+    /// Why the search ended.
+    pub stopped: Option<String>,
+    /// The totals after each run.
+    pub progress: Vec<Progress>,
     pub exercised: Exercised,
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
@@ -108,6 +130,23 @@ pub struct Campaign {
     /// The user has named the faults, so the other classes are of no interest.
     #[serde(skip)]
     pub has_named_faults: bool,
+    #[serde(skip)]
+    pub known: Known,
+    #[serde(skip)]
+    pub memory: Memory,
+    #[serde(skip)]
+    pub shard: Shard,
+    /// The shards that should have reported runs, and have not.
+    #[serde(skip)]
+    pub silent_shards: Vec<Shard>,
+}
+
+#[derive(Debug, Clone, Copy, Serialize)]
+pub struct Progress {
+    pub after_s: f64,
+    pub runs: usize,
+    pub crash_points: usize,
+    pub log_messages: usize,
 }
 
 fn no_case() -> Case {
@@ -141,10 +180,7 @@ impl Combination {
 
     /// Whether the search made this combination for one run.
     pub fn is_drawn(&self) -> bool {
-        matches!(
-            self.strategy,
-            Strategy::Swarm | Strategy::CrashPoints | Strategy::CrashStates
-        )
+        !matches!(self.strategy, Strategy::Single | Strategy::Control)
     }
 }
 
@@ -160,7 +196,7 @@ impl Campaign {
             .tests()
             .filter(|it| !it.is_promised)
             .flat_map(|it| &it.runs);
-        runs.filter(|run| run.is_finding())
+        runs.filter(|run| run.is_finding() && !run.should_have_started)
     }
 
     fn tests(&self) -> impl Iterator<Item = &Combination> + Clone {
@@ -190,7 +226,8 @@ impl Campaign {
     /// The safe settings that have caused a violation under a single fault, and are dropped.
     pub fn broken_settings(&self) -> BTreeSet<&str> {
         let single = self.counted().filter(|it| !it.is_drawn());
-        let broken = single.filter(|it| it.runs.iter().any(|run| run.exit() == Exit::Safety));
+        let breaks = |run: &Record| run.exit() == Exit::Safety && !self.known.accepts(run);
+        let broken = single.filter(|it| it.runs.iter().any(breaks));
         broken.filter_map(|it| it.setting.as_deref()).collect()
     }
 
@@ -226,22 +263,38 @@ impl Campaign {
             }
             _ if tested.clone().any(|it| it.strategy == *strategy) => None,
             Strategy::Swarm => Some("the swarm"),
-            Strategy::Single | Strategy::Control => Some("single faults"),
+            _ => Some("single faults"),
         });
         let has_met_a_fault = |run: &Record| is_decided(run) && run.faults_observed > 0;
         let faults = (!self.runs().any(has_met_a_fault)).then_some("faults");
         let named = asked.filter(|name| !is_tested(*name));
         let assertions = self.assertions.are_missed().then_some("some assertions");
-        Vec::from_iter(named.chain(strategies).chain(faults).chain(assertions))
+        let mut earlier = self.earlier.iter().enumerate();
+        let earlier =
+            earlier.any(|(at, it)| self.shard.has(at) && it.status == Status::NotReplayed);
+        let others = [
+            faults,
+            assertions,
+            earlier.then_some("some earlier findings"),
+            (!self.silent_shards.is_empty()).then_some("the work of some shards"),
+        ];
+        Vec::from_iter(named.chain(strategies).chain(others.into_iter().flatten()))
     }
 
     /// Notes what is missing after the search has ended.
     pub fn conclude(&mut self, ending: Ending) {
-        if ending == Ending::Interrupted {
-            self.is_interrupted = true;
-            let note = "Stopped: interrupted. Continue with --resume.";
-            self.notes.insert(note.to_owned());
-        }
+        self.is_interrupted |= ending == Ending::Interrupted;
+        let why = match ending {
+            Ending::Interrupted => "interrupted. Continue with --resume.",
+            Ending::TimeIsUp => "another run would not have ended within --time-limit.",
+            Ending::Finished => "all that was asked for is done.",
+        };
+        let why = self.stopped.get_or_insert_with(|| why.to_owned());
+        self.notes.insert(format!("Stopped: {why}"));
+        self.findings
+            .0
+            .iter_mut()
+            .for_each(Finding::learn_from_smallest);
         if let Some(untested) = names::joined(&self.untested()) {
             let advice = match ending {
                 Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
@@ -252,14 +305,14 @@ impl Campaign {
         }
     }
 
-    /// The runs that served no call even in a second try, although others of their size did. An
-    /// older version may lack a setting that promises more.
+    /// The runs that exited or served no call even in a second try, although others of their size
+    /// served. An older version may lack a setting that promises more.
     fn failed_starts(&self) -> impl Iterator<Item = &Record> {
         let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
         let served = self.counted().filter(move |it| has_served(it));
         let sizes = BTreeSet::from_iter(served.map(|it| it.case.spec.nodes));
         let failed = self.counted().filter(move |it| {
-            it.runs.len() > 1
+            (it.runs.len() > 1 || it.runs.iter().any(Record::has_exited_at_start))
                 && !has_served(it)
                 && sizes.contains(&it.case.spec.nodes)
                 && !self.tolerance.has_unusable_setting(it)
@@ -267,10 +320,13 @@ impl Campaign {
         failed.flat_map(|it| &it.runs)
     }
 
-    /// The worst finding, harness failure or failed start. Otherwise a campaign passes if it was
-    /// not interrupted, has left nothing [`Self::untested`], and has a verdict for most attempts.
+    /// The worst new finding, harness failure, failed start or suspect run. Otherwise a
+    /// campaign passes if it was not interrupted, has left nothing [`Self::untested`], and has a
+    /// verdict for most attempts.
     pub fn exit(&self) -> Exit {
-        let undecided = self.counted().flat_map(|combination| {
+        // After a fix, the faults of a replay may find nothing to act on.
+        let searched = self.counted().filter(|it| it.strategy != Strategy::Replay);
+        let undecided = searched.flat_map(|combination| {
             // A run that was repeated with its seed is one attempt.
             let decided = combination.runs.iter().filter(|run| is_decided(run));
             let runs = combination.runs.iter();
@@ -279,10 +335,13 @@ impl Campaign {
         let runs = self.counted().flat_map(|it| &it.runs);
         let decided = runs.clone().filter(|run| is_decided(run)).count();
         let is_thin = undecided.clone().count() >= decided || !self.untested().is_empty();
-        let failed = runs.filter(|run| run.is_finding() || run.exit() == Exit::Harness);
+        let failed =
+            runs.filter(|run| run.is_finding() || run.suspect || run.exit() == Exit::Harness);
         let exits = failed
+            .chain(self.runs().filter(|run| run.should_have_started))
             .chain(self.failed_starts())
             .chain(undecided.filter(|_| is_thin))
+            .filter(|run| !self.known.accepts(run))
             .map(Record::exit);
         let worst = exits.fold(Exit::Valid, Exit::worse);
         match self.is_interrupted || is_thin && worst == Exit::Valid {
@@ -293,117 +352,4 @@ impl Campaign {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::series::record::tests::record;
-
-    /// A campaign in which each of the first combinations has runs with these verdicts.
-    fn campaign(exits: &[&[Exit]]) -> Campaign {
-        let mut combinations = Space::of_built_in("raft").singles(&[1]);
-        for (combination, exits) in combinations.iter_mut().zip(exits) {
-            combination.runs = exits.iter().map(|exit| record(*exit, &[])).collect();
-        }
-        Campaign {
-            combinations,
-            ..Campaign::default()
-        }
-    }
-
-    #[test]
-    fn a_fault_that_was_named_must_be_run() {
-        let mut campaign = campaign(&[&[Exit::Valid]]);
-        campaign.asked.push("partition:leader".to_owned());
-        assert_eq!(campaign.exit(), Exit::Valid);
-        campaign.asked.push("kill:all".to_owned());
-        assert_eq!(campaign.exit(), Exit::Coverage);
-    }
-
-    #[test]
-    fn an_assertion_must_hold_in_some_run() {
-        let mut campaign = campaign(&[&[Exit::Valid]]);
-        for (has_held, expected) in [(false, Exit::Coverage), (true, Exit::Valid)] {
-            let listed = vec![assertions::tests::sometimes("m", has_held)];
-            campaign.assertions.add(0, listed);
-            assert_eq!(campaign.exit(), expected);
-        }
-    }
-
-    #[test]
-    fn runs_without_faults_are_not_enough() {
-        let mut campaign = campaign(&[&[Exit::Valid]]);
-        campaign.combinations[0].runs[0].faults_observed = 0;
-        assert_eq!(campaign.exit(), Exit::Coverage);
-    }
-
-    #[test]
-    fn a_strategy_that_was_named_must_be_run() {
-        let mut campaign = campaign(&[&[Exit::Valid]]);
-        for (strategy, expected) in [
-            (Strategy::Single, Exit::Valid),
-            (Strategy::Swarm, Exit::Coverage),
-            (Strategy::CrashPoints, Exit::Coverage),
-        ] {
-            campaign.only = vec![strategy];
-            assert_eq!(campaign.exit(), expected, "{strategy:?}");
-        }
-    }
-
-    #[test]
-    fn a_cluster_that_twice_fails_to_start_spoils_a_pass() {
-        use Exit::*;
-        let mut campaign = campaign(&[&[Valid], &[Valid], &[Valid], &[Unknown, Unknown]]);
-        assert_eq!(campaign.exit(), Valid);
-        for run in &mut campaign.combinations[3].runs {
-            run.ok_ops = 0;
-        }
-        assert_eq!(campaign.exit(), Unknown);
-        // A store may be unable to serve with some number of nodes.
-        campaign.combinations[3].case.spec.nodes = Some(1);
-        assert_eq!(campaign.exit(), Valid);
-    }
-
-    #[test]
-    fn most_attempts_need_a_verdict() {
-        use Exit::*;
-        for (exits, expected) in [
-            (&[][..], Coverage),
-            (&[&[Coverage, Valid][..]], Valid),
-            (&[&[Valid], &[Valid], &[Unknown]], Valid),
-            (&[&[Valid], &[Unknown]], Unknown),
-            (&[&[Valid], &[Valid], &[Harness]], Harness),
-            (&[&[Valid], &[Valid], &[Liveness]], Liveness),
-        ] {
-            assert_eq!(campaign(exits).exit(), expected, "{exits:?}");
-        }
-    }
-
-    #[test]
-    fn a_control_neither_accuses_nor_clears_the_target() {
-        let mut campaign = campaign(&[&[Exit::Safety], &[Exit::Valid]]);
-        campaign.combinations[0].strategy = Strategy::Control;
-        assert_eq!(campaign.exit(), Exit::Valid);
-        campaign.combinations[1].strategy = Strategy::Control;
-        assert_eq!(campaign.exit(), Exit::Coverage);
-    }
-
-    #[test]
-    fn only_promised_faults_set_the_exit_code() {
-        let mut campaign = campaign(&[&[Exit::Safety], &[Exit::Valid]]);
-        assert_eq!(campaign.exit(), Exit::Safety);
-        campaign.combinations[0].is_promised = false;
-        assert_eq!(
-            (campaign.exit(), campaign.excused().count()),
-            (Exit::Valid, 1)
-        );
-    }
-
-    #[test]
-    fn an_interrupt_spoils_a_pass_but_not_a_violation() {
-        let interrupted = |first: Exit| Campaign {
-            is_interrupted: true,
-            ..campaign(&[&[first]])
-        };
-        assert_eq!(interrupted(Exit::Valid).exit(), Exit::Coverage);
-        assert_eq!(interrupted(Exit::Safety).exit(), Exit::Safety);
-    }
-}
+mod tests;

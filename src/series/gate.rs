@@ -20,9 +20,13 @@ pub mod junit;
 pub mod markdown;
 pub mod merge;
 pub mod records;
+#[cfg(can_run)]
+pub mod regression;
 pub mod resources;
 pub mod seeds;
 #[cfg(feature = "run")]
 pub mod selftest;
 pub mod shard;
 pub mod summary;
+#[cfg(can_run)]
+mod tries;

@@ -42,8 +42,8 @@ impl RunId {
     }
 }
 
-/// Holds one record per run. If a run was repeated, prefers records without a harness failure, and
-/// then the newest record.
+/// Holds one record per run. If a run was repeated, prefers records without a harness failure,
+/// then those with a finding, and then the newest.
 #[derive(Debug, Clone, Default)]
 pub struct Records(BTreeMap<RunId, Record>);
 
@@ -56,7 +56,13 @@ impl Records {
             plan: record.plan.clone(),
             seed: record.seed,
         };
-        let rank = |record: &Record| (record.harness.is_empty(), record.started.clone());
+        let rank = |record: &Record| {
+            (
+                record.harness.is_empty(),
+                record.is_finding(),
+                record.started.clone(),
+            )
+        };
         if self
             .find(&id)
             .is_none_or(|known| rank(known) <= rank(&record))

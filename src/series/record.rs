@@ -1,13 +1,16 @@
 //! The journal record of one run. It does not say whether the result was expected, because
 //! expectations may change before a gate is resumed.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::suite::HUNG;
 use serde::{Deserialize, Serialize};
 
 use super::service::Service;
-use crate::text::shell::command;
+use crate::text::shell::{command, quote};
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
@@ -61,6 +64,59 @@ pub struct Record {
     pub service: Option<Service>,
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The [names](super::known::names_of) of the faults that were injected.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub faults: BTreeSet<String>,
+    /// The run lacks a verdict, but not by chance. No other run makes up for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspect: bool,
+    /// The cluster did not start, although others with the same settings did.
+    #[serde(skip)]
+    pub should_have_started: bool,
+    /// Set if this run took the place of the one that `args` make.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retried: Option<Retried>,
+    /// What a campaign needs to go on from this run without its directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub campaign: Option<serde_json::Value>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Retried {
+    /// What was wrong with each earlier try.
+    pub reasons: Vec<String>,
+    /// The arguments of the last try. Empty if only its plan can repeat it.
+    pub args: Vec<String>,
+}
+
+/// A correct store does not decline this many calls of a function, and accept none.
+const DECLINED_MAX: u64 = 50;
+
+/// Whether an assertion could not be read, a test command has hung, or a store that served has
+/// ignored or declined updates.
+fn is_suspect(results: &Results) -> bool {
+    let statistics = results
+        .statistics
+        .as_ref()
+        .filter(|_| results.verdict.exit() == Exit::Coverage);
+    let is_deaf = statistics.is_some_and(|statistics| {
+        let mut functions = statistics.overall.functions.iter();
+        match results.verdict.cause() {
+            Some(Cause::TooFewReads) => {
+                statistics.distinct_reads <= 1
+                    && functions.any(|it| it.f == "read" && it.ok >= DECLINED_MAX)
+            }
+            Some(Cause::FunctionNeverSucceeded | Cause::NothingTested) => {
+                functions.any(|it| it.ok == 0 && it.availability.served >= DECLINED_MAX)
+            }
+            _ => false,
+        }
+    });
+    is_deaf
+        || results
+            .report
+            .as_ref()
+            .is_some_and(|it: &Report| it.has_unread_assertions() || it.figures.contains_key(HUNG))
 }
 
 /// The only faultbench version that wrote journals without a version field.
@@ -131,6 +187,11 @@ impl Record {
             elements: results.report.as_ref().and_then(Elements::of),
             service: results.statistics.as_ref().map(Service::of),
             warnings: results.warnings.clone(),
+            faults: BTreeSet::new(),
+            should_have_started: false,
+            retried: None,
+            campaign: None,
+            suspect: is_suspect(results),
         }
     }
 
@@ -165,6 +226,11 @@ impl Record {
             elements: None,
             service: None,
             warnings: Vec::new(),
+            suspect: false,
+            faults: BTreeSet::new(),
+            should_have_started: false,
+            retried: None,
+            campaign: None,
         }
     }
 
@@ -183,11 +249,25 @@ impl Record {
         }
     }
 
-    /// Whether the run had a safety violation, or a liveness failure after a successful call or a
-    /// fault at start-up.
+    /// Whether the run had a safety violation, a crash, or another liveness failure that wrong
+    /// settings cannot explain.
     pub fn is_finding(&self) -> bool {
         let has_begun = self.ok_ops > 0 || self.service.is_none() && self.faults_observed > 0;
-        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && has_begun
+        let is_the_stores =
+            has_begun || self.should_have_started || self.cause == Some(Cause::Crashed);
+        self.exit() == Exit::Safety || self.exit() == Exit::Liveness && is_the_stores
+    }
+
+    /// The run's directory within its store, which may have moved.
+    pub fn place(&self) -> Option<PathBuf> {
+        let dir = Path::new(self.dir.as_ref()?);
+        Some(Path::new(dir.parent()?.file_name()?).join(dir.file_name()?))
+    }
+
+    pub fn has_exited_at_start(&self) -> bool {
+        self.exit() == Exit::Liveness
+            && self.cause == Some(Cause::SetupFailed)
+            && stored::tells_of_exit(&self.problem())
     }
 
     /// The run's first problem. Falls back to the summary sentence if no problem was recorded.
@@ -197,7 +277,16 @@ impl Record {
     }
 
     pub fn command(&self) -> String {
-        format!("{} --seed {}", command(&self.args), self.seed)
+        let last = self.retried.as_ref().map(|it| &it.args);
+        if let Some(dir) = self
+            .dir
+            .as_ref()
+            .filter(|_| last.is_some_and(Vec::is_empty))
+        {
+            return format!("faultbench replay {}", quote(dir));
+        }
+        let args = last.filter(|it| !it.is_empty()).unwrap_or(&self.args);
+        format!("{} --seed {}", command(args), self.seed)
     }
 }
 
@@ -229,6 +318,11 @@ pub mod tests {
             elements: None,
             service: None,
             warnings: Vec::new(),
+            suspect: false,
+            faults: BTreeSet::new(),
+            should_have_started: false,
+            retried: None,
+            campaign: None,
         }
     }
 

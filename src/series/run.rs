@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
+use std::path::Path;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::journal::{Journal, Records, RunId};
 use super::record::Record;
-use super::source::{Deadline, Ending, Job, Keep, Listed, Next, Ran, Source};
-use super::{signals, worker};
+use super::source::{Deadline, Ending, Job, Keep, Listed, Next, Ran, Source, Tries};
+use super::{known, signals, worker};
 use crate::backend::lifecycle::{Judged, Running};
 use crate::backend::{self, Backend, Options, Parallelism, RunError};
 use crate::plan::Plan;
@@ -219,7 +220,10 @@ impl Series {
         if self.workers.is_none() {
             let execute =
                 |plan| Running::new(plan, None, &self.options, &self.interrupts).execute();
-            window.push(stopper, Some(Ok(timed(job, execute))));
+            window.push(
+                stopper,
+                Some(Ok(carry_out(job, &self.options.store, &execute))),
+            );
             return Ok(());
         }
         let (options, abandoned) = (self.options.clone(), window.abandon.1.clone());
@@ -228,8 +232,9 @@ impl Series {
             _ => worker::execute(plan, &options, &stop, &abandoned),
         };
         let (number, sender) = (window.started, window.sender.clone());
+        let store = self.options.store.clone();
         let work = move || {
-            let done = panic::catch_unwind(AssertUnwindSafe(|| timed(job, execute)));
+            let done = panic::catch_unwind(AssertUnwindSafe(|| carry_out(job, &store, &execute)));
             sender.send((number, done)).is_ok()
         };
         let started = thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
@@ -257,6 +262,7 @@ impl Series {
                 (spare, ran.record.dir) = (judged.dir(), None);
             }
         }
+        source.annotate(&mut ran);
         if let Some((journal, _)) = &mut self.journal
             && ran.judged.is_some()
             && !is_interrupted
@@ -305,9 +311,29 @@ fn checked(
     }
 }
 
-fn timed(job: Job, execute: impl FnOnce(Plan) -> Result<Judged, RunError>) -> Ran {
-    let (Job { id, plan }, begun) = (job, Instant::now());
-    let judged = plan().and_then(execute);
+fn carry_out(job: Job, store: &Path, execute: &dyn Fn(Plan) -> Result<Judged, RunError>) -> Ran {
+    let id = job.id;
+    let first = timed(&id, || (job.plan)().and_then(execute));
+    let Some(follow_up) = job.follow_up else {
+        return first;
+    };
+    let tries = Tries {
+        run: &|plan| timed(&id, || plan.and_then(execute)),
+        // A run that stays by mistake only takes space.
+        discard: &|ran| {
+            drop(
+                ran.fresh()
+                    .and_then(Judged::dir)
+                    .map(|dir| dir.remove(store)),
+            )
+        },
+    };
+    follow_up(first, &tries)
+}
+
+fn timed(id: &RunId, run: impl FnOnce() -> Result<Judged, RunError>) -> Ran {
+    let begun = Instant::now();
+    let judged = run();
     let mut record = match &judged {
         Ok(judged) => Record::of(&id.case, &id.args, &judged.results, begun.elapsed()),
         Err(error) => Record::broken(
@@ -318,7 +344,12 @@ fn timed(job: Job, execute: impl FnOnce(Plan) -> Result<Judged, RunError>) -> Ra
             begun.elapsed(),
         ),
     };
-    record.plan = id.plan;
+    record.plan.clone_from(&id.plan);
+    if let Ok(Judged { plan, results, .. }) = &judged {
+        let injected = results.faults.iter().filter(|it| it.was_injected());
+        let planned = injected.filter_map(|fault| plan.faults.iter().find(|it| it.id == fault.id));
+        record.faults = planned.flat_map(known::names_of).collect();
+    }
     let judged = Some(judged);
     Ran { record, judged }
 }

@@ -20,6 +20,9 @@ pub trait Source {
         true
     }
 
+    /// Adds to the record of a new run, before it is written to the journal.
+    fn annotate(&mut self, _ran: &mut Ran) {}
+
     /// Receives each result, in the order of [`Source::next`]. After `Break` or an error, the later
     /// runs are abandoned, so the number of workers does not change what a source sees.
     fn take(&mut self, ran: Ran) -> Next;
@@ -68,6 +71,17 @@ pub struct Job {
     pub id: RunId,
     /// Called on the run's own thread, because generating a plan can take as long as simulating it.
     pub(super) plan: Box<dyn FnOnce() -> Result<Plan, RunError> + Send>,
+    /// Gets the result, and may try other plans in its place.
+    pub(super) follow_up: Option<FollowUp>,
+}
+
+pub(super) type FollowUp = Box<dyn FnOnce(Ran, &Tries<'_>) -> Ran + Send>;
+
+/// Runs more plans within one job.
+pub(super) struct Tries<'a> {
+    pub run: &'a dyn Fn(Result<Plan, RunError>) -> Ran,
+    /// Removes the files of a run that will not be handed over.
+    pub discard: &'a dyn Fn(Ran),
 }
 
 impl Job {
@@ -78,7 +92,11 @@ impl Job {
     ) -> Job {
         let seed = id.seed;
         let plan = Box::new(move || draw(seed));
-        Job { id, plan }
+        Job {
+            id,
+            plan,
+            follow_up: None,
+        }
     }
 }
 
@@ -100,6 +118,11 @@ pub struct Ran {
 }
 
 impl Ran {
+    /// `None` if the run has no verdict, or comes from the journal.
+    pub fn fresh(&self) -> Option<&Judged> {
+        self.judged.as_ref()?.as_ref().ok()
+    }
+
     /// Whether the user stopped the run. Such a run is always kept, and never journalled.
     pub fn is_interrupted(&self) -> bool {
         matches!(&self.judged, Some(Ok(judged)) if judged.results.interrupted)

@@ -1,7 +1,7 @@
 //! Locates the programs that a target runs.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::ffi::OsString;
 use std::fs;
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use super::Target;
-use super::description::Description;
+use super::description::{ClientKind, Description};
 use crate::topology::node::NodeId;
 
 /// Directories that contain server programs but are often missing from PATH, even for root.
@@ -117,6 +117,38 @@ impl Target {
             (name, path)
         };
         self.description.programs().map(find).collect()
+    }
+
+    /// The programs, and the files that their commands name, such as scripts.
+    pub fn files(&self) -> BTreeSet<PathBuf> {
+        let nowhere = vec![Ipv4Addr::LOCALHOST; self.description.layout.len().max(1)];
+        let mut files = BTreeSet::from_iter(self.found_programs().into_values());
+        let client = match &self.description.client {
+            ClientKind::Command(argv) => Some((NodeId(0), argv)),
+            _ => None,
+        };
+        let processes = self.description.all_processes();
+        for (node, argv) in processes
+            .map(|(node, it)| (node, &it.command))
+            .chain(client)
+        {
+            let place = self.place(node, &nowhere, Path::new("/dev/null"));
+            for argument in argv.iter().map(|it| self.render(it, &place)) {
+                // An argument may be a shell script or a class path.
+                let words = argument.split([' ', '\n', ';', ':', '=', '"', '\'']);
+                files.extend(
+                    words
+                        .chain([&*argument])
+                        .filter_map(|it| self.program(it, None).ok()),
+                );
+            }
+        }
+        files.retain(|it| {
+            !["/proc", "/sys", "/dev"]
+                .iter()
+                .any(|dir| it.starts_with(dir))
+        });
+        files
     }
 
     /// The argument for [`assume_found`].

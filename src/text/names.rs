@@ -22,19 +22,22 @@ fn plain(typed: &str) -> String {
 /// The error for an unknown name. Suggests a close match, or else lists all known names.
 pub fn missing<'a>(what: &str, typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let known: Vec<&str> = known.into_iter().collect();
-    let meant = plain(typed);
-    let likeness = |name: &'a str| (strsim::jaro(&meant, &plain(name)), name);
-    let closest = known
-        .iter()
-        .copied()
-        .map(likeness)
-        .max_by(|a, b| a.0.total_cmp(&b.0));
-    let choose = match closest {
-        None => "there are none".to_owned(),
-        Some((alike, name)) if alike >= SIMILARITY_MIN => format!("did you mean {name:?}?"),
-        Some(_) => format!("choose from {}", known.join(", ")),
+    let choose = match closest(typed, known.iter().copied()) {
+        Some(name) => format!("did you mean {name:?}?"),
+        None if known.is_empty() => "there are none".to_owned(),
+        None => format!("choose from {}", known.join(", ")),
     };
     format!("there is no {what} {typed:?}; {choose}")
+}
+
+/// The name that was probably meant, if any is close.
+pub fn closest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let meant = plain(typed);
+    let likeness = |name: &str| strsim::jaro(&meant, &plain(name));
+    let close = known
+        .into_iter()
+        .filter(|it| likeness(it) >= SIMILARITY_MIN);
+    close.max_by(|a, b| likeness(a).total_cmp(&likeness(b)))
 }
 
 /// Splits a comma-separated list, ignoring spaces and empty entries.

@@ -19,6 +19,14 @@ pub fn quote(arg: &str) -> String {
     }
 }
 
+/// A path as a user would type it: quoted, and relative if it is below the working directory.
+#[cfg(can_run)]
+pub fn typed_path(path: impl AsRef<std::path::Path>) -> String {
+    let path = path.as_ref();
+    let here = std::env::current_dir().unwrap_or_default();
+    quote(&path.strip_prefix(here).unwrap_or(path).to_string_lossy())
+}
+
 /// The output limit for a check or custom fault command that runs on a local node.
 pub const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 const EXCERPT_CHARS_MAX: usize = 300;

@@ -1,5 +1,6 @@
 //! Says whether two failures are the same, for gates, shrinking, campaigns and `why`.
 
+mod named;
 pub(crate) mod stored;
 
 use std::fmt;
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::logs::failure::FailureOutput;
 use super::{Cause, Verdict};
 use crate::text::clip::escaped;
+pub use named::Named;
 
 /// One thing that a store did wrong, without what varies between runs: nodes, times and values.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -100,10 +102,55 @@ impl Symptom {
         !matches!(self, Symptom::Anomaly { .. } | Symptom::Other)
     }
 
-    /// Whether this is an anomaly of that name, whatever its subject.
-    pub fn is_named(&self, anomaly: &str) -> bool {
-        matches!(self, Symptom::Anomaly { name, .. } if name == anomaly)
+    /// Whether it has that name, whatever its detail.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.name() == name
     }
+
+    pub fn name(&self) -> &str {
+        match self {
+            Symptom::Anomaly { name, .. } => name,
+            Symptom::Crash { .. } => "crash",
+            Symptom::NoStart { .. } => "no start",
+            Symptom::MalformedReply => "malformed reply",
+            Symptom::NoRecovery => "no recovery",
+            Symptom::RequirementMissed => "requirement missed",
+            Symptom::Other => "violation",
+        }
+    }
+
+    /// A node that dies with the same words has the same problem, whether or not it had started.
+    pub fn has_same_cause(&self, other: &Symptom) -> bool {
+        self == other || self.reason().is_some() && self.reason() == other.reason()
+    }
+
+    fn reason(&self) -> Option<&str> {
+        self.detail().filter(|_| self.is_of_liveness())
+    }
+
+    pub fn harm(&self) -> Harm {
+        match self {
+            _ if self.is_named("lost") || self.is_named("lost-write") => Harm::Loss,
+            _ if self.is_named("nodes-disagree") => Harm::Divergence,
+            Symptom::Anomaly {
+                subject: Some(_), ..
+            } => Harm::FailedCheck,
+            Symptom::Anomaly { .. } | Symptom::Other | Symptom::MalformedReply => Harm::WrongData,
+            Symptom::Crash { .. } => Harm::Crash,
+            _ => Harm::Outage,
+        }
+    }
+}
+
+/// What a symptom means for the store's users, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Harm {
+    Loss,
+    WrongData,
+    Divergence,
+    FailedCheck,
+    Crash,
+    Outage,
 }
 
 fn of_safety(verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {
@@ -123,15 +170,7 @@ fn of_violation(anomalies: impl Iterator<Item = Symptom>) -> Vec<Symptom> {
 
 impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Symptom::Anomaly { name, .. } => name,
-            Symptom::Crash { .. } => "crash",
-            Symptom::NoStart { .. } => "no start",
-            Symptom::MalformedReply => "malformed reply",
-            Symptom::NoRecovery => "no recovery",
-            Symptom::RequirementMissed => "requirement missed",
-            Symptom::Other => "violation",
-        })?;
+        f.write_str(self.name())?;
         self.detail()
             .map_or(Ok(()), |detail| write!(f, ": {detail}"))
     }

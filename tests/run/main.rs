@@ -50,6 +50,8 @@ mod own_store;
 #[cfg(target_os = "linux")]
 mod real;
 #[cfg(target_os = "linux")]
+mod regressions;
+#[cfg(target_os = "linux")]
 mod released;
 #[cfg(target_os = "linux")]
 mod roles;
@@ -103,6 +105,7 @@ fn main() -> std::process::ExitCode {
     let tests = [
         families::TESTS,
         manual::TESTS,
+        regressions::TESTS,
         triggers::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,

@@ -113,6 +113,8 @@ fn debugging() -> Outcome {
 fn adapted(command: &str) -> String {
     if command.starts_with("faultbench shrink ") {
         format!("{command} --within 30s || {command}")
+    } else if command.starts_with("faultbench gate add") {
+        format!("{command} --jobs 10")
     } else if command.contains("--seed") {
         command.to_owned()
     } else {

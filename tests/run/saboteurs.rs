@@ -6,6 +6,7 @@
 
 mod objects;
 pub mod programs;
+mod series;
 mod simulated;
 mod store;
 mod suites;
@@ -34,6 +35,7 @@ pub const TESTS: &[Test] = tests![
     maelstrom => passes(&MAELSTROM),
     simulation => passes(&SIMULATION),
     suites => suites::none_passes(),
+    once_in_a_series => series::none_passes(),
 ];
 
 /// The cells in which a saboteur strikes and may pass, as `(ways, workloads, reason)`.

@@ -216,6 +216,7 @@ impl Assertions {
         }
         if let Some(loss) = self.loss {
             report.doubt(loss);
+            report.figure(UNREAD_FIGURE, json!(true));
         }
         let notices = self.notices.into_iter();
         let unsaid = notices.filter(|text| report.unknown.as_ref() != Some(text));
@@ -226,7 +227,14 @@ impl Assertions {
     }
 }
 
+const UNREAD_FIGURE: &str = "assertions_unread";
+
 impl Report {
+    /// Whether a message was lost that may have been a failed assertion.
+    pub fn has_unread_assertions(&self) -> bool {
+        self.figures.contains_key(UNREAD_FIGURE)
+    }
+
     /// Every assertion that the history declares or evaluates, in the order of their messages.
     pub fn assertions(&self) -> Vec<Listed> {
         let listed = self.figures.get(FIGURE).map(Deserialize::deserialize);

@@ -23,6 +23,8 @@ pub const FAILED: &str = "failed-command";
 pub const TIMED_OUT: &str = "command-timed-out";
 /// The `f` of the event about a `finally_` command that could not run.
 pub const SKIPPED: &str = "command-skipped";
+/// The figure for the commands that are known to end, and did not. Absent if there are none.
+pub const HUNG: &str = "commands_hung";
 
 /// The start of a command's name, which says when the command runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,6 +149,11 @@ impl Checker for Suite {
     fn finish(self: Box<Self>, _: &Budget) -> Report {
         let mut report = Report::new(NAME, "passing its tests");
         report.figure("commands_passed", self.passed);
+        let ends = |name: &&String| self.has_exited.get(*name) == Some(&true);
+        let hung = self.timed_out.iter().filter(ends).count();
+        if hung > 0 {
+            report.figure(HUNG, hung as u64);
+        }
         let why = self
             .why_unfinished()
             .or(self.why_untested().map(str::to_owned));

@@ -1,59 +1,154 @@
-//! A campaign's page and results, in its directory in the store.
+//! A campaign's files, in its directory in the store.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::backend::RunError;
 use crate::cli::{Failure, matrix};
 use crate::report::campaign as report;
-use crate::series::campaign::{Campaign, Combination, Earlier};
+use crate::series::campaign::{Campaign, Combination, Earlier, Memory, Selection, Worker};
 use crate::series::gate::journal::{Folder, Reader};
+use crate::series::gate::shard::Shard;
+use crate::series::record::Record;
 use crate::verdict::run_dir::cannot_write;
 
-pub const PAGE: &str = "report.html";
-/// What `--json` prints, from which a campaign is resumed.
-const RESULTS: &str = "report.json";
+/// What the campaign was asked to do, with the memory that it began with.
+pub const BRIEF: &str = "brief.json";
+/// The memory for the next campaign, by [`Selection::key`].
+const MEMORY: &str = "memory.json";
+const MEMORY_VERSION: u32 = 1;
 
-/// The part of `RESULTS` that a campaign goes on from.
+pub struct Home {
+    pub store: PathBuf,
+    pub folder: Folder,
+    /// A shard has a report of its own, and leaves the memory to `merge`.
+    pub shard: Option<Shard>,
+}
+
+/// The part of a report that older versions need for resuming.
 #[derive(Deserialize)]
-struct Stored {
+struct Reported {
     combinations: Vec<Combination>,
 }
 
-/// Writes the page and the results. A campaign that is killed leaves the previous ones.
-pub fn save(campaign: &Campaign, folder: &Folder) -> Result<(), RunError> {
-    let json =
-        serde_json::to_string(campaign).map_err(|error| RunError::Harness(error.to_string()))?;
-    for (name, text) in [(PAGE, report::page(campaign)), (RESULTS, json)] {
-        let file = folder.path().join(name);
-        let new = file.with_extension("half");
-        let written = fs::write(&new, text).and_then(|()| fs::rename(&new, &file));
-        written.map_err(|error| RunError::Harness(cannot_write(&file, &error)))?;
-    }
-    Ok(())
+#[derive(Serialize, Deserialize)]
+struct Memories {
+    version: u32,
+    by_options: BTreeMap<String, Memory>,
 }
 
-pub fn earlier(folder: &Folder) -> Result<Earlier, Failure> {
-    let journal = Reader::new(folder).new_records();
-    Ok(Earlier {
-        journal: journal.map_err(|error| matrix::broken(folder, error))?,
-        combinations: drawn_earlier(folder)?,
-    })
-}
-
-/// The combinations of the previous campaign. Older versions kept only a journal of single faults.
-fn drawn_earlier(folder: &Folder) -> Result<Vec<Combination>, Failure> {
-    let file = folder.path().join(RESULTS);
-    if !file.exists() {
-        return Ok(Vec::new());
-    }
-    let text = fs::read(&file).map_err(|error| matrix::broken(folder, error))?;
-    let earlier: Stored = serde_json::from_slice(&text).map_err(|error| {
-        let file = file.display();
-        Failure::usage(format!(
-            "{file}: {error}; expected a campaign's results; omit --resume to start again"
+/// `None` if there is no such file.
+pub fn read<T: DeserializeOwned>(file: &Path) -> Result<Option<T>, RunError> {
+    let wrong = |error: &dyn std::fmt::Display| {
+        RunError::Refused(format!(
+            "{}: {error}; expected a file that a campaign wrote; remove it to start again",
+            file.display()
         ))
-    })?;
-    Ok(earlier.combinations)
+    };
+    if !file.exists() {
+        return Ok(None);
+    }
+    let text = fs::read(file).map_err(|error| wrong(&error))?;
+    serde_json::from_slice(&text).map_err(|error| wrong(&error))
+}
+
+pub fn json(value: &impl Serialize) -> Result<String, RunError> {
+    serde_json::to_string(value).map_err(|error| RunError::Harness(error.to_string()))
+}
+
+impl Home {
+    pub fn of(store: &Path, selection: &Selection, shard: Option<Shard>) -> Result<Home, Failure> {
+        let target = crate::targets::describe(selection.given.target()).map_err(Failure::usage)?;
+        let folder = Folder::of(store, &format!("campaign-{}", target.name));
+        Ok(Home {
+            store: store.to_owned(),
+            folder,
+            shard,
+        })
+    }
+
+    fn report(&self, ending: &str) -> String {
+        let shard = self.shard.map(|it| format!("-{}", it.text()));
+        format!("report{}.{ending}", shard.unwrap_or_default())
+    }
+
+    pub fn page(&self) -> PathBuf {
+        self.folder.path().join(self.report("html"))
+    }
+
+    pub fn write(&self, name: &str, text: &str) -> Result<(), RunError> {
+        let written = self.folder.write(name, text.as_bytes());
+        written.map_err(|error| {
+            RunError::Harness(cannot_write(&self.folder.path().join(name), &error))
+        })
+    }
+
+    fn memories(&self) -> Result<BTreeMap<String, Memory>, RunError> {
+        let file = self.folder.path().join(MEMORY);
+        match read::<Memories>(&file)? {
+            Some(Memories { version, .. }) if version > MEMORY_VERSION => {
+                Err(RunError::Refused(format!(
+                    "{} has format version {version}; upgrade faultbench, or remove it",
+                    file.display()
+                )))
+            }
+            memories => Ok(memories.map(|it| it.by_options).unwrap_or_default()),
+        }
+    }
+
+    /// What a new campaign begins with, or what the one to resume began with.
+    pub fn memory(&self, selection: &Selection, resumes: bool) -> Result<Memory, RunError> {
+        let mut memory = self
+            .memories()?
+            .remove(&selection.key())
+            .unwrap_or_default();
+        let brief = resumes.then(|| read::<Selection>(&self.folder.path().join(BRIEF)));
+        match brief.transpose()?.flatten() {
+            Some(brief) if brief.key() == selection.key() => memory = brief.memory,
+            // Some of its runs may still count, if they have the same seeds.
+            Some(brief) => memory.campaigns = brief.memory.campaigns,
+            None => {}
+        }
+        Ok(memory)
+    }
+
+    /// Writes the page, the results and the memory. A kill leaves the previous ones.
+    pub fn save(&self, campaign: &Campaign, selection: &Selection) -> Result<(), RunError> {
+        self.write(&self.report("html"), &report::page(campaign))?;
+        self.write(&self.report("json"), &json(campaign)?)?;
+        if self.shard.is_some() {
+            return Ok(());
+        }
+        let mut by_options = self.memories()?;
+        by_options.insert(selection.key(), campaign.passed_on());
+        self.write(
+            MEMORY,
+            &json(&Memories {
+                version: MEMORY_VERSION,
+                by_options,
+            })?,
+        )
+    }
+
+    /// The runs of this campaign in the journals. A shard gets only its own.
+    pub fn earlier(&self, selection: &Selection) -> Result<Earlier, Failure> {
+        let journal = Reader::new(&self.folder).new_records();
+        let mut journal = journal.map_err(|error| matrix::broken(&self.folder, error))?;
+        let is_own = |run: &Record| match Worker::of(run) {
+            Some(worker) => {
+                worker.campaigns == selection.memory.campaigns
+                    && self.shard.is_none_or(|it| it == worker.shard)
+            }
+            None => self.shard.is_none(),
+        };
+        journal.retain(is_own);
+        let reported = read::<Reported>(&self.folder.path().join(self.report("json")))?;
+        let reported = reported.map_or(Vec::new(), |it| it.combinations);
+        Earlier::new(journal, reported, &self.store)
+            .map_err(|error| matrix::broken(&self.folder, error))
+    }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::WORDS;
+use crate::cli::campaign::shards;
 use crate::cli::matrix::{self, Files};
 use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
@@ -12,7 +13,7 @@ use crate::series::gate::journal::Reader;
 use crate::series::gate::merge::{Part, merge};
 use crate::series::gate::summary::Summary;
 
-/// Combine the results of a gate's shards into one verdict
+/// Combine the results of the shards of a gate or a campaign into one verdict
 ///
 /// Copies each shard's results and saved runs into the --store directory. A run that was repeated
 /// counts once. To include results that are already in --store, add that directory to the DIR
@@ -43,7 +44,11 @@ pub struct MergeArgs {
 pub fn main(args: &MergeArgs) -> CommandResult {
     let parts = args.parts.iter().map(|dir| Part::find(dir));
     let parts: Vec<Part> = parts.collect::<Result<_, _>>().map_err(Failure::usage)?;
+    let brief = shards::brief_of(&parts)?;
     let folder = merge(&parts, &args.store).map_err(Failure::usage)?;
+    if let Some(brief) = brief {
+        return shards::merged(&brief, &args.store, folder, &args.files, args.json);
+    }
     let known = folder
         .cases()
         .and_then(|cases| Ok((cases, Reader::all(&folder)?)));

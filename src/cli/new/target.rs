@@ -9,6 +9,7 @@ use toml::{Table, Value};
 
 use super::images::{Known, known};
 use crate::cli::{CommandResult, Failure};
+use crate::plan::portable::{dir_of, relative};
 use crate::targets::compose::{Compose, FILE_NAMES, Source};
 use crate::targets::description::Description;
 use crate::text::shell;
@@ -28,9 +29,16 @@ pub struct TargetArgs {
     /// values of their variables
     #[arg(long)]
     expand: bool,
+
+    /// Write the form for a replicated store, whose nodes are all alike
+    #[arg(long, conflicts_with_all = ["compose", "expand"])]
+    replicated: bool,
 }
 
+const REPLICATED: &str = include_str!("replicated.toml");
+
 const WITHOUT_COMPOSE: &str = r#"# A system under test. Replace the commands, and then try it with `faultbench probe FILE`.
+# For a store whose nodes are all alike, see `faultbench new target --replicated`.
 
 # The role that clients call, and what they ask of it. See `faultbench list workloads`.
 serves = "app"
@@ -69,14 +77,14 @@ const WITHOUT_CLIENT: &str = r#"# Without a client, a run checks only that no se
 "#;
 
 pub fn main(args: &TargetArgs) -> CommandResult {
-    let dir = args.file.parent().filter(|dir| !dir.as_os_str().is_empty());
-    let dir = dir.unwrap_or(Path::new("."));
+    let dir = dir_of(&args.file);
     let named = |path: &Path, error: String| Failure::usage(format!("{}: {error}", path.display()));
     let dir = dir
         .canonicalize()
         .map_err(|it| named(dir, it.to_string()))?;
     let mut nearby = FILE_NAMES.iter().map(|name| dir.join(name));
     let text = match args.compose.clone().or(nearby.find(|path| path.is_file())) {
+        _ if args.replicated => REPLICATED.to_owned(),
         None if args.expand => return Err(Failure::usage("--expand needs --compose FILE")),
         None => WITHOUT_COMPOSE.to_owned(),
         Some(file) => {
@@ -193,14 +201,4 @@ fn proposal(role: &Role, store: &Known) -> String {
         text += &format!("# {}\n", store.remark);
     }
     text + &store.client_lines(|name| role.get("env")?.get(name))
-}
-
-/// The way from `dir` to `path`. Both are canonical.
-fn relative(path: &Path, dir: &Path) -> PathBuf {
-    let shared = path.iter().zip(dir).take_while(|(a, b)| a == b).count();
-    if shared <= 1 {
-        return path.to_owned();
-    }
-    let up = dir.iter().skip(shared).map(|_| "..".as_ref());
-    up.chain(path.iter().skip(shared)).collect()
 }

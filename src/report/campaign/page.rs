@@ -4,45 +4,37 @@ use std::path::Path;
 
 use maud::{Markup, html};
 
+use super::tolerance::Line;
 use crate::report::html::{STYLE, class};
-use crate::report::markup::{document, encoded, row, table};
-use crate::series::campaign::{Campaign, Combination, CrashPoint, Strategy};
+use crate::report::markup::{document, encoded, row, scripts, table};
+use crate::series::campaign::{Answer, Campaign, Combination, CrashPoint, Finding, Strategy};
 use crate::series::record::Record;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::SMALLEST;
 
-const OWN_STYLE: &str = "
-main :is(th, td) { text-align: left; vertical-align: top; }
-main td:last-child { white-space: normal; }
-#campaign td:last-child { min-width: 20rem; }
-.said { white-space: pre-wrap; overflow-wrap: anywhere; }";
+const OWN_STYLE: &str = include_str!("page.css");
+const SCRIPT: &str = include_str!("page.js");
 
 /// The texts that the page shares with the terminal.
 pub struct Texts {
     pub title: String,
-    /// For each distinct finding, the runs in which it was seen.
-    pub seen: Vec<String>,
     pub exercised: Vec<(&'static str, String)>,
     pub assertions: Markup,
     pub notes: Vec<String>,
 }
 
 pub fn render(campaign: &Campaign, texts: &Texts) -> String {
-    let head = [
-        "Settings",
-        "Workload",
-        "Fault",
-        "Runs",
-        "Findings",
-        "Failovers",
-        "Least served",
-        "Longest outage",
-        "Worst result",
-    ];
-    let findings = campaign.findings.distinct().into_iter().zip(&texts.seen);
+    let exit = campaign.exit();
+    let findings = campaign.findings.distinct();
+    let mut others = super::earlier(campaign);
+    others.extend(
+        campaign
+            .tallies
+            .iter()
+            .map(|it| format!("known: {}", it.text())),
+    );
     let exercised = texts.exercised.iter().map(|(name, text)| row(name, [text]));
     let lines = super::tolerance::lines(campaign).into_iter();
-    let tolerated = lines.map(|it| row(it.title, [it.promise, &it.answer]));
     let points = &campaign.crash_points.all;
     let points_head = [
         "Event",
@@ -52,20 +44,26 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
         "Crashes",
         "In failed runs",
     ];
+    let runs = rows(campaign)
+        .into_iter()
+        .map(|it| run(campaign, it.combination, it.run));
+    let so_far = if campaign.stopped.is_none() { " so far" } else { "" };
     let body = html! {
         main {
-            h1 { (texts.title) }
-            (table(Some("tolerance"), &["Faults", "Promise", "Answer"], tolerated))
-            @for (number, (finding, seen)) in (1..).zip(findings) {
-                @let best = &finding.runs[0];
-                h2 { "Finding " (number) ": " (super::title(finding)) }
-                p.said { (best.text) }
-                p { "Seen " (seen) (links(best.dir.as_deref())) }
-                details { summary { "Command" } code { (best.command) } }
+            h1 { span.verdict.(class(exit)) { (exit.word()) (so_far) } " " (texts.title) }
+            ul.problems { @for note in &texts.notes { li { (note) } } }
+            @if !(findings.is_empty() && others.is_empty()) { h2 { "Findings" } }
+            @for (number, it) in (1..).zip(&findings) { (finding(campaign, number, it)) }
+            @if !others.is_empty() { ul { @for line in &others { li { (line) } } } }
+            h2 { "What the store tolerates" }
+            (table(Some("tolerance"), &["Faults", "Promise", "Answer"], lines.map(tolerated)))
+            h2 { "Progress" }
+            (super::plot::plots(campaign))
+            @if campaign.findings.has_promised() {
+                p.soft { "A dashed line marks when the finding with its number first showed." }
             }
             h2 { "Exercised" }
             (table(Some("exercised"), &["What", "How much"], exercised))
-            @for note in &texts.notes { p { (note) } }
             @if !points.is_empty() {
                 details {
                     summary { "All crash points" }
@@ -74,10 +72,74 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
             }
             (texts.assertions)
             h2 { "Runs" }
-            (table(Some("campaign"), &head, rows(campaign).into_iter().map(combination)))
+            .tools hidden {
+                select #result aria-label="Result" { option value="" { "all results" } }
+                input #words type="search" aria-label="Words" placeholder="Fault, workload, error";
+                span #shown .soft aria-live="polite" {}
+            }
+            (table(Some("campaign"), &["Settings", "Workload", "Faults", "Result"], runs))
         }
+        (scripts("null", &[SCRIPT]))
     };
     document(&texts.title, &[STYLE, OWN_STYLE], body)
+}
+
+fn finding(campaign: &Campaign, number: usize, finding: &Finding) -> Markup {
+    let best = &finding.runs[0];
+    let story = html! {
+        (said(&best.text))
+        p.soft { "Seen " (super::seen(finding)) (links(best.dir.as_deref())) }
+        p { code { (super::again(finding)) } }
+    };
+    html! {
+        section.finding.counts[finding.counts()] id={ "finding-" (number) } {
+            h3 {
+                (number) ". " (finding.title) " "
+                @if let Some(label) = super::label(campaign, finding) { span.label { (label) } }
+            }
+            @if finding.counts() {
+                (story)
+                details {
+                    summary { "Keep it as a test, or list it as known" }
+                    @if let Some(command) = super::as_a_test(finding) { p { code { (command) } } }
+                    pre { (finding.as_known().join("\n")) }
+                }
+            } @else {
+                details { summary { "What happened" } (story) }
+            }
+        }
+    }
+}
+
+/// A problem's sentences, and the indented lines that it quotes from a log.
+fn said(text: &str) -> Markup {
+    let lines = Vec::from_iter(text.lines());
+    let is_quoted = |line: &str| line.starts_with(' ');
+    html! {
+        @for part in lines.chunk_by(|a, b| is_quoted(a) && is_quoted(b)) {
+            @if is_quoted(part[0]) {
+                pre tabindex="0" { @for line in part { (line.trim_start_matches("    | ")) "\n" } }
+            } @else {
+                p { (part[0]) }
+            }
+        }
+    }
+}
+
+fn tolerated(line: Line<'_>) -> Markup {
+    let tone = if line.row.is_promised { "bad" } else { "doubt" };
+    html! {
+        tr.untested[line.row.answer == Answer::NotTested] {
+            th scope="row" { (line.title) }
+            td { (line.promise) }
+            td {
+                @match line.row.findings.first().filter(|_| line.row.answer == Answer::Fails) {
+                    Some(number) => a href={ "#finding-" (number) } { b.(tone) { (line.answer) } },
+                    None => (line.answer),
+                }
+            }
+        }
+    }
 }
 
 fn point(point: &CrashPoint) -> Markup {
@@ -91,34 +153,31 @@ fn point(point: &CrashPoint) -> Markup {
     row(point.event.to_string(), cells)
 }
 
-fn combination((combination, worst): (&Combination, &Record)) -> Markup {
-    let runs = || combination.runs.iter();
-    let services = || runs().filter_map(|run| run.service.as_ref());
-    let failovers: u64 = services().map(|service| service.failovers).sum();
-    let served = services().map(|it| it.served_percent).reduce(f64::min);
-    let outage = services().map(|it| it.longest_outage_ms).reduce(f64::max);
-    let result = if worst.exit() == Exit::Safety {
-        worst.sentence.clone()
-    } else {
-        worst.problem()
+fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
+    let excuse = match combination.strategy {
+        Strategy::Control => Some("control"),
+        _ if campaign.known.accepts(run) => Some("known"),
+        _ => (run.is_finding() && !combination.is_promised).then_some("not promised"),
     };
+    let problem = if run.exit() == Exit::Safety { run.sentence.clone() } else { run.problem() };
     html! {
-        tr {
+        tr data-result=(excuse.unwrap_or(run.exit().word())) {
             td { (combination.setting.as_deref().unwrap_or("defaults")) }
             td { (combination.workload) }
             td { (combination.fault) }
-            td { (runs().len()) }
-            td { (runs().filter(|run| run.is_finding()).count()) }
-            td { (failovers) }
-            td { @if let Some(percent) = served { (format!("{percent:.1} %")) } }
-            td { @if let Some(ms) = outage { (format!("{ms:.0} ms")) } }
             td {
-                @if combination.strategy == Strategy::Control { "Control. " }
-                @else if !combination.is_promised { "Not promised. " }
-                b.(class(worst.exit())) { (worst.exit().word()) } ": " (result)
-                @for warning in &worst.warnings { br; "Warning: " (warning) }
-                (links(worst.dir.as_deref()))
-                details { summary { "Command" } code { (worst.command()) } }
+                details {
+                    summary {
+                        b.(class(run.exit())) { (run.exit().word()) } " "
+                        @if let Some(excuse) = excuse { span.label { (excuse) } " " }
+                        @if let Some(main) = run.symptoms().first() { (main.name()) }
+                        (links(run.dir.as_deref()))
+                    }
+                    (said(&problem))
+                    @if let Some(service) = &run.service { p { (service.text()) } }
+                    @for warning in &run.warnings { p { "Warning: " (warning) } }
+                    p { code { (run.command()) } }
+                }
             }
         }
     }
@@ -139,13 +198,25 @@ fn links(dir: Option<&str>) -> Markup {
     }
 }
 
-/// The combinations that ran, each with its worst run. The worst come first, and controls last.
-fn rows(campaign: &Campaign) -> Vec<(&Combination, &Record)> {
-    let mut rows = Vec::new();
-    for combination in &campaign.combinations {
-        let worst = combination.runs.iter().min_by_key(|run| run.exit().rank());
-        rows.extend(worst.map(|worst| (combination, worst)));
-    }
-    rows.sort_by_key(|(it, worst)| (it.strategy == Strategy::Control, worst.exit().rank()));
+struct Row<'a> {
+    combination: &'a Combination,
+    run: &'a Record,
+}
+
+/// The worst runs come first, and controls last.
+fn rows(campaign: &Campaign) -> Vec<Row<'_>> {
+    let all = campaign.combinations.iter();
+    let mut rows = Vec::from_iter(all.flat_map(|combination| {
+        combination
+            .runs
+            .iter()
+            .map(move |run| Row { combination, run })
+    }));
+    rows.sort_by_key(|it| {
+        (
+            it.combination.strategy == Strategy::Control,
+            it.run.exit().rank(),
+        )
+    });
     rows
 }

@@ -7,9 +7,10 @@ use crate::report::layout::counted;
 use crate::runner::disks::Reaction;
 use crate::series::campaign::{Answer, Campaign, Row};
 use crate::text::names::joined;
-use crate::verdict::Symptom;
+use crate::verdict::symptom::Harm;
 
 pub struct Line<'a> {
+    pub row: &'a Row,
     pub title: &'a str,
     pub promise: &'static str,
     pub answer: String,
@@ -41,6 +42,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             .unwrap_or("no run with it had a verdict".to_owned()),
     };
     Line {
+        row,
         title: &row.title,
         promise: match row.answer {
             Answer::NotTested => "not tested",
@@ -73,21 +75,15 @@ fn holds(row: &Row) -> String {
 fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     let all = campaign.findings.distinct();
     let symptoms = row.findings.iter().map(|number| &all[number - 1].symptom);
-    let harms = symptoms.map(|symptom| match symptom {
-        _ if symptom.is_named("lost") || symptom.is_named("lost-write") => {
-            (0, "LOSES acknowledged writes")
-        }
-        _ if symptom.is_named("nodes-disagree") => (2, "replicas DIFFER"),
-        Symptom::Anomaly {
-            subject: Some(_), ..
-        } => (3, "FAILS a check"),
-        Symptom::Anomaly { .. } | Symptom::Other | Symptom::MalformedReply => {
-            (1, "serves WRONG data")
-        }
-        Symptom::Crash { .. } => (4, "a node CRASHES"),
-        _ => (5, "does NOT RECOVER"),
-    });
-    harms.min().map_or("FAILS", |(_, harm)| harm)
+    match symptoms.map(|it| it.harm()).min() {
+        Some(Harm::Loss) => "LOSES acknowledged writes",
+        Some(Harm::WrongData) => "serves WRONG data",
+        Some(Harm::Divergence) => "replicas DIFFER",
+        Some(Harm::FailedCheck) => "FAILS a check",
+        Some(Harm::Crash) => "a node CRASHES",
+        Some(Harm::Outage) => "does NOT RECOVER",
+        None => "FAILS",
+    }
 }
 
 /// Ends the verdict's line with the classes that are neither promised nor tolerated.

@@ -24,6 +24,7 @@ use crate::faults::request::Request;
 use crate::faults::selector::{NodeSelector, Part};
 use crate::faults::trigger::{Event, LOAD, Operation, START_UP};
 use crate::plan::schedule::PlannedFault;
+use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
 use crate::topology::Topology;
 use crate::verdict::results::Results;
@@ -61,6 +62,8 @@ pub struct CrashPoint {
     pub failures: u32,
     /// The runs that waited for this point in vain.
     pub misses: u32,
+    /// The earlier campaigns that have tried it.
+    pub earlier: u32,
     #[serde(skip)]
     class: ClassId,
     /// It is more likely than others of its class to reveal a bug.
@@ -114,7 +117,21 @@ impl CrashPoint {
         }
     }
 
-    fn is_untried(&self) -> bool {
+    /// What later campaigns know it by.
+    pub(super) fn name(&self) -> String {
+        let victim =
+            self.on_leader.map_or(
+                "",
+                |it| if it { " on the leader" } else { " on a follower" },
+            );
+        let nodes = if self.alone { "alone" } else { self.role.as_deref().unwrap_or("cluster") };
+        format!(
+            "{nodes}, {}: {}{victim} when {}",
+            self.during, self.fault, self.event
+        )
+    }
+
+    pub(super) fn is_untried(&self) -> bool {
         self.crashes == 0 && self.misses < MISSES_MAX
     }
 
@@ -172,12 +189,16 @@ impl CrashPoints {
 
     /// The points that more runs would try, without those of faults that are known to be too much.
     pub fn untried(&self, tolerance: &Tolerance) -> usize {
+        self.open(tolerance).count()
+    }
+
+    pub(super) fn open(&self, tolerance: &Tolerance) -> impl Iterator<Item = &CrashPoint> {
         let is_open = |it: &&CrashPoint| {
             let row = &tolerance.0[it.class.0];
             it.is_untried()
                 && (row.is_promised || matches!(row.answer, Answer::Holds | Answer::NotTested))
         };
-        self.all.iter().filter(is_open).count()
+        self.all.iter().filter(is_open)
     }
 
     pub(super) fn lacks_promised(&self, tolerance: &Tolerance) -> bool {
@@ -227,6 +248,12 @@ impl CrashPoints {
         let mut order = self.order(repeats);
         let class = self.least_served(&order, appeal)?;
         order.retain(|at| self.all[*at].class == class);
+        let new = order
+            .iter()
+            .map(|at| &self.all[*at])
+            .filter(|it| it.is_new());
+        let least_tried = new.map(|it| it.earlier).min().unwrap_or(u32::MAX);
+        order.retain(|at| self.all[*at].earlier <= least_tried);
         let spent = |at: &usize| {
             let point = &self.all[*at];
             let spent = self.spent_ms.get(&point.activity());
@@ -311,10 +338,11 @@ impl CrashPoints {
         order
     }
 
-    /// Takes note of the file operations and the crashes of a run.
+    /// Takes note of the file operations and the crashes of a run that `shard` has made.
     pub(super) fn learn(
         &mut self,
         space: &Space,
+        shard: Shard,
         combination: &Combination,
         (run, results, faults): (&Record, &Results, &[PlannedFault]),
     ) {
@@ -326,6 +354,7 @@ impl CrashPoints {
                 return;
             }
             let recording = Recording {
+                shard,
                 space,
                 results,
                 is_plain: combination.setting.is_none(),

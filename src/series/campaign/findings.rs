@@ -1,14 +1,31 @@
 //! Groups the failed runs of a campaign by their symptoms, and blames each on a class of faults.
 
+mod title;
+
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::Combination;
 use super::classes::ClassId;
+use crate::series::known::Known;
 use crate::series::record::Record;
 use crate::verdict::Symptom;
 use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+pub(super) use title::Struck;
+
+/// How a finding compares with those of earlier campaigns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    New,
+    StillThere,
+    Gone,
+    NotReplayed,
+}
 
 /// The runs that show one symptom.
 #[derive(Debug, Clone, Serialize)]
@@ -16,6 +33,14 @@ pub struct Finding {
     pub symptom: Symptom,
     /// The symptom in words.
     pub signature: String,
+    /// The store's own error or the anomaly, with the faults of its best run.
+    pub title: String,
+    /// `None` if it is not promised, because such findings are not remembered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<Status>,
+    /// The user's reason, if it is a known finding.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub known: Option<String>,
     /// Whether it showed under faults that the store promises to survive.
     #[serde(rename = "promised")]
     pub is_promised: bool,
@@ -30,7 +55,7 @@ pub struct Sighting {
     pub circumstances: String,
     pub command: String,
     pub dir: Option<String>,
-    /// The time since the campaign began or was resumed.
+    /// The time that the campaign had searched.
     pub found_after_s: f64,
     /// Whether this is the run's main symptom, which shrinking preserves.
     #[serde(skip)]
@@ -53,7 +78,15 @@ pub struct Sighting {
     #[serde(skip)]
     during: Option<String>,
     #[serde(skip)]
-    symptom: Symptom,
+    pub(super) symptom: Symptom,
+    #[serde(skip)]
+    pub(super) record: Arc<Record>,
+    #[serde(skip)]
+    pub(super) replays: Option<usize>,
+    #[serde(skip)]
+    known: Option<String>,
+    #[serde(skip)]
+    struck: Vec<Struck>,
     /// The class of file whose missing sync has caused it.
     #[serde(skip)]
     unsynced: Option<String>,
@@ -64,6 +97,11 @@ pub struct Sighting {
 pub struct Findings(pub Vec<Finding>);
 
 impl Finding {
+    /// Whether it fails the campaign.
+    pub fn counts(&self) -> bool {
+        self.is_promised && self.known.is_none()
+    }
+
     /// The file that lacks a sync says more than the symptom, since a store has many ways to refuse
     /// it. A loss still differs from a refusal, because it is worse.
     fn takes(&self, sighting: &Sighting) -> bool {
@@ -72,12 +110,18 @@ impl Finding {
             Some((own, other)) => {
                 own == other && self.symptom.is_of_liveness() == sighting.symptom.is_of_liveness()
             }
-            None => has_same_cause(&self.symptom, &sighting.symptom),
+            None => self.symptom.has_same_cause(&sighting.symptom),
         }
     }
 }
 
 impl Sighting {
+    /// The file of its smallest plan, if it was shrunk.
+    pub fn smallest(&self) -> Option<PathBuf> {
+        let dir = self.dir.as_ref().filter(|_| self.is_main)?;
+        Some(RunDir::open(Path::new(dir)).smallest()).filter(|it| it.exists())
+    }
+
     /// The harshest class of its own faults.
     pub(super) fn harshest(&self) -> ClassId {
         self.classes.last().copied().unwrap_or(ClassId(0))
@@ -85,19 +129,11 @@ impl Sighting {
 
     /// Whether the same went wrong in this run, with no other classes of fault than in `other`.
     fn explains(&self, other: &Sighting) -> bool {
-        has_same_cause(&self.symptom, &other.symptom)
+        self.symptom.has_same_cause(&other.symptom)
             && (self.is_alone == other.is_alone || self.symptom.detail().is_some())
+            && self.known == other.known
             && self.classes.is_subset(&other.classes)
     }
-}
-
-/// A node that dies with the same words has the same problem, whether or not it had started.
-fn has_same_cause(a: &Symptom, b: &Symptom) -> bool {
-    a == b
-        || a.is_of_liveness()
-            && b.is_of_liveness()
-            && a.detail().is_some()
-            && a.detail() == b.detail()
 }
 
 impl Findings {
@@ -107,14 +143,16 @@ impl Findings {
         combination: &Combination,
         (run, results): (&Record, Option<&Results>),
         found_after_s: f64,
+        known: &Known,
     ) -> bool {
         let mut all = Vec::from_iter(self.0.drain(..).flat_map(|it| it.runs));
         let mut is_new = false;
         for (n, symptom) in symptoms(run, results).into_iter().enumerate() {
             let mut earlier = all
                 .iter()
-                .filter(|it| has_same_cause(&it.symptom, &symptom));
-            is_new |= earlier.all(|it| it.during != combination.during);
+                .filter(|it| it.known.is_none() && it.symptom.has_same_cause(&symptom));
+            let known = known.find(&symptom, run).map(|it| it.why.clone());
+            is_new |= known.is_none() && earlier.all(|it| it.during != combination.during);
             all.push(Sighting {
                 text: describe(&symptom, run, results),
                 circumstances: format!("{}, {}", combination.workload, combination.fault),
@@ -122,6 +160,10 @@ impl Findings {
                 dir: run.dir.clone(),
                 found_after_s,
                 is_main: n == 0,
+                known,
+                record: Arc::new(run.clone()),
+                replays: combination.replays,
+                struck: combination.struck.clone(),
                 faults: results.map_or(usize::MAX, |it| it.faults.len()),
                 calls: run.ok_ops,
                 blamed: ClassId(0),
@@ -148,6 +190,7 @@ impl Findings {
             let blamed = mildest.harshest();
             let known = self.0.iter().position(|it| {
                 it.takes(sighting)
+                    && it.known == sighting.known
                     && it.is_promised == mildest.is_promised
                     && (it.is_promised || it.runs[0].blamed == blamed)
             });
@@ -155,6 +198,9 @@ impl Findings {
             self.0.extend(known.is_none().then(|| Finding {
                 signature: sighting.symptom.to_string(),
                 symptom: sighting.symptom.clone(),
+                title: String::new(),
+                status: None,
+                known: sighting.known.clone(),
                 is_promised: mildest.is_promised,
                 runs: Vec::new(),
             }));
@@ -164,17 +210,26 @@ impl Findings {
             });
         }
         for finding in &mut self.0 {
-            (finding.runs).sort_by_key(|it| {
+            (finding.runs).sort_by_cached_key(|it| {
                 (
                     !it.is_promised,
                     !it.is_main,
+                    it.smallest().is_none(),
                     it.unsynced.is_none(),
                     it.faults,
                     it.calls,
                 )
             });
+            finding.title = finding.runs[0].title();
         }
-        self.0.sort_by_key(|it| !it.is_promised);
+        self.0.sort_by_key(|it| {
+            (
+                !it.counts(),
+                !it.is_promised,
+                it.runs[0].calls == 0,
+                it.symptom.harm(),
+            )
+        });
     }
 
     /// The class that this run is blamed on, if no other run with its symptom is.
@@ -190,8 +245,9 @@ impl Findings {
         })
     }
 
+    /// Whether one of them breaks a promise, and is not known.
     pub fn has_promised(&self) -> bool {
-        self.0.iter().any(|it| it.is_promised)
+        self.0.iter().any(Finding::counts)
     }
 
     /// The findings, without those that only ever came with an earlier or a main one.
@@ -201,7 +257,9 @@ impl Findings {
         };
         let is_implied = |finding: &Finding| {
             let mut main = self.0.iter().filter(|other| other.runs[0].is_main);
-            !finding.runs[0].is_main && main.any(|other| runs(other) == runs(finding))
+            !finding.runs[0].is_main
+                && main
+                    .any(|other| other.counts() == finding.counts() && runs(other) == runs(finding))
         };
         self.0
             .iter()
@@ -245,7 +303,12 @@ mod tests {
         let combinations = Space::of_built_in("raft").singles(&[1]);
         let mut findings = Findings::default();
         for (seed, run) in (0..).zip(runs) {
-            findings.add(&combinations[0], (&Record { seed, ..run }, None), 0.0);
+            findings.add(
+                &combinations[0],
+                (&Record { seed, ..run }, None),
+                0.0,
+                &Known::default(),
+            );
         }
         let distinct = findings.distinct().into_iter();
         distinct
@@ -272,7 +335,12 @@ mod tests {
         let mut add = |classes: &[usize], is_promised| {
             combination.classes = classes.iter().map(|it| ClassId(*it)).collect();
             combination.is_promised = is_promised;
-            findings.add(&combination, (&record(Exit::Safety, &["lost"]), None), 0.0);
+            findings.add(
+                &combination,
+                (&record(Exit::Safety, &["lost"]), None),
+                0.0,
+                &Known::default(),
+            );
             let blamed = |it: &Finding| Vec::from_iter(it.runs.iter().map(|run| run.blamed.0));
             Vec::from_iter(findings.0.iter().map(blamed))
         };

@@ -254,7 +254,9 @@ fn single_faults(target: &Description) -> Vec<SingleFault> {
             .into(),
         false => at_roles(&target.topology(0)),
     };
-    usual.push(Request::of(&KILL).on(&ALL));
+    if target.nodes.max > 1 {
+        usual.push(Request::of(&KILL).on(&ALL));
+    }
     let fault = |name, request| SingleFault {
         name,
         entry: Entry::new(request),

@@ -2,26 +2,32 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Memory;
 use super::matrix::SingleFault;
 use super::{Campaign, Combination, Space, Strategy, Tolerance, cores, crash_states};
-use crate::backend::{self, Backend, Options, Parallelism, RunError};
+use crate::backend::{self, Backend, Parallelism, RunError};
 use crate::faults::POWER;
 use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
+use crate::series::known::Known;
 use crate::series::spec::RunSpec;
 use crate::targets::description::{ClientKind, Description};
 use crate::text::names;
 
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: Duration = Duration::from_secs(3);
-const SEEDS: [u64; 3] = [1, 2, 3];
+const SEEDS_PER_CAMPAIGN: u64 = 3;
 /// Most runs in real time wait most of the time.
 const RUNS_PER_CORE_MAX: usize = 10;
 
 /// What the user has asked for. An empty list leaves the choice to the campaign.
-#[derive(Default)]
+/// Shards and `merge` get it as the campaign's brief.
+#[derive(Default, Serialize, Deserialize)]
 pub struct Selection {
     /// The options of every run.
+    #[serde(serialize_with = "to_args", deserialize_with = "from_args")]
     pub given: RunSpec,
     pub workloads: Vec<String>,
     /// Each runs by itself, in place of all other faults.
@@ -30,11 +36,45 @@ pub struct Selection {
     pub survives: Vec<String>,
     pub strategies: Vec<Strategy>,
     pub seeds: Vec<u64>,
+    pub known: Known,
+    /// What earlier campaigns with the same [`Selection::key`] have left.
+    pub memory: Memory,
+}
+
+fn to_args<S: Serializer>(given: &RunSpec, serializer: S) -> Result<S::Ok, S::Error> {
+    given.args().serialize(serializer)
+}
+
+fn from_args<'de, D: Deserializer<'de>>(deserializer: D) -> Result<RunSpec, D::Error> {
+    let spec = RunSpec::parse(&Vec::<String>::deserialize(deserializer)?);
+    spec.map(RunSpec::spelled).map_err(serde::de::Error::custom)
 }
 
 impl Selection {
-    pub fn seeds(&self) -> &[u64] {
-        if self.seeds.is_empty() { &SEEDS } else { &self.seeds }
+    /// The user's, or else those after the last campaign's.
+    pub fn seeds(&self) -> Vec<u64> {
+        let first = 1 + u64::from(self.memory.campaigns) * SEEDS_PER_CAMPAIGN;
+        if self.seeds.is_empty() {
+            (first..first + SEEDS_PER_CAMPAIGN).collect()
+        } else {
+            self.seeds.clone()
+        }
+    }
+
+    /// Campaigns add up if they have this in common. It leaves out where the store's files are.
+    pub fn key(&self) -> String {
+        let mut given = self.given.clone();
+        given.target = None;
+        given.binaries.clear();
+        given.images.clear();
+        given.upgrades.values_mut().for_each(|path| path.clear());
+        [
+            given.spelled().args(),
+            self.workloads.clone(),
+            self.faults.clone(),
+        ]
+        .concat()
+        .join(" ")
     }
 
     /// How often to go through each strategy; `None` until the time is up.
@@ -54,7 +94,7 @@ impl Selection {
             ..Campaign::default()
         };
         let mut rejected = Vec::new();
-        for single in space.singles(self.seeds()) {
+        for single in space.singles(&self.seeds()) {
             match check(&space, &single) {
                 Ok(()) => campaign.combinations.push(single),
                 // A control needs only one of its faults.
@@ -82,6 +122,21 @@ impl Selection {
             return Err(refused("the target file needs `workloads`"));
         }
         space.matrix.workloads.retain(has_workload);
+        campaign.known = self
+            .known
+            .of_target(planned[0].case.outline()?.setting.target_name());
+        campaign.memory = self.memory.clone();
+        campaign.memory.findings.retain(|it| {
+            let problem = space.replay(it).err();
+            let note = |problem| {
+                format!(
+                    "Forgotten, as it cannot be replayed: {}: {problem}",
+                    it.title
+                )
+            };
+            campaign.notes.extend(problem.as_ref().map(note));
+            problem.is_none()
+        });
         Ok((campaign, space))
     }
 
@@ -128,11 +183,12 @@ impl Selection {
         Ok(space)
     }
 
-    /// The strategies that are asked for and possible. Needs a process with a single thread.
+    /// The strategies that are asked for and possible. `excluded` gives the fault families that the
+    /// host of the runs lacks.
     pub fn fit(
         &self,
         backend: &dyn Backend,
-        options: &Options,
+        excluded: impl FnOnce() -> Vec<&'static str>,
         space: &mut Space,
         campaign: &mut Campaign,
     ) -> Result<Vec<Strategy>, RunError> {
@@ -141,7 +197,7 @@ impl Selection {
             campaign.has_named_faults = true;
             return Ok(vec![Strategy::Single]);
         }
-        space.excluded = backend.left_out_of_mixes(options.fabric.as_ref());
+        space.excluded = excluded();
         space.excluded.extend(space.target.forbidden());
         space.find_obstacles();
         campaign.tolerance = Tolerance::of(&space.classes);

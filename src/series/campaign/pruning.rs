@@ -83,9 +83,8 @@ impl Pruning {
         };
         self.0.insert(dir.clone(), kept);
         let best = campaign.findings.0.iter().rev();
-        let best = BTreeMap::from_iter(
-            best.filter_map(|it| Some((it.runs[0].dir.clone()?, it.is_promised))),
-        );
+        let best =
+            BTreeMap::from_iter(best.filter_map(|it| Some((it.runs[0].dir.clone()?, it.counts()))));
         loop {
             let is_full = self.0.values().map(|it| it.bytes).sum::<u64>() > bytes_max;
             let all = self.0.iter_mut().filter_map(|(dir, kept)| {
@@ -147,7 +146,9 @@ mod tests {
                     ..record(exit, &["lost"])
                 };
                 if exit == Exit::Safety {
-                    campaign.findings.add(combination, (&run, None), 0.0);
+                    campaign
+                        .findings
+                        .add(combination, (&run, None), 0.0, &campaign.known);
                 }
                 pruning.keep_within(bytes_max, &run, &mut campaign);
             }

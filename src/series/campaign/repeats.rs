@@ -54,12 +54,14 @@ fn pairs(spec: &RunSpec) -> Vec<[Choice; 2]> {
 }
 
 impl Repeats {
-    pub fn learn(&mut self, spec: &RunSpec, run: &Record) {
+    /// A run whose findings the user has listed as known counts twice.
+    pub fn learn(&mut self, spec: &RunSpec, run: &Record, is_listed: bool) {
+        let weight = 1 + u32::from(is_listed);
         for pair in pairs(spec).into_iter().filter(|_| is_decided(run)) {
             let outcomes = self.0.entry(pair).or_default();
-            outcomes.runs += 1;
+            outcomes.runs += weight;
             if let Some(main) = run.symptoms().into_iter().next() {
-                *outcomes.symptoms.entry(main).or_default() += 1;
+                *outcomes.symptoms.entry(main).or_default() += weight;
             }
         }
     }
@@ -92,9 +94,13 @@ mod tests {
         let mut repeats = Repeats::default();
         for _ in 0..SIGHTINGS_MIN {
             assert!(!repeats.is_foregone(&spec("kill; clock")));
-            repeats.learn(&spec("kill; clock"), &record(Exit::Safety, &["lost"]));
-            repeats.learn(&spec("kill; pause"), &record(Exit::Valid, &[]));
-            repeats.learn(&spec("clock"), &record(Exit::Valid, &[]));
+            repeats.learn(
+                &spec("kill; clock"),
+                &record(Exit::Safety, &["lost"]),
+                false,
+            );
+            repeats.learn(&spec("kill; pause"), &record(Exit::Valid, &[]), false);
+            repeats.learn(&spec("clock"), &record(Exit::Valid, &[]), false);
         }
         assert!(repeats.is_foregone(&spec("clock; pause; kill")));
         assert!(!repeats.is_foregone(&spec("kill; partition")));

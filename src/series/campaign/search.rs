@@ -1,25 +1,26 @@
 //! Divides a campaign's time among its strategies, and follows up on results.
 
 mod drawing;
+mod learning;
+mod replays;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rand::Rng;
 
-use super::classes::{ClassId, Cluster};
+use super::classes::ClassId;
 use super::crash_points::Rounds;
 use super::pruning::Pruning;
 use super::repeats::Repeats;
 use super::space::{Draft, REPEAT_FACTOR, Space, weight};
 use super::swarm::{Swarm, without};
-use super::{Campaign, Earlier, Strategy, is_decided};
+use super::{Campaign, Earlier, Strategy, Worker};
 use crate::backend::RunError;
 use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
 use crate::host::machine::Headroom;
-use crate::plan::schedule::PlannedFault;
+use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
 use crate::series::gate::file::Case;
@@ -27,9 +28,9 @@ use crate::series::record::Record;
 use crate::series::spec::RunSpec;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 use drawing::Queue;
+use learning::Seen;
 
 /// This many single faults come on top of their share. A slow store has time for few runs, and
 /// these find the most.
@@ -66,6 +67,7 @@ pub struct Exploration<'a> {
     pub time_limit: Duration,
     /// Whether to leave time for shrinking the findings.
     pub shrinks: bool,
+    pub worker: Worker,
 }
 
 /// A run that is due or in progress.
@@ -82,6 +84,8 @@ struct Attempt {
     rounds: Option<Rounds>,
     /// The failed combination from which it takes one crash.
     part_of: Option<usize>,
+    /// Runs in place of the plan that its options make.
+    plan: Option<Plan>,
 }
 
 struct Search<'a> {
@@ -105,21 +109,62 @@ struct Search<'a> {
     /// The cluster sizes with which the target has served, or else how often it has failed to.
     failed_starts: BTreeMap<usize, Option<usize>>,
     broken_in_a_row: usize,
+    singles_begun: usize,
+    /// How long the campaign had searched before it was resumed.
+    earlier_s: f64,
 }
 
 impl<'a> Exploration<'a> {
     /// Continues after the `earlier` runs that had the same options.
     pub fn carry_out(self, series: &mut Series, earlier: Earlier) -> Result<Ending, RunError> {
-        let (seeds, count) = (self.seeds, self.campaign.combinations.len());
-        let singles = seeds
+        let mut search = self.search();
+        search.pruning = (!series.options.keep_data).then(Pruning::default);
+        search.resume(earlier);
+        (0..search.of.campaign.earlier.len()).for_each(|at| search.replay(at));
+        let ending = series.run(&mut search);
+        let leaves_time = search.will_shrink() && matches!(ending, Ok(Ending::TimeIsUp));
+        let campaign = search.of.campaign;
+        campaign
+            .combinations
+            .retain(|it| !it.is_drawn() || !it.runs.is_empty());
+        if leaves_time {
+            let percent = 100.0 * SHRINKING_SHARE;
+            campaign.stopped = Some(format!(
+                "the last {percent} % of --time-limit are for shrinking."
+            ));
+        }
+        ending
+    }
+
+    /// Takes in the runs of shards, and makes none.
+    pub fn sum_up(self, shards: Earlier) {
+        self.search().resume(Earlier {
+            is_final: true,
+            ..shards
+        });
+    }
+
+    fn search(self) -> Search<'a> {
+        let all = &self.campaign.combinations;
+        let count = all.len();
+        let shard = self.campaign.shard;
+        let mut order = Vec::from_iter(0..count);
+        order.sort_by_key(|at| self.campaign.memory.tries_of(&all[*at].case.name));
+        let singles = self
+            .seeds
             .iter()
-            .flat_map(move |&seed| (0..count).map(move |at| (seed, at)));
-        let mut search = Search {
-            swarms_left: self.passes.map_or(usize::MAX, |passes| count * passes),
-            first_cases: self.campaign.tolerance.first_cases(&self.space.classes),
+            .flat_map(move |&seed| order.clone().into_iter().map(move |at| (seed, at)));
+        let singles = singles.skip(shard.position(0)).step_by(shard.count());
+        Search {
+            swarms_left: self.passes.map_or(usize::MAX, |passes| {
+                (count * passes).div_ceil(shard.count())
+            }),
+            first_cases: VecDeque::new(),
+            singles_begun: 0,
+            earlier_s: 0.0,
             retried: BTreeSet::new(),
             repeats: Repeats::default(),
-            pruning: (!series.options.keep_data).then(Pruning::default),
+            pruning: None,
             of: self,
             singles: Box::new(singles),
             swarm: Swarm::default(),
@@ -128,55 +173,61 @@ impl<'a> Exploration<'a> {
             spent: BTreeMap::new(),
             failed_starts: BTreeMap::new(),
             broken_in_a_row: 0,
-        };
-        search.resume(earlier);
-        let ending = series.run(&mut search);
-        let combinations = &mut search.of.campaign.combinations;
-        combinations.retain(|it| !it.is_drawn() || !it.runs.is_empty());
-        ending
+        }
     }
 }
 
 impl Search<'_> {
-    fn resume(&mut self, earlier: Earlier) {
-        let space = self.of.space;
-        for (at, run) in earlier.adopt(self.of.campaign, space, self.of.strategies) {
-            let dir = run.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
-            let results = dir
-                .as_ref()
-                .and_then(|dir| Results::read(&dir.results()).ok());
-            let combination = &self.of.campaign.combinations[at];
-            let plan = combination.case.spec.outline(run.seed);
-            if !combination.is_drawn() {
-                self.repeat_if_thin(at, &run, results.as_ref());
-            }
-            let faults = plan.map(|it| it.faults).unwrap_or_default();
-            self.learn(at, run, results.as_ref(), &faults);
+    fn will_shrink(&self) -> bool {
+        self.of.shrinks && self.of.campaign.findings.has_promised()
+    }
+
+    fn after_s(&self) -> f64 {
+        self.earlier_s + self.of.started.elapsed().as_secs_f64()
+    }
+
+    /// The position of a run among those in progress.
+    fn position(&self, run: &Record) -> usize {
+        let is_its = |it: &Attempt| it.case.name == run.case && it.seed == run.seed;
+        self.running
+            .iter()
+            .position(is_its)
+            .expect("each run was started")
+    }
+
+    /// Why the search must end after this run. `is_oldest` says that no earlier one is in progress.
+    fn reason_to_stop(&mut self, run: &Record, is_repeat: bool, is_oldest: bool) -> Option<String> {
+        let campaign = &*self.of.campaign;
+        if self.of.until_fails && campaign.findings.has_promised() {
+            return Some("--until-fails, at the first finding.".to_owned());
         }
-        self.first_cases = self.of.campaign.tolerance.first_cases(&space.classes);
-        let drawn = self.of.campaign.combinations.iter();
-        let swarms = drawn
-            .clone()
-            .filter(|it| it.strategy == Strategy::Swarm)
-            .count();
-        self.of.campaign.crash_states.turns = drawn
-            .clone()
-            .filter(|it| it.strategy == Strategy::CrashStates)
-            .count();
-        let recordings =
-            drawn.filter(|it| it.strategy == Strategy::CrashPoints && it.during.is_none());
-        let recordings = recordings.count();
-        self.swarms_left = self.swarms_left.saturating_sub(swarms);
-        self.swarm.skip(space, swarms);
-        self.of
-            .campaign
-            .crash_points
-            .resume_after_recordings(recordings);
+        self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
+        if self.broken_in_a_row == BROKEN_RUNS_MAX {
+            return Some(format!(
+                "{BROKEN_RUNS_MAX} runs in a row failed. {}",
+                run.problem()
+            ));
+        }
+        // The first runs double as a smoke test, so no separate probe is needed. A failure may well
+        // come sooner than the success of an earlier run.
+        let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
+        let own = campaign
+            .tests()
+            .filter(|it| it.replays.is_none())
+            .flat_map(|it| &it.runs);
+        let has_failed = own.count() >= FAILED_STARTS_MAX && (is_repeat || !is_waiting);
+        let has_served = campaign.runs().any(|run| run.ok_ops > 0);
+        let is_hopeless = (has_failed || !run.harness.is_empty()) && !has_served && is_oldest;
+        is_hopeless.then(|| "no operation succeeded. Try `faultbench probe`.".to_owned())
     }
 
     /// The seed of the next combination that is added.
     fn next_seed(&self) -> u64 {
-        let number = self.of.campaign.combinations.len() as u64;
+        let number = self
+            .of
+            .campaign
+            .shard
+            .position(self.of.campaign.combinations.len()) as u64;
         Seed(self.of.seeds[0])
             .stream("run", number)
             .random::<u32>()
@@ -197,6 +248,7 @@ impl Search<'_> {
             combinations.len(),
             combinations.iter().filter(|it| it.is_drawn()).count(),
         );
+        let number = self.of.campaign.shard.position(number);
         combinations.push(self.of.space.combination(draft, number + 1, seed));
         Attempt {
             is_exclusive: draft.is_exclusive,
@@ -215,6 +267,7 @@ impl Search<'_> {
             first_case_of: None,
             draft: None,
             part_of: None,
+            plan: None,
             rounds,
         }
     }
@@ -229,6 +282,8 @@ impl Search<'_> {
         // What the user has chosen stays as it is.
         let given = &self.of.space.given;
         match (run.exit(), run.cause) {
+            // If it starts this time, the settings are not to blame.
+            _ if is_late && run.has_exited_at_start() => {}
             (Exit::Liveness | Exit::Unknown, _) if is_late && given.recovery_deadline.is_none() => {
                 spec.recovery_deadline = Some(setting.recovery_deadline() * REPEAT_FACTOR);
             }
@@ -245,69 +300,6 @@ impl Search<'_> {
             is_repeat: true,
             ..self.attempt(at, run.seed, None)
         });
-    }
-
-    /// Adds a run to the campaign. Returns whether it shows a promised symptom in a new activity.
-    fn learn(
-        &mut self,
-        at: usize,
-        run: Record,
-        results: Option<&Results>,
-        faults: &[PlannedFault],
-    ) -> bool {
-        let (space, campaign) = (self.of.space, &mut *self.of.campaign);
-        let combination = &mut campaign.combinations[at];
-        let counts = combination.strategy != Strategy::Control;
-        let spec = &combination.case.spec;
-        let cluster = Cluster {
-            topology: &space
-                .target
-                .topology(spec.nodes.unwrap_or(space.target.nodes.default)),
-            options: &spec.options,
-        };
-        let records = results.map(|it| &it.faults[..]);
-        combination.classes = space.classes.of_run(faults, records, &cluster);
-        combination.is_promised = combination
-            .classes
-            .iter()
-            .all(|it| space.classes[*it].is_promised);
-        if counts {
-            campaign
-                .tolerance
-                .learn(&space.classes, &cluster, (&run, results, faults));
-            self.repeats.learn(spec, &run);
-        }
-        if let Some(results) = results.filter(|_| counts) {
-            let failed = self
-                .failed_starts
-                .entry(results.setting.nodes)
-                .or_insert(Some(0));
-            *failed = failed.filter(|_| run.ok_ops == 0).map(|failed| failed + 1);
-            if is_decided(&run) {
-                campaign.exercised.add(&run, results, &space.target.log);
-            }
-            if let Some(states) = &results.crash_states {
-                campaign.crash_states.learn(states);
-            }
-            if let Some(report) = &results.report {
-                campaign.assertions.add(at, report.assertions());
-            }
-            if combination.strategy == Strategy::CrashPoints {
-                campaign
-                    .crash_points
-                    .learn(space, combination, (&run, results, faults));
-            }
-        }
-        let after_s = self.of.started.elapsed().as_secs_f64();
-        let is_new = counts
-            && run.is_finding()
-            && campaign.findings.add(combination, (&run, results), after_s);
-        if !is_new && run.is_finding() {
-            campaign.crash_points.note_repeat(combination);
-        }
-        combination.runs.push(run);
-        campaign.answer();
-        is_new && campaign.combinations[at].is_promised
     }
 
     /// Tries a sequence again without the class that it is the first to be blamed on. If it still
@@ -358,48 +350,57 @@ impl Source for Search<'_> {
             due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
         };
         let due = self.due.iter().position(is_free);
-        let attempt = due
+        let mut attempt = due
             .and_then(|at| self.due.remove(at))
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let queue = match self.of.campaign.combinations[attempt.at].strategy {
             Strategy::Swarm if attempt.first_case_of.is_some() => Queue::FirstCases,
             Strategy::Swarm => Queue::Swarm,
+            Strategy::Replay => Queue::Replays,
             Strategy::Single | Strategy::Control => Queue::Singles,
             Strategy::CrashPoints => Queue::CrashPoints,
             Strategy::CrashStates => Queue::CrashStates,
         };
+        self.singles_begun += usize::from(queue == Queue::Singles);
         let factor = match queue {
             Queue::CrashPoints => self.of.campaign.crash_points.staleness(),
             // For a library, nothing finds more. For a server, each state costs a start.
             Queue::CrashStates if self.of.space.target.is_library() => 0.0,
             Queue::CrashStates => SERVER_STATES_COST,
-            Queue::Singles if attempt.at < FIRST_SINGLES && attempt.seed == self.of.seeds[0] => 0.0,
+            Queue::Singles
+                if self.singles_begun <= FIRST_SINGLES && attempt.seed == self.of.seeds[0] =>
+            {
+                0.0
+            }
             _ => 1.0,
         };
         *self.spent.entry(queue).or_default() += cost(&attempt.case.spec) * factor;
-        let job = attempt.case.job(attempt.seed);
+        let job = match attempt.plan.take() {
+            Some(plan) => Job::drawn(attempt.case.run_id(attempt.seed), |_| Ok(plan)),
+            None => attempt.case.job(attempt.seed),
+        };
         self.running.push(attempt);
         Some(job)
     }
 
+    fn annotate(&mut self, ran: &mut Ran) {
+        let note = self.note(&self.running[self.position(&ran.record)], ran);
+        ran.record.campaign = serde_json::to_value(note).ok();
+    }
+
     fn take(&mut self, ran: Ran) -> Next {
-        let is_its = |it: &Attempt| (&it.case.name, it.seed) == (&ran.record.case, ran.record.seed);
-        let at = self.running.iter().position(is_its);
-        let attempt = self.running.remove(at.expect("each run was started"));
+        let at = self.position(&ran.record);
+        let attempt = self.running.remove(at);
         if ran.is_interrupted() {
             return Ok(ControlFlow::Continue(()));
         }
-        let (run, judged) = (ran.record, ran.judged.and_then(Result::ok));
-        let results = judged.as_ref().map(|judged| &judged.results);
-        let faults = &match &judged {
-            Some(judged) => judged.plan.faults.clone(),
-            None => attempt
-                .case
-                .spec
-                .outline(run.seed)
-                .map_or(Vec::new(), |it| it.faults),
+        let seen = Seen::from(self.note(&attempt, &ran));
+        let run = Record {
+            campaign: None,
+            ..ran.record
         };
+        let results = seen.results.as_ref();
         if !attempt.is_repeat
             && self.of.campaign.combinations[attempt.at].strategy != Strategy::Control
         {
@@ -408,10 +409,17 @@ impl Source for Search<'_> {
         if run.is_finding() && attempt.part_of.is_some() {
             self.due.retain(|other| other.part_of != attempt.part_of);
         }
-        if self.learn(attempt.at, run.clone(), results, faults)
+        if self.learn(attempt.at, run.clone(), &seen)
             && let Some((rounds, results)) = attempt.rounds.zip(results)
         {
             self.separate(attempt.at, &rounds, results);
+        }
+        self.of.campaign.answer();
+        if let Some(earlier) = self.of.campaign.combinations[attempt.at]
+            .replays
+            .filter(|_| !attempt.is_repeat)
+        {
+            self.replay(earlier);
         }
         if let Some(draft) = attempt.draft.as_ref().filter(|_| run.is_finding()) {
             self.contrast(attempt.at, draft, &run);
@@ -422,30 +430,11 @@ impl Source for Search<'_> {
             .iter_mut()
             .for_each(|it| it.after(&run, campaign));
         (self.of.watch)(campaign, &run)?;
-        if self.of.until_fails && campaign.findings.has_promised() {
-            return Ok(ControlFlow::Break(()));
-        }
-        self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
-        if self.broken_in_a_row == BROKEN_RUNS_MAX {
-            let note = format!(
-                "Stopped: {BROKEN_RUNS_MAX} runs in a row failed. {}",
-                run.problem()
-            );
-            campaign.notes.insert(note);
-            return Ok(ControlFlow::Break(()));
-        }
-        // The first runs double as a smoke test, so no separate probe is needed. A failure may well
-        // come sooner than the success of an earlier run.
-        let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
-        let has_failed =
-            campaign.runs().count() >= FAILED_STARTS_MAX && (attempt.is_repeat || !is_waiting);
-        let has_served = campaign.runs().any(|run| run.ok_ops > 0);
-        if run.harness.is_empty() && !has_failed || has_served || at != Some(0) {
-            return Ok(ControlFlow::Continue(()));
-        }
-        let note = "Stopped: no operation succeeded. Try `faultbench probe`.";
-        campaign.notes.insert(note.to_owned());
-        Ok(ControlFlow::Break(()))
+        self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);
+        Ok(match self.of.campaign.stopped {
+            Some(_) => ControlFlow::Break(()),
+            None => ControlFlow::Continue(()),
+        })
     }
 
     fn needs_order(&self) -> bool {
@@ -454,8 +443,7 @@ impl Source for Search<'_> {
 
     /// Assumes that the next run takes no longer than nine in ten of those that passed.
     fn deadline(&self) -> Deadline {
-        let shrinks = self.of.shrinks && self.of.campaign.findings.has_promised();
-        let share = if shrinks { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
         let passed = self
             .of
             .campaign

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::{Campaign, cores};
 use crate::series::shrink::of_run::ShrinkError;
+use crate::text::shell::typed_path;
 use crate::verdict::run_dir::RunDir;
 
 /// Shrinking does not watch how busy the machine is, and so starts fewer runs than the search.
@@ -57,7 +58,7 @@ impl Shrinker<'_> {
             let shrink = self.shrink;
             let note = move |dir: &String| {
                 let error = shrink(Path::new(dir), turn).err()?;
-                Some(format!("faultbench shrink {dir}: {error}"))
+                Some(format!("faultbench shrink {}: {error}", typed_path(dir)))
             };
             thread::scope(|scope| {
                 for thread in Vec::from_iter(some.iter().map(|dir| scope.spawn(move || note(dir))))
@@ -73,8 +74,13 @@ impl Shrinker<'_> {
 /// The directory of each finding's best run, the smallest first.
 fn unshrunk(campaign: &Campaign) -> Vec<String> {
     let findings = campaign.findings.distinct();
-    let mut best = Vec::from_iter(findings.into_iter().map(|it| &it.runs[0]));
-    best.retain(|run| run.is_promised && run.is_main && run.calls > 0);
+    let mut best = Vec::from_iter(
+        findings
+            .into_iter()
+            .filter(|it| it.counts())
+            .map(|it| &it.runs[0]),
+    );
+    best.retain(|run| run.is_promised && run.is_main);
     best.sort_by_key(|run| run.calls);
     let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
     dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());

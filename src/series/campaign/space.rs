@@ -339,6 +339,8 @@ impl Space {
             case: Case::new(name, self.given.clone().over(chosen), seeds),
             is_promised: true,
             classes: BTreeSet::new(),
+            struck: Vec::new(),
+            replays: None,
             runs: Vec::new(),
         }
     }
@@ -384,6 +386,8 @@ impl Space {
             case: Case::new(name, self.given.clone().over(chosen), &[seed]),
             is_promised: true,
             classes: BTreeSet::new(),
+            struck: Vec::new(),
+            replays: None,
             runs: Vec::new(),
         }
     }

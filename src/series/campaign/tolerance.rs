@@ -185,6 +185,27 @@ impl Campaign {
             row.silent_controls = silent.map(|it| it.weakness().to_owned()).collect();
         }
         self.tolerance.0 = rows;
+        self.tallies = self
+            .known
+            .0
+            .iter()
+            .map(|it| it.tally(self.runs()))
+            .collect();
+        self.recall();
+    }
+
+    /// The more of a class's runs end in known findings, the less time it deserves.
+    fn novelty(&self, id: ClassId) -> f64 {
+        let known = self.findings.0.iter().filter(|it| it.known.is_some());
+        let wasted = known
+            .flat_map(|it| &it.runs)
+            .filter(|it| it.is_main && it.blamed == id);
+        let runs = self
+            .tests()
+            .filter(|it| it.classes.contains(&id))
+            .flat_map(|it| &it.runs);
+        let useful = 1.0 - wasted.count() as f64 / (runs.count() + 1) as f64;
+        (useful * useful).clamp(LOST_SHARE, 1.0)
     }
 
     /// What the runs so far mean for the next ones.
@@ -195,7 +216,7 @@ impl Campaign {
             let class = &space.classes[id];
             let share = match class.is_promised {
                 _ if rows[id.0].obstacle.is_some() => 0.0,
-                true => 1.0,
+                true => self.novelty(id),
                 false if is_broken(&id) => LOST_SHARE,
                 false => UNPROMISED_SHARE,
             };

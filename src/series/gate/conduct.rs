@@ -5,16 +5,15 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::class;
 use super::file::Case;
 pub use super::summary::GateEvent;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
+use super::{class, tries};
 use crate::backend::{self, RunError};
 use crate::plan::Plan;
 use crate::series::journal::Records;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
-use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
 /// Time limit for shrinking the plan of one new violation.
@@ -84,7 +83,7 @@ impl GateRun<'_> {
             // If an expected anomaly occurred too rarely, the runs that lack it are the evidence.
             let is_spare = |run: &&RunOutcome| {
                 run.surprise.is_none()
-                    && (outcome.missing.is_none() || run.record.exit() == Exit::Safety)
+                    && (outcome.missing.is_none() || case.expectation.is_shown_by(&run.record))
             };
             for dir in outcome
                 .runs
@@ -123,7 +122,10 @@ impl Source for Conducted<'_, '_> {
     fn next(&mut self) -> Option<Job> {
         let (case, seed) = self.runs.next()?;
         self.started.push_back(case);
-        Some((self.gate.job)(case, seed))
+        Some(tries::followed_up(
+            (self.gate.job)(case, seed),
+            case.clone(),
+        ))
     }
 
     fn keeps(&mut self, record: &Record) -> bool {
@@ -137,7 +139,7 @@ impl Source for Conducted<'_, '_> {
                 // Only the end of the case tells whether a run without its anomaly is evidence.
                 None => {
                     let expects_anomaly = !case.expectation.anomalies.is_empty();
-                    is_finite(case) && expects_anomaly && record.exit() != Exit::Safety
+                    is_finite(case) && expects_anomaly && !case.expectation.is_shown_by(record)
                 }
             }
     }

@@ -1,7 +1,7 @@
-//! Engines: cluster schedulers that run a gate's shards on other machines.
+//! Engines: cluster schedulers that run the shards of a gate or a campaign on other machines.
 //!
 //! The engine places and queues tasks, and retries them if a machine is lost. Each task runs one
-//! `--shard` of the gate. The machine that submitted the job computes the verdict.
+//! `--shard`. The machine that submitted the job computes the verdict.
 
 pub mod kubernetes;
 pub mod slurm;
@@ -12,9 +12,34 @@ use std::process::{Command, Output, Stdio};
 use super::journal::Folder;
 use super::resources::Resources;
 
+#[derive(Clone, Copy)]
+pub enum Work {
+    Gate,
+    Campaign,
+}
+
+impl Work {
+    /// The arguments before the job's file.
+    fn command(self) -> &'static str {
+        match self {
+            Work::Gate => "gate",
+            Work::Campaign => "campaign --brief",
+        }
+    }
+
+    /// The name of the job's file on a machine without a shared directory.
+    fn file_name(self) -> &'static str {
+        match self {
+            Work::Gate => "gate.toml",
+            Work::Campaign => "brief.json",
+        }
+    }
+}
+
 pub struct Job {
     pub name: String,
-    /// The gate file's path and contents.
+    pub work: Work,
+    /// The path and contents of the gate file, or of the campaign's brief.
     pub file: String,
     pub text: String,
     /// The local faultbench binary and its arguments. The engine adds the gate file and the shard.
@@ -92,6 +117,7 @@ mod tests {
     fn job(resources: Resources) -> Job {
         Job {
             name: "Every night".into(),
+            work: Work::Gate,
             file: "ci/every night.toml".into(),
             text: "[[case]]".into(),
             program: "/opt/faultbench".into(),
@@ -146,7 +172,7 @@ exec /opt/faultbench gate 'ci/every night.toml' --resume --unjudged --store=stor
     #[test]
     fn kubernetes_requires_an_image_and_gets_a_valid_name() {
         let refusal = Kubernetes.describe(&job(Resources::default())).unwrap_err();
-        assert!(refusal.contains("--image NAME"), "{refusal}");
+        assert!(refusal.contains("--worker-image NAME"), "{refusal}");
         let resources = Resources {
             image: Some("bench:1".into()),
             memory: Some("4G".into()),

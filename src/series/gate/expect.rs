@@ -1,19 +1,20 @@
 //! Compares the runs of a case with its expected result.
 
-use faultbench_checkers::check::{assertions, suite};
 use serde::{Deserialize, Serialize};
 
+use crate::series::known::Known;
 use crate::series::record::Record;
 use crate::targets::version::parts;
 use crate::text::typed::whole;
-use crate::verdict::{Exit, Symptom, glossary};
+use crate::verdict::symptom::Named;
+use crate::verdict::{Cause, Exit, Symptom};
 
 /// The expected result of a case.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Expectation {
-    /// The expected anomalies; any other anomaly fails the case. If empty, all runs must be valid.
+    /// The expected anomalies and liveness failures. If empty, all runs must be valid.
     pub anomalies: Vec<String>,
-    /// Narrows some of the anomalies to particular assertions or test commands.
+    /// Narrows some of them to particular assertions, test commands or reasons.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub symptoms: Vec<Symptom>,
     /// How many runs must show an expected anomaly.
@@ -22,47 +23,11 @@ pub struct Expectation {
     /// The target version that fixed the anomalies. Runs of this or a later version must be valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fixed_in: Option<String>,
-}
-
-/// What `expect` names, as the fields of an [`Expectation`].
-#[derive(Debug, Default)]
-pub(super) struct Expected {
-    pub anomalies: Vec<String>,
-    pub symptoms: Vec<Symptom>,
-}
-
-impl Expected {
-    /// Each entry is `ANOMALY`, `failed-assertion: MESSAGE` or `failed-command: NAME`.
-    pub fn parse(entries: &[String]) -> Result<Expected, String> {
-        let mut expected = Expected::default();
-        let mut whole = Vec::new();
-        for entry in entries {
-            let mut parts = entry.splitn(2, ':');
-            let name = glossary::anomaly_name(parts.next().unwrap_or_default())?;
-            match parts.next().map(|it| it.strip_prefix(' ').unwrap_or(it)) {
-                None => whole.push(name.clone()),
-                Some(subject) if [assertions::FAILED, suite::FAILED].contains(&&*name) => {
-                    expected
-                        .symptoms
-                        .push(Symptom::anomaly(&name, Some(subject)));
-                }
-                Some(_) => {
-                    return Err(format!(
-                        "`expect` has {entry:?}, but only {} and {} take a name; write {name:?}",
-                        assertions::FAILED,
-                        suite::FAILED
-                    ));
-                }
-            }
-            if !expected.anomalies.contains(&name) {
-                expected.anomalies.push(name);
-            }
-        }
-        expected
-            .symptoms
-            .retain(|it| !whole.iter().any(|name| it.is_named(name)));
-        Ok(expected)
-    }
+    /// The case is a plan that once failed. After the fix, its faults may find nothing to act on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub regression: bool,
+    #[serde(default, skip_serializing_if = "Known::is_empty")]
+    pub known: Known,
 }
 
 /// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
@@ -141,9 +106,21 @@ impl Expectation {
         if self.anomalies.is_empty() {
             return VALID.to_owned();
         }
-        let whole = self.anomalies.iter().filter(|name| !self.narrows(name));
-        let narrowed = self.symptoms.iter().map(Symptom::to_string);
-        Vec::from_iter(whole.cloned().chain(narrowed)).join(" or ")
+        self.named().text()
+    }
+
+    fn named(&self) -> Named {
+        Named {
+            names: self.anomalies.clone(),
+            narrowed: self.symptoms.clone(),
+        }
+    }
+
+    /// Whether the run has failed in one of the expected ways.
+    pub fn is_shown_by(&self, run: &Record) -> bool {
+        let has_anomaly = run.anomalies.iter().any(|it| self.anomalies.contains(it));
+        let is_expected = |it: &Symptom| it.is_of_liveness() && self.named().has(it);
+        run.exit() == Exit::Safety && has_anomaly || run.symptoms().iter().any(is_expected)
     }
 
     fn narrows(&self, anomaly: &str) -> bool {
@@ -153,8 +130,15 @@ impl Expectation {
     /// Names the first violation of the run that is not expected.
     fn unexpected(&self, run: &Record) -> Option<String> {
         let symptoms = run.symptoms();
-        run.anomalies.iter().find_map(|anomaly| {
-            let mut shown = symptoms.iter().filter(|it| it.is_named(anomaly));
+        let is_new = |symptom: &Symptom| self.known.find(symptom, run).is_none();
+        let mut anomalies = run
+            .anomalies
+            .iter()
+            .filter(|it| is_new(&Symptom::anomaly(it, None)));
+        anomalies.find_map(|anomaly| {
+            let mut shown = symptoms
+                .iter()
+                .filter(|it| it.is_named(anomaly) && is_new(it));
             let other = shown
                 .find(|it| !self.symptoms.contains(it))
                 .map(Symptom::to_string);
@@ -174,6 +158,12 @@ impl Expectation {
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
         let exit = run.exit();
         match exit {
+            _ if self.known.accepts(run) => return None,
+            Exit::Liveness if self.is_shown_by(run) && !self.is_fixed(run.version.as_deref()) => {}
+            Exit::Coverage
+                if self.regression
+                    && !run.suspect
+                    && run.cause == Some(Cause::FaultNotObserved) => {}
             Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
                 let anomaly = run.anomalies.first().map_or(exit.word(), String::as_str);
                 let kind = with_detail(anomaly, run.symptoms().first());
@@ -237,7 +227,7 @@ impl Expectation {
         if self.anomalies.is_empty() || runs.iter().any(is_fixed) {
             return None;
         }
-        let shown = runs.iter().filter(|run| run.exit() == Exit::Safety).count() as u64;
+        let shown = runs.iter().filter(|run| self.is_shown_by(run)).count() as u64;
         (shown < self.shown_min).then(|| {
             let problem = format!(
                 "expected {} in at least {} of {} runs, but found it in {shown}",
@@ -252,21 +242,22 @@ impl Expectation {
 
 #[cfg(test)]
 mod tests {
+    use faultbench_checkers::check::assertions;
+
     use super::*;
     use crate::series::record::tests::record;
     use crate::series::service::Service;
 
     fn expecting(anomalies: &[&str], shown_min: u64) -> Expectation {
         let entries = Vec::from_iter(anomalies.iter().map(ToString::to_string));
-        let Expected {
-            anomalies,
-            symptoms,
-        } = Expected::parse(&entries).unwrap();
+        let named = Named::parse(&entries).unwrap();
         Expectation {
-            anomalies,
-            symptoms,
+            anomalies: named.names,
+            symptoms: named.narrowed,
             shown_min,
             fixed_in: None,
+            regression: false,
+            known: Known::default(),
             minimum: Minimum {
                 ok: 10,
                 faults: 1,
@@ -347,8 +338,26 @@ mod tests {
         let any = expecting(&["failed-assertion", "failed-assertion: other"], 1);
         assert_eq!(any.surprise(&both), None);
         assert_eq!(any.surprise(&failing(&[])), None);
-        let problem = Expected::parse(&["lost: 7".to_owned()]).unwrap_err();
+        let problem = Named::parse(&["lost: 7".to_owned()]).unwrap_err();
         assert!(problem.ends_with("write \"lost\""), "{problem}");
+    }
+
+    #[test]
+    fn one_liveness_failure_does_not_stand_in_for_another() {
+        let run = Record {
+            symptoms: vec![Symptom::NoRecovery],
+            ..record(Exit::Liveness, &[])
+        };
+        for (name, is_expected) in [("not live", true), ("no recovery", true), ("crash", false)] {
+            let expectation = expecting(&[name], 1);
+            assert_eq!(expectation.surprise(&run).is_none(), is_expected);
+            assert_eq!(expectation.missing(&[&run]).is_none(), is_expected);
+            assert!(
+                expectation
+                    .surprise(&record(Exit::Safety, &["lost"]))
+                    .is_some()
+            );
+        }
     }
 
     #[test]

@@ -16,17 +16,21 @@
 //! ```
 
 use std::collections::HashSet;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::expect::{Expectation, Expected, Minimum, VALID};
+use super::expect::{Expectation, Minimum, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
+use crate::plan::portable::DIR;
+use crate::series::known::Known;
 use crate::series::spec::{Given, RunSpec};
 use crate::targets::version;
 use crate::text::names::same;
 use crate::text::typed::Whole;
+use crate::verdict::symptom::Named;
 
 /// The options that form a case's default name. They precede all other options, in this order.
 const NAMING_OPTIONS: [&str; 6] = ["plan", "target", "workload", "bug", "nemesis", "with"];
@@ -59,13 +63,7 @@ impl Case {
             args: spec.args(),
             spec,
             seeds: Seeds::These(seeds.to_vec()),
-            expectation: Expectation {
-                anomalies: Vec::new(),
-                symptoms: Vec::new(),
-                shown_min: 0,
-                minimum: Minimum::default(),
-                fixed_in: None,
-            },
+            expectation: Expectation::default(),
             is_part: false,
             about: String::new(),
         }
@@ -119,7 +117,7 @@ struct RawCase {
     /// A number, a range such as "1-20", a list, or "1-" to go on until time runs out.
     #[serde(default = "one_seed")]
     seeds: Seeds,
-    /// "valid", or the anomalies that the runs must show.
+    /// "valid", or the anomalies or liveness failures that the runs must show.
     #[serde(default)]
     expect: Expect,
     /// How many seeds must show an expected anomaly. Defaults to all.
@@ -127,6 +125,9 @@ struct RawCase {
     at_least: Option<Whole>,
     /// The version of the target from which all runs must be valid.
     fixed_in: Option<String>,
+    /// The plan once failed. Its runs also pass if a fault no longer finds anything to act on.
+    #[serde(default)]
+    regression: bool,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
@@ -157,6 +158,28 @@ enum Expect {
 #[cfg(feature = "schemas")]
 pub fn schema(generator: schemars::SchemaGenerator) -> schemars::Schema {
     generator.into_root_schema_for::<GateFile>()
+}
+
+/// The text of a gate file in `dir`, with that directory in place of each `{dir}`.
+pub fn located(text: &str, dir: &Path) -> Result<String, GateFileError> {
+    fn expand(value: &mut Value, dir: &str) {
+        match value {
+            Value::String(text) => *text = text.replace(DIR, dir),
+            Value::Array(all) => all.iter_mut().for_each(|it| expand(it, dir)),
+            Value::Table(all) => all.iter_mut().for_each(|(_, it)| expand(it, dir)),
+            _ => {}
+        }
+    }
+    if !text.contains(DIR) {
+        return Ok(text.to_owned());
+    }
+    // Errors must point into the text as the user wrote it.
+    toml::from_str::<GateFile>(text)?;
+    let mut table: Table = toml::from_str(text)?;
+    table
+        .iter_mut()
+        .for_each(|(_, it)| expand(it, &dir.to_string_lossy()));
+    Ok(table.to_string())
 }
 
 /// Parses a gate file and expands its matrix.
@@ -221,10 +244,10 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         _ if valid == expected.len() => &[],
         _ => return Err("`expect` takes \"valid\" or anomalies, not both".to_owned()),
     };
-    let Expected {
-        anomalies,
-        symptoms,
-    } = Expected::parse(expected)?;
+    let Named {
+        names: anomalies,
+        narrowed: symptoms,
+    } = Named::parse(expected)?;
     let at_least = raw.at_least.map(|Whole(seeds)| seeds);
     let shown_min = match (at_least, anomalies.is_empty()) {
         (Some(_), true) => {
@@ -255,6 +278,8 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         shown_min,
         minimum: raw.minimum,
         fixed_in: raw.fixed_in.clone(),
+        regression: raw.regression,
+        known: Known::default(),
     })
 }
 
@@ -314,13 +339,36 @@ fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
             Value::Array(list) => list,
             one => vec![one],
         };
-        let values = values.into_iter().map(|value| setting(&option, value));
+        let values = values.into_iter().flat_map(alternatives);
+        let values = values.map(|value| setting(&option, value));
         let values = values.collect::<Result<_, _>>()?;
         axes.push((option, values));
     }
     let rank = |option: &str| NAMING_OPTIONS.iter().position(|name| *name == option);
     axes.sort_by_key(|(option, _)| rank(option).unwrap_or(NAMING_OPTIONS.len()));
     Ok(axes)
+}
+
+/// A table with lists stands for one table for each combination of their values.
+fn alternatives(value: Value) -> Vec<Value> {
+    let Value::Table(table) = value else {
+        return vec![value];
+    };
+    let mut all = vec![Table::new()];
+    for (name, value) in table {
+        let list = value.as_array().filter(|it| !it.is_empty()).cloned();
+        let values = list.unwrap_or_else(|| vec![value]);
+        let longer = all.iter().flat_map(|table| {
+            values.iter().map(|value| {
+                let mut table = table.clone();
+                table.insert(name.clone(), value.clone());
+                table
+            })
+        });
+        // One more than the limit lets the caller refuse the gate.
+        all = longer.take(RUNS_MAX as usize + 1).collect();
+    }
+    all.into_iter().map(Value::Table).collect()
 }
 
 fn setting(option: &str, value: Value) -> Result<Setting, String> {

@@ -128,10 +128,14 @@ impl Folder {
                 }
             }
         }
-        // Write atomically, because other workers may be reading the file.
-        let (new, mut file) = self.fresh("cases", "half")?;
-        file.write_all(&serde_json::to_vec(cases)?)?;
-        fs::rename(new, self.0.join(CASES))
+        self.write(CASES, &serde_json::to_vec(cases)?)
+    }
+
+    /// Replaces a file atomically, because other workers may be reading it.
+    pub fn write(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let (new, mut file) = self.fresh(name, "half")?;
+        file.write_all(bytes)?;
+        fs::rename(new, self.0.join(name))
     }
 
     /// Creates a file whose name has the first unused number. A process id would not make the name

@@ -34,6 +34,7 @@ fn suite(case: &CaseOutcome) -> TestSuite {
 fn test(case: &str, run: &RunOutcome) -> TestCase {
     let record = &run.record;
     let status = match &run.surprise {
+        None if run.is_known => skipped("a known finding"),
         None => TestCaseStatus::success(),
         Some(surprise) => {
             let kept = record.dir.iter().map(|dir| format!("\nkept in {dir}"));
@@ -49,9 +50,19 @@ fn test(case: &str, run: &RunOutcome) -> TestCase {
     test
 }
 
-/// Reports a harness failure as a JUnit error, and other unexpected results as JUnit failures.
 fn failure(surprise: &Surprise, text: &str) -> TestCaseStatus {
     let exit = Exit::from_code(surprise.exit_code).unwrap_or(Exit::Harness);
+    failed(exit, &surprise.problem, text)
+}
+
+pub fn skipped(why: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(why);
+    status
+}
+
+/// Reports a harness failure as a JUnit error, and other unexpected results as JUnit failures.
+pub fn failed(exit: Exit, message: &str, text: &str) -> TestCaseStatus {
     let kind = match exit {
         Exit::Harness | Exit::Usage => NonSuccessKind::Error,
         _ => NonSuccessKind::Failure,
@@ -59,7 +70,7 @@ fn failure(surprise: &Surprise, text: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(kind);
     status
         .set_type(exit.word())
-        .set_message(&*surprise.problem)
+        .set_message(message)
         .set_description(text);
     status
 }

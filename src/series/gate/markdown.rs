@@ -27,7 +27,26 @@ pub fn document(summary: &Summary) -> String {
     for case in &summary.cases {
         surprises(&mut out, case);
     }
+    section(
+        &mut out,
+        "Known findings",
+        summary.known.iter().map(|it| it.text()),
+    );
+    let remarks = summary.cases.iter().flat_map(|case| {
+        case.remarks()
+            .into_iter()
+            .map(|it| format!("{}: {it}", case.name))
+    });
+    section(&mut out, "Notes", remarks);
     out
+}
+
+/// Adds a list of texts under a heading, unless it is empty.
+pub fn section(out: &mut String, heading: &str, items: impl IntoIterator<Item = String>) {
+    let items = Vec::from_iter(items.into_iter().map(|it| text(&it)));
+    if !items.is_empty() {
+        let _ = writeln!(out, "\n### {heading}\n\n- {}", items.join("\n- "));
+    }
 }
 
 fn surprises(out: &mut String, case: &CaseOutcome) {
@@ -36,7 +55,9 @@ fn surprises(out: &mut String, case: &CaseOutcome) {
     }
     let _ = writeln!(out, "\n### {}\n", text(&case.name));
     for class in classes(&case.runs) {
-        let RunOutcome { record, surprise } = class.first;
+        let RunOutcome {
+            record, surprise, ..
+        } = class.first;
         let problem = surprise.as_ref().map(|surprise| &*surprise.problem);
         let _ = writeln!(
             out,
@@ -77,7 +98,7 @@ pub fn cell(markdown: &str) -> String {
 }
 
 /// Escapes a user's text, in a table cell or elsewhere.
-fn text(text: &str) -> String {
+pub fn text(text: &str) -> String {
     let mut out = String::new();
     for c in escaped(&text.replace(['\n', '\r'], " ")).chars() {
         out.extend("\\`*_[]~&#$".contains(c).then_some('\\'));
@@ -87,7 +108,7 @@ fn text(text: &str) -> String {
 }
 
 /// A code span whose fence is longer than any run of backticks in the text.
-fn code(text: &str) -> String {
+pub fn code(text: &str) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let (fence, gap) = ("`".repeat(longest + 1), if longest > 0 { " " } else { "" });
     format!("{fence}{gap}{}{gap}{fence}", escaped(text))

@@ -11,7 +11,7 @@ use crate::verdict::run_dir::RunDir;
 /// The results of one shard, in a local copy of its store.
 pub struct Part {
     store: PathBuf,
-    folder: Folder,
+    pub folder: Folder,
 }
 
 impl Part {
@@ -98,12 +98,7 @@ pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
 
 /// Copies a saved run and updates the path in its record.
 fn import_run(record: Record, from: &Path, store: &Path) -> io::Result<Record> {
-    let place = record.dir.as_ref().and_then(|dir| {
-        // The store may have moved, so keep only the FAMILY/RUN suffix of the recorded path.
-        let mut names = Path::new(dir).components().rev();
-        let (run, family) = (names.next()?, names.next()?);
-        Some(Path::new(&family).join(run))
-    });
+    let place = record.place();
     let place = place.filter(|place| from.join(place).is_dir());
     let dir = match place {
         None => None,

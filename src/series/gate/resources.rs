@@ -1,4 +1,4 @@
-//! Resources for the workers of `gate --on`.
+//! Resources for the workers of `--on`.
 
 use clap::Args;
 use serde::Deserialize;
@@ -25,19 +25,29 @@ pub struct Resources {
     pub memory: Option<String>,
 
     /// Container image for Kubernetes workers, with faultbench on PATH and the databases installed
-    #[arg(long, value_name = "NAME", requires = "on")]
+    #[arg(
+        id = "worker-image",
+        long = "worker-image",
+        value_name = "NAME",
+        requires = "on"
+    )]
     pub image: Option<String>,
 
-    /// Extra `sbatch` options.
-    #[arg(skip)]
+    /// An extra option for `sbatch`, such as --sbatch=--partition=long
+    #[arg(
+        long,
+        value_name = "OPTION",
+        requires = "on",
+        allow_hyphen_values = true
+    )]
     pub sbatch: Vec<String>,
 
-    /// Whether a Kubernetes worker may create namespaces.
-    #[arg(skip)]
+    /// Let Kubernetes workers create namespaces and virtual disks
+    #[arg(long, requires = "on")]
     pub privileged: bool,
 
-    /// A Kubernetes volume claim where workers save runs with unexpected results.
-    #[arg(skip)]
+    /// A Kubernetes volume claim where workers save their runs
+    #[arg(long, value_name = "NAME", requires = "on")]
     pub claim: Option<String>,
 }
 
@@ -50,7 +60,9 @@ impl Resources {
             cpus: ours.cpus.or(others.cpus),
             memory: ours.memory.or_else(|| others.memory.clone()),
             image: ours.image.or_else(|| others.image.clone()),
-            ..others.clone()
+            sbatch: [others.sbatch.clone(), ours.sbatch].concat(),
+            privileged: ours.privileged || others.privileged,
+            claim: ours.claim.or_else(|| others.claim.clone()),
         }
     }
 

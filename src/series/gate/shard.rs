@@ -1,11 +1,14 @@
-//! Splits a gate into shards that can run on different machines.
+//! Splits a gate or a campaign into shards that can run on different machines.
 
 use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
 
 use super::file::Case;
 
 /// Shard `number` of `count`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub struct Shard {
     /// Starts at 1.
     number: usize,
@@ -25,7 +28,45 @@ impl FromStr for Shard {
     }
 }
 
+impl TryFrom<String> for Shard {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Shard, String> {
+        text.parse()
+    }
+}
+
+impl From<Shard> for String {
+    fn from(shard: Shard) -> String {
+        format!("{}/{}", shard.number, shard.count)
+    }
+}
+
+/// The only shard of work that is not split.
+impl Default for Shard {
+    fn default() -> Shard {
+        Shard {
+            number: 1,
+            count: 1,
+        }
+    }
+}
+
 impl Shard {
+    pub fn count(self) -> usize {
+        self.count
+    }
+
+    /// Whether it gets the item at this position, if items are dealt out in turn.
+    pub fn has(self, position: usize) -> bool {
+        position % self.count + 1 == self.number
+    }
+
+    /// The position of the item that it gets after `own` others.
+    pub fn position(self, own: usize) -> usize {
+        own.wrapping_mul(self.count).wrapping_add(self.number - 1)
+    }
+
     pub fn all(count: usize) -> impl Iterator<Item = Shard> {
         (1..=count).map(move |number| Shard { number, count })
     }

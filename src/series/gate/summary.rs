@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::expect::Surprise;
 use super::file::Case;
 use super::records::Records;
+use crate::series::known::{Entry, Tally};
 use crate::series::record::Record;
 use crate::series::spec::RunSpec;
 use crate::text::names::counted;
@@ -19,6 +20,9 @@ pub struct RunOutcome {
     #[serde(flatten)]
     pub record: Record,
     pub surprise: Option<Surprise>,
+    /// The run has failed, but only with known findings.
+    #[serde(rename = "known", skip_serializing_if = "std::ops::Not::not")]
+    pub is_known: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -39,6 +43,8 @@ pub struct CaseOutcome {
 #[derive(Debug, Serialize)]
 pub struct Summary {
     pub cases: Vec<CaseOutcome>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub known: Vec<Tally>,
     pub planned: usize,
 }
 
@@ -49,6 +55,7 @@ impl RunOutcome {
         record.dir = record.dir.filter(|dir| Path::new(dir).exists());
         RunOutcome {
             surprise: case.expectation.surprise(&record),
+            is_known: case.expectation.known.accepts(&record),
             record,
         }
     }
@@ -87,6 +94,26 @@ impl CaseOutcome {
         of_runs.chain(&self.missing)
     }
 
+    /// What a reader should know of runs that were tried again, or passed without coverage.
+    pub fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
+        for RunOutcome { record, .. } in &self.runs {
+            let reasons = record.retried.iter().flat_map(|it| &it.reasons);
+            remarks.extend(
+                reasons.map(|it| format!("seed {} was tried again after: {it}", record.seed)),
+            );
+        }
+        let is_idle =
+            |it: &&RunOutcome| it.surprise.is_none() && it.record.exit() == Exit::Coverage;
+        remarks.extend(self.runs.iter().find(is_idle).map(|it| {
+            format!(
+                "passes as a regression test, although {}",
+                it.record.problem()
+            )
+        }));
+        remarks
+    }
+
     pub fn exits(&self) -> Vec<Exit> {
         self.runs.iter().map(|run| run.record.exit()).collect()
     }
@@ -100,8 +127,10 @@ impl Summary {
     /// Compares the records with the cases' expectations.
     pub fn of(cases: &[Case], records: &Records) -> Summary {
         let outcomes = cases.iter().map(|case| CaseOutcome::of(case, records));
+        let known = tallies(cases, records);
         let cases: Vec<CaseOutcome> = outcomes.collect();
         Summary {
+            known,
             planned: cases.iter().map(|case| case.planned).sum(),
             cases,
         }
@@ -131,7 +160,20 @@ impl Summary {
             0 => String::new(),
             _ => format!("; stopped with {left} left"),
         };
-        format!("gate: {runs}, {surprises}{stopped}")
+        let all = || self.cases.iter().flat_map(|case| &case.runs);
+        let part = |count: usize, what: &str| match count {
+            0 => String::new(),
+            _ => format!("; {count} {what}"),
+        };
+        let known = part(
+            all().filter(|it| it.is_known).count(),
+            "with known findings",
+        );
+        let retried = part(
+            all().filter(|it| it.record.retried.is_some()).count(),
+            "tried again",
+        );
+        format!("gate: {runs}, {surprises}{known}{retried}{stopped}")
     }
 
     /// The exit code of the worst unexpected result. An incomplete gate never passes.
@@ -141,6 +183,22 @@ impl Summary {
         let exits = surprises.map(|s| Exit::from_code(s.exit_code).unwrap_or(Exit::Harness));
         exits.fold(least, Exit::worse)
     }
+}
+
+fn tallies(cases: &[Case], records: &Records) -> Vec<Tally> {
+    let mut entries: Vec<&Entry> = Vec::new();
+    for entry in cases.iter().flat_map(|it| &it.expectation.known.0) {
+        if !entries.contains(&entry) {
+            entries.push(entry);
+        }
+    }
+    let tally = |entry: &Entry| {
+        let own = cases
+            .iter()
+            .filter(|it| it.expectation.known.0.contains(entry));
+        entry.tally(own.flat_map(|it| records.of(it)))
+    };
+    entries.into_iter().map(tally).collect()
 }
 
 /// What a gate reports while it runs.
@@ -190,6 +248,7 @@ pub mod tests {
                 case("raft bank", &["wrong-total"], vec![fine]),
             ],
             planned: 3,
+            known: Vec::new(),
         }
     }
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::verdict::explanation::Explanation;
 
 /// Explains a run's first liveness problem. Returns `None` if there is none, or if the cluster
-/// failed before the load began: such a failure does not depend on the plan.
+/// failed before the load began.
 pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanation> {
     let problem = problems.first()?;
     let mut timeline = Timeline::default();
@@ -19,12 +19,16 @@ pub fn liveness_failure(problems: &[String], history: &[Op]) -> Option<Explanati
         .phases()
         .iter()
         .any(|(phase, _)| *phase == Phase::Load);
-    has_load.then(|| Explanation {
+    has_load.then(|| not_live(problem))
+}
+
+pub(super) fn not_live(problem: &str) -> Explanation {
+    Explanation {
         anomaly: Violation::not_live().anomaly,
         title: "Not live".to_owned(),
-        text: problem.clone(),
+        text: problem.to_owned(),
         ..Explanation::default()
-    })
+    }
 }
 
 /// The field `violation` of `shrink --json`.

@@ -103,13 +103,20 @@ pub fn shrink(
     let _scratch = Claim::of(&run.scratch());
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let series = series(run, &plan, options, jobs)?;
-    let report = judged(run, &plan, within).map_err(ShrinkError::Unfit)?;
-    let symptom = symptom(run, &report)?;
-    let same = report.findings.iter();
+    // A cluster that did not start has no history to check.
+    let has_started = !Results::read(&run.results()).is_ok_and(|it| it.report.is_none());
+    let report = has_started.then(|| judged(run, &plan, within));
+    let report = report.transpose().map_err(ShrinkError::Unfit)?;
+    let symptom = symptom(run, report.as_ref())?;
+    let same = report.iter().flat_map(|it| &it.findings);
     let same: Vec<_> = same
         .filter(|found| Symptom::of_finding(found) == symptom)
         .collect();
-    let history = run.read_history().map_err(ShrinkError::Unfit)?;
+    let history = if has_started {
+        run.read_history().map_err(ShrinkError::Unfit)?
+    } else {
+        Vec::new()
+    };
     let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
     let mut starts = recorded.starts(&same);
     if backend::of(&plan.setting).repeats() {
@@ -136,13 +143,16 @@ pub fn shrink(
         is_least: found.is_least,
         runs: found.runs,
         seconds: started.elapsed().as_secs_f64(),
-        violation: Violation::of(&report).unwrap_or_else(Violation::not_live),
+        violation: report
+            .as_ref()
+            .and_then(Violation::of)
+            .unwrap_or_else(Violation::not_live),
         symptom,
     })
 }
 
 /// The series that tries the candidates, in a scratch directory of the run.
-fn series(
+pub(crate) fn series(
     run: &RunDir,
     plan: &Plan,
     options: &Options,
@@ -182,11 +192,11 @@ fn series(
 }
 
 /// The failure to preserve. A safety violation takes precedence over a liveness failure.
-fn symptom(run: &RunDir, report: &Report) -> Result<Symptom, ShrinkError> {
+fn symptom(run: &RunDir, report: Option<&Report>) -> Result<Symptom, ShrinkError> {
+    let validity = report.map_or(Validity::Unknown, |it| it.validity);
     let finding = report
-        .findings
-        .first()
-        .filter(|_| report.validity == Validity::Invalid);
+        .and_then(|it| it.findings.first())
+        .filter(|_| validity == Validity::Invalid);
     let not_live = || {
         let symptoms = Results::read(&run.results()).ok()?.symptoms;
         symptoms.into_iter().find(Symptom::is_of_liveness)
@@ -195,7 +205,7 @@ fn symptom(run: &RunDir, report: &Report) -> Result<Symptom, ShrinkError> {
         .map(Symptom::of_finding)
         .or_else(not_live)
         .ok_or_else(|| {
-            let (run, validity) = (run.path().display(), report.validity.name());
+            let (run, validity) = (run.path().display(), validity.name());
             ShrinkError::Unfit(format!(
                 "{run}: the verdict is `{validity}`, so there is no violation to shrink"
             ))
@@ -220,7 +230,7 @@ fn search(
 ) -> Result<Found, ShrinkError> {
     let left = until.saturating_duration_since(Instant::now());
     let mut reruns = Reruns {
-        is_wanted: Rc::new(|shown| shown == symptom),
+        is_wanted: Rc::new(|shown| shown.has_same_cause(symptom)),
         series,
         watch,
         until: until - left * MEASURING_PERCENT / 100,

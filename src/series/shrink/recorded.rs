@@ -57,7 +57,7 @@ struct Excerpt {
 }
 
 impl Recorded {
-    /// Fails if the history does not match the plan or has no load phase.
+    /// Fails if the history does not match the plan.
     pub fn of(plan: &Plan, history: &[Op]) -> Result<Recorded, String> {
         let mut timeline = Timeline::default();
         let (mut leaders, topology) = (Vec::new(), plan.setting.topology());
@@ -71,7 +71,8 @@ impl Recorded {
                 .find(|(entered, _)| *entered == phase)
                 .map(|(_, at)| *at)
         };
-        let load_begin = begin_of(Phase::Load).ok_or("the run ended before its load phase")?;
+        // Of a cluster that did not start, only the faults at start-up remain.
+        let load_begin = begin_of(Phase::Load).unwrap_or_default();
         // Adapt the plan to the first elected leader, as the run did (see `Plan::led_by`).
         let plan = plan.clone();
         let plan = match leaders.first() {
@@ -182,8 +183,8 @@ impl Recorded {
         starts.extend(first.map(|first| self.after_faults(&self.on_its_keys(&first))));
         let faults = self.plan.faults.iter().take(FAULTS_TRIED_MAX);
         starts.extend(faults.map(|fault| self.after_faults(&self.sample_around(fault))));
-        starts.push(self.plan.clone());
         starts.retain(|plan| !plan.ops.is_empty());
+        starts.push(self.plan.clone());
         starts.dedup();
         starts
     }

@@ -11,7 +11,7 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::registry::Words;
 use serde::Serialize;
 
-use super::label::liveness_failure;
+use super::label::{liveness_failure, not_live};
 use super::odds::Odds;
 use super::{Trial, example};
 use crate::backend::lifecycle::Judged;
@@ -228,14 +228,26 @@ pub(super) fn example(run: &Judged, is_wanted: &dyn Fn(&Symptom) -> bool) -> Opt
             run.history_reader().ok()?.map_while(Result::ok),
         ))
     };
-    if results
+    if let Some(symptom) = results
         .symptoms
         .iter()
-        .any(|it| it.is_of_liveness() && is_wanted(it))
+        .find(|it| it.is_of_liveness() && is_wanted(it))
     {
         let problems = &results.verdict.liveness.problems;
-        let history = history()?;
-        return Some(example::of(liveness_failure(problems, &history)?, history));
+        let history = history().unwrap_or_default();
+        // Without a reason or a fault, a failed first start may only mean too few nodes.
+        let is_telling =
+            symptom.detail().is_some() || results.faults.iter().any(|it| it.observed());
+        let at_start = || {
+            problems
+                .first()
+                .filter(|_| is_telling)
+                .map(|it| not_live(it))
+        };
+        return Some(example::of(
+            liveness_failure(problems, &history).or_else(at_start)?,
+            history,
+        ));
     }
     let report = violated(run)?;
     let mut symptoms = report.findings.iter().map(Symptom::of_finding);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::RunSpec;
+use crate::plan::Setting;
 use crate::targets::description::Description;
 
 pub(super) struct Times {
@@ -31,6 +32,18 @@ impl RunSpec {
             0 => USUAL.calm.as_millis() as u64,
             notices_ms => notices_ms * 6 / 5 + 300,
         }
+    }
+
+    /// The options with `factor` times the load of `setting`, and random faults that much longer.
+    #[must_use]
+    pub fn extended(&self, setting: &Setting, factor: u32) -> RunSpec {
+        let mut longer = self.clone();
+        longer.time_limit = Some(setting.time_limit() * factor);
+        if let Some(target) = self.description().ok().filter(|_| !self.nemesis.is_empty()) {
+            let times = self.times(self.notices_of(&target), self.nemesis.len());
+            longer.fault_duration = Some(times.fault * factor);
+        }
+        longer.spelled()
     }
 
     /// Chooses the durations of the faults, the gaps and the load. `in_turn` is the number of fault

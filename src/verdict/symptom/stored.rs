@@ -17,6 +17,11 @@ pub fn of_results(setting: &Setting, verdict: &Verdict, report: Option<&Report>)
     all
 }
 
+/// Whether a process has ended by itself, as opposed to missing a deadline.
+pub fn tells_of_exit(problem: &str) -> bool {
+    problem.lines().next().is_some_and(|it| it.contains(EXITED))
+}
+
 pub fn of_anomalies(names: &[String]) -> Vec<Symptom> {
     of_violation(names.iter().map(|name| Symptom::anomaly(name, None)))
 }

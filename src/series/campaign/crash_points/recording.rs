@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use sha2::{Digest, Sha256};
+
 use super::{CrashPoint, CrashPoints, NTH_MAX, rounds};
 use crate::faults::corrupt_file::{self, Harm};
 use crate::faults::disk_fault::Failure;
@@ -12,6 +14,7 @@ use crate::faults::{KILL, POWER, POWER_CLEAN, POWER_TORN, STRICT_POWER, fail_onc
 use crate::runner::disks::FileClass;
 use crate::series::campaign::classes::{ClassId, Hit};
 use crate::series::campaign::space::Space;
+use crate::series::gate::shard::Shard;
 use crate::verdict::results::Results;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,6 +87,7 @@ impl Blow {
 pub struct Recording<'a> {
     pub space: &'a Space,
     pub results: &'a Results,
+    pub shard: Shard,
     /// It had no stress settings.
     pub is_plain: bool,
 }
@@ -117,6 +121,7 @@ impl Recording<'_> {
             crashes: 0,
             failures: 0,
             misses: 0,
+            earlier: 0,
             class,
             is_telling: true,
             drawn: 0,
@@ -201,6 +206,13 @@ impl Recording<'_> {
         all.any(|it| it.during == LOAD && it.files == kept.files)
     }
 
+    /// Shards agree on this without talking, even if their recordings differ.
+    fn is_own(&self, point: &CrashPoint) -> bool {
+        let digest = Sha256::digest(format!("{} {}", point.fault, point.event));
+        self.shard
+            .has(u16::from_le_bytes([digest[0], digest[1]]).into())
+    }
+
     pub fn add_to(&self, points: &mut CrashPoints) {
         let all = &self.results.file_operations;
         let seen = all.iter().filter(|seen| {
@@ -217,7 +229,7 @@ impl Recording<'_> {
             .file_classes
             .iter()
             .flat_map(|it| self.of_file(it));
-        for new in of_operations.chain(of_files) {
+        for new in of_operations.chain(of_files).filter(|it| self.is_own(it)) {
             let is_twin = |it: &&mut CrashPoint| {
                 (it.alone, &it.role, &it.event, it.class, it.on_leader)
                     == (new.alone, &new.role, &new.event, new.class, new.on_leader)

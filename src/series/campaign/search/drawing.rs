@@ -17,6 +17,8 @@ pub enum Queue {
     Singles,
     CrashPoints,
     CrashStates,
+    /// These are due from the start, and have no share.
+    Replays,
 }
 
 /// The shares of the time while all queues have runs left. The swarm begins, because its first run
@@ -51,6 +53,7 @@ impl Search<'_> {
             Queue::Swarm => self.sequence(),
             Queue::CrashPoints => self.crashes(),
             Queue::CrashStates => self.states(),
+            Queue::Replays => None,
         })
     }
 
@@ -152,14 +155,20 @@ impl Search<'_> {
                 .filter(|it| !classes[**it].is_promised);
             lost.for_each(|it| lessons.appeal[it.0] = 0.0);
         }
+        // A shard cannot see whether the others still have untried points.
+        let campaign = &*self.of.campaign;
+        let may_repeat = campaign.shard.count() == 1
+            || campaign.memory.has_tried_all_points
+                && campaign.crash_points.untried(&campaign.tolerance) == 0;
         let points = &mut self.of.campaign.crash_points;
         if let Some(draft) = points.recording(self.of.space) {
             return Some(self.add(&draft, None));
         }
-        let repeats = self
-            .of
-            .passes
-            .is_none_or(|passes| points.crashes() < points.tried() * passes);
+        let repeats = may_repeat
+            && self
+                .of
+                .passes
+                .is_none_or(|passes| points.crashes() < points.tried() * passes);
         let rounds = points.draw(self.of.space, &lessons.appeal, repeats, rng)?;
         Some(self.add(&rounds.written(), Some(rounds)))
     }

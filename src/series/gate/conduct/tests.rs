@@ -6,7 +6,9 @@ use super::*;
 use crate::plan::Plan;
 use crate::series::gate::file;
 use crate::series::gate::journal::{Folder, Reader};
+use crate::series::known::Known;
 use crate::series::run::tests::{kept, plan, series};
+use crate::verdict::Exit;
 
 struct Bench {
     store: tempfile::TempDir,
@@ -149,4 +151,50 @@ fn open_ended_gate_runs_until_interrupted_and_keeps_few_runs() {
     assert_eq!(kept(bench.store.path()), [12, 14, 16]);
     assert_eq!(summary.ended(), 10);
     assert_eq!(summary.exit(), Exit::Safety);
+}
+
+/// Simulates a case with these lines.
+fn simulated(lines: &str, known: &str) -> Summary {
+    let mut cases = file::parse(&format!("[[case]]\nnodes = 3\n{lines}"))
+        .unwrap()
+        .cases;
+    cases[0].spec.simulated = true;
+    cases[0].expectation.known = Known::parse(known).unwrap();
+    let store = tempfile::tempdir().unwrap();
+    let gate = GateRun {
+        job: &Case::job,
+        shrink: &mut |_, _| {},
+        watch: &mut |_| {},
+        records: Records::default(),
+        until: None,
+        keep: false,
+    };
+    let (mut series, _user) = series(store.path(), 1);
+    gate.carry_out(&mut series, &cases).unwrap()
+}
+
+#[test]
+fn a_run_that_is_too_short_is_extended_twice_at_most() {
+    let short = simulated("workload = 'register'\nrate = 12\ntime-limit = '1s'", "");
+    assert_eq!(
+        short.headline(),
+        "gate: 1 run, all as expected; 1 tried again"
+    );
+    let hopeless = simulated("workload = 'register'\nrate = 2\ntime-limit = '1s'", "");
+    assert_eq!(hopeless.exit(), Exit::Coverage);
+    let record = &hopeless.cases[0].runs[0].record;
+    assert_eq!(record.retried.as_ref().unwrap().reasons.len(), 2);
+    assert!(record.command().contains("--time-limit=4s"), "{record:?}");
+}
+
+#[test]
+fn a_known_finding_does_not_cover_for_the_other_faults_of_its_run() {
+    let case = "workload = 'unique-ids'\nbug = 'lost-on-restart'\nrate = 20\ntime-limit = '5s'\n\
+                schedule = 'kill:all at 1s for 100ms; pause:n1 at 4s for 100ms'";
+    for (fault, expected) in [("kill", Exit::Valid), ("pause", Exit::Safety)] {
+        let known =
+            format!("[[known]]\nsymptoms = ['duplicated']\nfaults = ['{fault}']\nwhy = 'x'");
+        assert_eq!(simulated(case, &known).exit(), expected, "{fault}");
+    }
+    assert_eq!(simulated(case, "").cases[0].runs[0].record.retried, None);
 }

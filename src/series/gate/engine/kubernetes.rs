@@ -40,8 +40,8 @@ impl Engine for Kubernetes {
     fn describe(&self, job: &Job) -> Result<String, String> {
         let resources = &job.resources;
         let image = resources.image.as_ref().ok_or(
-            "a Kubernetes worker needs an image: pass --image NAME, or set `image` under [on] in \
-             the gate file. To build an image, use ci/Containerfile",
+            "a Kubernetes worker needs an image: pass --worker-image NAME, or set `image` under \
+             [on] in a gate file. To build an image, use ci/Containerfile",
         )?;
         let name = format!("faultbench-{}-{}", label(&job.name), job.began_s);
         let limits = [
@@ -80,7 +80,7 @@ impl Engine for Kubernetes {
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": {"name": name},
-            "data": {"gate.toml": job.text}
+            "data": {job.work.file_name(): job.text}
         });
         let job = json!({
             "apiVersion": "batch/v1",
@@ -198,17 +198,19 @@ fn get(what: &[&str]) -> Result<Value, String> {
 fn script(job: &Job, name: &str) -> String {
     let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
     let count = job.resources.count();
+    let command = job.work.command();
+    let file = job.work.file_name();
     format!(
         r#"part=$((JOB_COMPLETION_INDEX + 1))
 store={STORE}/{name}${{JOB_UID:+-$JOB_UID}}/$part
-journal() {{ cat $store/gate/gate/*.jsonl 2>/dev/null; }}
+journal() {{ cat $store/gate/*/*.jsonl 2>/dev/null; }}
 printed=0
 while sleep 1; do
     lines=$(journal | wc -l)
     journal | head -n $lines | tail -n +$((printed + 1))
     printed=$lines
 done &
-faultbench gate {GATE}/gate.toml --resume {} --store $store --shard $part/{count}
+faultbench {command} {GATE}/{file} --resume {} --store $store --shard $part/{count}
 code=$?
 kill $!
 echo

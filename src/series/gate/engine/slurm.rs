@@ -32,13 +32,15 @@ impl Engine for Slurm {
         let options = options
             .iter()
             .map(|option| format!("#SBATCH {}\n", quote(option)));
-        let words = [&job.program, "gate", &job.file, "--resume"].map(str::to_owned);
+        let words = [&job.file, "--resume"].map(str::to_owned);
         let store = format!("--store={}", job.store);
         let words = words.iter().chain(&job.args).chain([&store]);
         let words: Vec<String> = words.map(|word| quote(word)).collect();
         Ok(format!(
-            "#!/bin/sh\n{}exec {} --shard \"$SLURM_ARRAY_TASK_ID/{count}\"\n",
+            "#!/bin/sh\n{}exec {} {} {} --shard \"$SLURM_ARRAY_TASK_ID/{count}\"\n",
             options.collect::<String>(),
+            quote(&job.program),
+            job.work.command(),
             words.join(" ")
         ))
     }

@@ -115,7 +115,7 @@ fn errors_name_the_problem_and_its_location() {
         ),
         ("[[case]]\nplan = 'p.json'\nrate = 1", "remove --rate=1"),
         ("[[case]]\nnodes = []", "empty list"),
-        ("[[case]]\nnodes = { a = [1] }", "nodes.a has type array"),
+        ("[[case]]\nnodes = { a = [[1]] }", "nodes.a has type array"),
         ("[[case]]\nnodes = [[1]]", "nodes has type array"),
         ("[[case]]\n[[case]]\n", "another case has the same name"),
     ] {
@@ -132,4 +132,12 @@ fn oversized_matrix_is_rejected_before_expansion() {
     };
     let text: String = ('a'..='z').map(list).collect();
     assert!(refusal(&format!("[[case]]\n{text}")).contains("100000 runs"));
+}
+
+#[test]
+fn lists_in_a_table_expand_and_paths_can_start_at_the_file() {
+    let text = "[[case]]\nwith = { a = [1, 2], b = '{dir}/x' }";
+    let gate = parse(&located(text, Path::new("it's")).unwrap()).unwrap();
+    let names = Vec::from_iter(gate.cases.iter().map(|it| &it.name));
+    assert_eq!(names, ["a=1 b=it's/x", "a=2 b=it's/x"]);
 }

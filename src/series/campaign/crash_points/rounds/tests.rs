@@ -18,6 +18,7 @@ fn each_activity_fits_the_users_time_limit() {
 
 fn point(space: &Space, class: &str, fault: &str) -> CrashPoint {
     CrashPoint {
+        earlier: 0,
         alone: false,
         role: None,
         during: LOAD.to_owned(),

@@ -1,0 +1,83 @@
+//! A campaign for CI systems: JUnit XML, and a job summary in Markdown.
+
+use std::fmt::Write;
+
+use quick_junit::{Report, TestCase, TestCaseStatus, TestSuite};
+
+use super::{again, earlier, headline, notes, title, tolerance};
+use crate::series::campaign::{Answer, Campaign};
+use crate::series::gate::junit::{failed, skipped};
+use crate::series::gate::markdown::{code, section, text};
+use crate::verdict::Exit;
+
+/// One test for the verdict, one for each finding, and one for each class of fault without any.
+pub fn junit(campaign: &Campaign) -> Result<String, String> {
+    let mut suite = TestSuite::new(&*campaign.target);
+    let mut add = |name: &str, status, said: &str| {
+        let mut test = TestCase::new(name, status);
+        test.set_classname(&*campaign.target).set_system_out(said);
+        suite.add_test_case(test);
+    };
+    let notes = [earlier(campaign), notes(campaign)].concat().join("\n");
+    let verdict = match campaign.exit() {
+        Exit::Valid => TestCaseStatus::success(),
+        exit => failed(exit, &headline(campaign), &notes),
+    };
+    add("verdict", verdict, &notes);
+    for finding in campaign.findings.distinct() {
+        let exit = if finding.symptom.is_of_liveness() { Exit::Liveness } else { Exit::Safety };
+        let story = format!("{}\n{}", finding.runs[0].text, again(finding));
+        let title = title(campaign, finding);
+        let status = if finding.counts() { failed(exit, &title, &story) } else { skipped(&title) };
+        add(&finding.title, status, &story);
+    }
+    for line in tolerance::lines(campaign) {
+        match line.row.answer {
+            Answer::Holds => add(line.title, TestCaseStatus::success(), &line.answer),
+            Answer::Hidden | Answer::NotTested => add(line.title, skipped(&line.answer), ""),
+            Answer::Fails => {}
+        }
+    }
+    let mut report = Report::new("faultbench campaign");
+    report
+        .add_test_suite(suite)
+        .to_string()
+        .map_err(|error| error.to_string())
+}
+
+pub fn markdown(campaign: &Campaign) -> String {
+    let mut out = format!(
+        "## {}: {}\n",
+        campaign.exit().word(),
+        text(&headline(campaign))
+    );
+    for (number, finding) in (1..).zip(campaign.findings.distinct()) {
+        let _ = writeln!(
+            out,
+            "\n### Finding {number}: {}\n",
+            text(&title(campaign, finding))
+        );
+        let story = finding.runs[0].text.lines().next().unwrap_or_default();
+        let _ = writeln!(out, "{}\n\n{}", text(story), code(&again(finding)));
+    }
+    section(&mut out, "Earlier findings", earlier(campaign));
+    section(
+        &mut out,
+        "Known findings",
+        campaign.tallies.iter().map(|it| it.text()),
+    );
+    out.push_str(
+        "\n### What the store tolerates\n\n| faults | promise | answer |\n|---|---|---|\n",
+    );
+    for line in tolerance::lines(campaign) {
+        let _ = writeln!(
+            out,
+            "| {} | {} | {} |",
+            text(line.title),
+            line.promise,
+            text(&line.answer)
+        );
+    }
+    section(&mut out, "Notes", notes(campaign));
+    out
+}

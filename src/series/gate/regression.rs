@@ -1,0 +1,274 @@
+//! Turns a failing plan into a gate's case, with enough repeats to notice if the bug returns.
+
+use std::fs;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use serde::Serialize;
+use toml::Value;
+
+use super::file::{self, GateFileError};
+use super::seeds::Seeds;
+use crate::backend::{self, RunError};
+use crate::plan::Plan;
+use crate::plan::portable::{DIR, dir_of};
+use crate::series::{Ending, Job, Keep, Series};
+use crate::verdict::Symptom;
+
+/// The share of builds in which a case may miss its bug.
+pub const MISSED_MAX: f64 = 0.01;
+pub const REPEATS_MAX: usize = 30;
+const MEASURED_RUNS: u64 = 20;
+/// The probability that a plan fails less often than [`Rate::least`].
+const DOUBT: f64 = 0.05;
+/// The directory for plans, beside the gate file.
+const PLANS: &str = "plans";
+const NAME_WORDS_MAX: usize = 6;
+const NAME_CHARS_MAX: usize = 80;
+
+/// How often a plan has shown its symptom.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub struct Rate {
+    pub shown: u32,
+    pub runs: u32,
+}
+
+impl Rate {
+    /// Runs the plan with the seeds that a gate would use. A run in virtual time repeats only as
+    /// long as the store's code stays the same, so its own seed alone would prove too much.
+    pub fn measure(
+        series: &mut Series,
+        plan: &Plan,
+        symptom: &Symptom,
+        until: Instant,
+    ) -> Result<Rate, RunError> {
+        let seeds = (1..=MEASURED_RUNS).take_while(|seed| *seed == 1 || Instant::now() < until);
+        let jobs = seeds.map(|seed| {
+            let mut plan = plan.clone();
+            plan.setting.seed = seed;
+            Job::from(plan)
+        });
+        let mut rate = Rate::default();
+        let ending = series.each(jobs, Keep::Failures(0), |judged| {
+            rate.runs += 1;
+            rate.shown += u32::from(
+                judged
+                    .results
+                    .symptoms
+                    .iter()
+                    .any(|it| it.has_same_cause(symptom)),
+            );
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(if ending == Ending::Interrupted { Rate::default() } else { rate })
+    }
+
+    /// The lower confidence limit of Clopper and Pearson, rounded down to thousandths.
+    fn least(self) -> f64 {
+        let at_least_as_often = |p: f64| {
+            let ways = |k: u32| {
+                (0..k)
+                    .map(|i| f64::from(self.runs - i) / f64::from(i + 1))
+                    .product::<f64>()
+            };
+            let exactly =
+                |k: u32| ways(k) * p.powf(k.into()) * (1.0 - p).powf((self.runs - k).into());
+            (self.shown..=self.runs).map(exactly).sum::<f64>()
+        };
+        let mut rates = (0..1000).map(|it| f64::from(it) / 1000.0);
+        rates
+            .rfind(|p| at_least_as_often(*p) <= DOUBT)
+            .unwrap_or(0.0)
+    }
+
+    /// The share of builds in which this many runs would all pass despite the bug, at worst.
+    pub fn missed(self, repeats: usize) -> f64 {
+        (1.0 - self.least()).powf(repeats as f64)
+    }
+
+    /// `None` if no number up to `REPEATS_MAX` is enough.
+    pub fn repeats(self) -> Option<usize> {
+        (1..=REPEATS_MAX).find(|it| self.missed(*it) < MISSED_MAX)
+    }
+}
+
+/// A gate file that is ready to take one more case.
+pub struct Addition {
+    gate: PathBuf,
+    text: String,
+    name: String,
+}
+
+/// What `gate add` has done.
+#[derive(Serialize)]
+pub struct Added {
+    pub gate: PathBuf,
+    pub name: String,
+    pub plan: PathBuf,
+    pub symptom: Symptom,
+    pub rate: Rate,
+    pub repeats: usize,
+    pub missed: f64,
+    /// The paths that another machine must have too.
+    pub absolute: Vec<PathBuf>,
+}
+
+/// The words of a text, fit for a file name.
+fn slug(text: &str) -> String {
+    let words = text
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|it| !it.is_empty());
+    let mut slug = Vec::from_iter(words.take(NAME_WORDS_MAX))
+        .join("-")
+        .to_lowercase();
+    slug.truncate(NAME_CHARS_MAX);
+    slug
+}
+
+fn plan_file(gate: &Path, name: &str) -> PathBuf {
+    gate.with_file_name(PLANS).join(format!("{name}.json"))
+}
+
+impl Addition {
+    /// Reads the gate file, if it exists, and finds a free name that is like `title`.
+    pub fn to(gate: &Path, title: &str) -> Result<Addition, String> {
+        let wrong = |problem: String| format!("{}: {problem}", gate.display());
+        let mut text = String::new();
+        if gate.exists() {
+            text = fs::read_to_string(gate).map_err(|error| wrong(error.to_string()))?;
+        }
+        let cases = match file::located(&text, dir_of(gate)).and_then(|it| file::parse(&it)) {
+            Ok(gate) => gate.cases,
+            Err(GateFileError::Empty) => Vec::new(),
+            Err(error) => return Err(wrong(error.to_string())),
+        };
+        if format!("{text}\n[[case]]").parse::<toml::Table>().is_err() {
+            return Err(wrong(
+                "its cases are an inline list; write each as [[case]]".to_owned(),
+            ));
+        }
+        let stem = Some(slug(title))
+            .filter(|it| !it.is_empty())
+            .unwrap_or("case".to_owned());
+        let mut name = stem.clone();
+        for number in 2.. {
+            if !plan_file(gate, &name).exists() && cases.iter().all(|it| it.name != name) {
+                break;
+            }
+            name = format!("{stem}-{number}");
+        }
+        Ok(Addition {
+            gate: gate.to_owned(),
+            text,
+            name,
+        })
+    }
+
+    /// Saves the plan and appends its case. The rest of the gate file stays as it is.
+    pub fn write(self, mut plan: Plan, symptom: Symptom, rate: Rate) -> Result<Added, String> {
+        let file = plan_file(&self.gate, &self.name);
+        let cannot = |error| format!("cannot write {}: {error}", file.display());
+        fs::create_dir_all(dir_of(&file)).map_err(cannot)?;
+        let dir = dir_of(&file).canonicalize().map_err(cannot)?;
+        let absolute = plan.setting.make_portable(&dir, &project_of(&dir));
+        plan.save(&file)?;
+        let repeats = rate.repeats().unwrap_or(REPEATS_MAX);
+        let mut seeds = Vec::from_iter(1..=repeats as u64);
+        if backend::of(&plan.setting).repeats() && !seeds.contains(&plan.setting.seed) {
+            seeds.push(plan.setting.seed);
+        }
+        let about = format!(
+            "With the bug, {} of {} runs showed {symptom}",
+            rate.shown, rate.runs
+        );
+        let name = self.name;
+        let case = format!(
+            "[[case]]\nname = \"{name}\"\nabout = {}\nplan = \"{DIR}/{PLANS}/{name}.json\"\n\
+             seeds = \"{}\"\nregression = true\n",
+            Value::from(about),
+            Seeds::These(seeds),
+        );
+        let gap = match self.text.chars().last() {
+            None => "",
+            Some('\n') => "\n",
+            Some(_) => "\n\n",
+        };
+        let newline = if self.text.contains("\r\n") { "\r\n" } else { "\n" };
+        append(&self.gate, &format!("{gap}{case}").replace('\n', newline))
+            .map_err(|error| format!("cannot write {}: {error}", self.gate.display()))?;
+        Ok(Added {
+            gate: self.gate,
+            name,
+            plan: file,
+            symptom,
+            rate,
+            repeats,
+            missed: rate.missed(repeats),
+            absolute,
+        })
+    }
+}
+
+fn append(file: &Path, text: &str) -> std::io::Result<()> {
+    let mut file = fs::File::options().create(true).append(true).open(file)?;
+    std::io::Write::write_all(&mut file, text.as_bytes())
+}
+
+/// The Git repository around the plans, or else the working directory, or else the gate's.
+fn project_of(plans: &Path) -> PathBuf {
+    let here = std::env::current_dir().unwrap_or_default();
+    let repository = plans.ancestors().find(|it| it.join(".git").exists());
+    let around = repository.or(plans.ancestors().skip(1).find(|it| *it == here));
+    around.unwrap_or(dir_of(plans)).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limits_are_those_of_the_tables() {
+        let of = |shown| Rate { shown, runs: 20 };
+        assert_eq!(
+            [20, 10, 1, 0].map(|it| of(it).least()),
+            [0.86, 0.301, 0.002, 0.0]
+        );
+        assert_eq!(
+            [20, 10, 4].map(|it| of(it).repeats()),
+            [Some(3), Some(13), None]
+        );
+    }
+
+    #[test]
+    fn a_case_is_appended_under_a_free_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let gate = dir.path().join("gate.toml");
+        let before = "# Ours.\r\n[run]\r\nnodes = 3 # enough";
+        fs::write(&gate, before).unwrap();
+        for _ in 0..2 {
+            let plan = crate::series::run::tests::plan(7, true);
+            let symptom = Symptom::anomaly("failed-assertion", Some("a \"b\""));
+            let addition = Addition::to(&gate, "../Lost: it").unwrap();
+            addition
+                .write(
+                    plan,
+                    symptom,
+                    Rate {
+                        shown: 20,
+                        runs: 20,
+                    },
+                )
+                .unwrap();
+        }
+        let text = fs::read_to_string(&gate).unwrap();
+        assert!(text.starts_with(before), "{text}");
+        let cases = file::parse(&file::located(&text, dir.path()).unwrap())
+            .unwrap()
+            .cases;
+        assert_eq!([&cases[0].name, &cases[1].name], ["lost-it", "lost-it-2"]);
+        assert_eq!(cases[1].seeds.to_string(), "1-3 7");
+        assert_eq!(cases[1].expectation.text(), "valid");
+        cases[1].outline().unwrap();
+    }
+}

@@ -1,0 +1,142 @@
+//! Symptoms as users name them, in a gate's `expect` and in known findings.
+
+use faultbench_checkers::check::{assertions, suite};
+use serde::{Deserialize, Serialize};
+
+use super::Symptom;
+use crate::text::{names, pattern};
+use crate::verdict::{Exit, glossary};
+
+const OF_LIVENESS: [Symptom; 5] = [
+    Symptom::Crash { reason: None },
+    Symptom::NoStart { reason: None },
+    Symptom::NoRecovery,
+    Symptom::MalformedReply,
+    Symptom::RequirementMissed,
+];
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Named {
+    /// The names of anomalies and of liveness failures.
+    pub names: Vec<String>,
+    /// Narrows some of them to particular assertions, test commands or reasons.
+    pub narrowed: Vec<Symptom>,
+}
+
+impl Named {
+    /// Each entry is `NAME` or `NAME: DETAIL`. `not live` stands for every liveness failure.
+    pub fn parse(entries: &[String]) -> Result<Named, String> {
+        let mut named = Named::default();
+        let mut whole = Vec::new();
+        for entry in entries {
+            let mut parts = entry.splitn(2, ':');
+            let meant = meant(parts.next().unwrap_or_default())?;
+            match parts.next().map(|it| it.strip_prefix(' ').unwrap_or(it)) {
+                None => whole.extend(meant.clone()),
+                Some(detail) => {
+                    for name in &meant {
+                        named.narrowed.push(narrowed(name, detail)?);
+                    }
+                }
+            }
+            for name in meant {
+                if !named.names.contains(&name) {
+                    named.names.push(name);
+                }
+            }
+        }
+        named
+            .narrowed
+            .retain(|it| !whole.iter().any(|name| it.is_named(name)));
+        Ok(named)
+    }
+
+    /// A reason needs only some consecutive words of the store's line.
+    pub fn has(&self, symptom: &Symptom) -> bool {
+        let fits = |own: &Symptom| match own.reason().zip(symptom.reason()) {
+            Some((part, all)) => format!(" {all} ").contains(&format!(" {part} ")),
+            None => own == symptom,
+        };
+        let is_whole = |name: &String| symptom.is_named(Symptom::anomaly(name, None).name());
+        self.whole().any(is_whole) || self.narrowed.iter().any(fits)
+    }
+
+    fn whole(&self) -> impl Iterator<Item = &String> {
+        let names = self.names.iter();
+        names.filter(|name| !self.narrowed.iter().any(|it| it.is_named(name)))
+    }
+
+    pub fn text(&self) -> String {
+        let narrowed = self.narrowed.iter().map(Symptom::to_string);
+        Vec::from_iter(self.whole().cloned().chain(narrowed)).join(" or ")
+    }
+}
+
+fn meant(typed: &str) -> Result<Vec<String>, String> {
+    let of_liveness = OF_LIVENESS.map(|it| it.name().to_owned());
+    if names::same(typed, Exit::Liveness.word()) {
+        return Ok(of_liveness.into());
+    }
+    let known = || {
+        let anomalies = glossary::anomalies().map(|it| -> &str { it.name });
+        anomalies.chain(of_liveness.iter().map(String::as_str))
+    };
+    if let Some(name) = names::find(typed, known()) {
+        return Ok(vec![name.to_owned()]);
+    }
+    Err(match names::closest(typed, known()) {
+        Some(name) => format!("there is no anomaly {typed:?}; did you mean {name:?}?"),
+        None => format!(
+            "there is no anomaly {typed:?}; name one from `faultbench explain`, or {}",
+            of_liveness.join(", ")
+        ),
+    })
+}
+
+fn narrowed(name: &str, detail: &str) -> Result<Symptom, String> {
+    let reason = || match pattern::message(detail) {
+        words if words.is_empty() => Err(format!(
+            "the reason {detail:?} has only numbers or paths, which vary; quote words of the \
+             store's error"
+        )),
+        words => Ok(Some(words)),
+    };
+    match OF_LIVENESS.into_iter().find(|it| it.is_named(name)) {
+        Some(Symptom::Crash { .. }) => Ok(Symptom::Crash { reason: reason()? }),
+        Some(Symptom::NoStart { .. }) => Ok(Symptom::NoStart { reason: reason()? }),
+        _ if [assertions::FAILED, suite::FAILED].contains(&name) => {
+            Ok(Symptom::anomaly(name, Some(detail)))
+        }
+        _ => Err(format!(
+            "only {}, {}, crash and no start take a text after a colon; write {name:?}",
+            assertions::FAILED,
+            suite::FAILED
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_is_named_by_words_of_the_stores_line() {
+        let reason = Some("panic index is missing".to_owned());
+        let crash = Symptom::Crash { reason };
+        for (entry, expected) in [
+            ("Not_Live", true),
+            ("crash", true),
+            ("crash: panic: index 17 is missing", true),
+            ("no start: is missing", true),
+            ("crash: dex is", false),
+            ("no-start", false),
+            ("lost", false),
+        ] {
+            let named = Named::parse(&[entry.to_owned()]).unwrap();
+            assert_eq!(named.has(&crash), expected, "{entry}");
+        }
+        for wrong in ["crash: 17", "no recovery: n1", "qqq"] {
+            assert!(Named::parse(&[wrong.to_owned()]).unwrap_err().len() < 200);
+        }
+    }
+}
