@@ -128,7 +128,8 @@ impl LogSearch {
     fn search(&self, lines: &[u8], searched: &mut Searched) {
         let marks = Vec::from_iter(self.marks.iter().filter(|it| it.find(lines).is_some()));
         let mut start = 0;
-        for end in memchr::memchr_iter(b'\n', lines).chain([lines.len()]) {
+        // A progress bar ends its lines with a carriage return.
+        for end in memchr::memchr2_iter(b'\n', b'\r', lines).chain([lines.len()]) {
             let is_in_report = searched.reports.has_begun() || !searched.found.is_empty();
             if searched.is_over || marks.is_empty() && !is_in_report {
                 return;

@@ -68,8 +68,12 @@ fn complaints<'a>(said: &'a [Said<'a>]) -> Vec<&'a Said<'a>> {
 }
 
 fn chosen_lines(texts: &[String]) -> Vec<String> {
-    let texts = Vec::from_iter(texts.iter().map(|text| plain(text)));
-    let logs = Vec::from_iter(texts.iter().map(|text| traces::said(text.lines())));
+    let texts = Vec::from_iter(texts.iter().map(|it| Vec::from_iter(it.lines().map(plain))));
+    let logs = Vec::from_iter(
+        texts
+            .iter()
+            .map(|it| traces::said(it.iter().map(String::as_str))),
+    );
     let mut chosen = Vec::from_iter(logs.iter().flat_map(|said| complaints(said)));
     if chosen.is_empty() {
         chosen.extend(logs.iter().flatten());

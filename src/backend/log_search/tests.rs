@@ -49,6 +49,7 @@ fn real_reports_are_found_however_they_arrive() {
             others.contains(&&*name),
             "{name}: {report:?}"
         );
+        assert_eq!(usual(&format!("50%\r{text}")), report, "{name}");
         assert_eq!(found(&text, 7, &LogPatterns::default()), report, "{name}");
         assert_eq!(
             usual(text.replace('\n', "\r\n").trim_end()),
