@@ -12,7 +12,7 @@ use flate2::bufread::MultiGzDecoder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::config::architecture;
+use super::config::{self, architecture};
 use super::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
 
 /// The largest manifest, index or configuration, and the largest header of a tar entry.
@@ -154,7 +154,11 @@ impl Archive {
                 None => break,
             }
         }
-        Err(io::Error::other("the archive has no such file"))
+        Err(io::Error::other(format!(
+            "the archive lists this file, but lacks it; pull the image with `--platform linux/{}` \
+             and save it again, or write the archive with `skopeo copy`",
+            architecture()
+        )))
     }
 
     fn bytes(&self, name: &str) -> Result<Vec<u8>, String> {
@@ -174,15 +178,28 @@ impl Archive {
     }
 
     pub fn image(&self, name: &str) -> Result<Listed, String> {
-        if self.file("manifest.json").is_ok() {
-            let saved: Vec<Saved> = self.json("manifest.json")?;
-            let tags = |one: &Saved| one.repo_tags.clone().unwrap_or_default();
-            let one = chosen(saved, name, tags)?.swap_remove(0);
-            return Ok(Listed {
-                config: self.bytes(&one.config)?,
-                layers: one.layers.unwrap_or_default(),
-            });
+        if self.file("manifest.json").is_err() {
+            return self.in_index(name);
         }
+        let saved = self.in_manifest(name)?;
+        match config::parse(&saved.config) {
+            Ok(_) => Ok(saved),
+            // containerd lists only the platform of its own machine there, and all in the index.
+            Err(_) => self.in_index(name).or(Ok(saved)),
+        }
+    }
+
+    fn in_manifest(&self, name: &str) -> Result<Listed, String> {
+        let saved: Vec<Saved> = self.json("manifest.json")?;
+        let tags = |one: &Saved| one.repo_tags.clone().unwrap_or_default();
+        let one = chosen(saved, name, tags)?.swap_remove(0);
+        Ok(Listed {
+            config: self.bytes(&one.config)?,
+            layers: one.layers.unwrap_or_default(),
+        })
+    }
+
+    fn in_index(&self, name: &str) -> Result<Listed, String> {
         if self.file("index.json").is_err() {
             return Err(NOT_AN_ARCHIVE.to_owned());
         }

@@ -258,3 +258,40 @@ fn concurrent_imports_share_one_copy() {
     });
     assert_eq!(inodes, [inodes[0]; 4]);
 }
+
+#[test]
+fn an_archive_from_another_platform_is_read_by_its_index() {
+    let manifest = json!([{ "Config": "other.json", "Layers": [] }]);
+    let other = json!({ "architecture": "other", "rootfs": {} });
+    let mut archive = files(&[
+        ("manifest.json".into(), manifest.to_string().into()),
+        ("other.json".into(), other.to_string().into()),
+    ]);
+    let dir = tempfile::tempdir().unwrap();
+    assert!(
+        import(dir.path(), &archive)
+            .unwrap_err()
+            .contains("linux/other")
+    );
+    // Two empty blocks end an archive.
+    archive.truncate(archive.len() - 1024);
+    archive.extend(oci(&two_layers()));
+    assert_eq!(
+        import(dir.path(), &archive).unwrap().digest,
+        digest(&config(&two_layers()))
+    );
+}
+
+#[test]
+fn an_archive_without_its_layers_gets_advice() {
+    let manifest = json!([{ "Config": "config.json", "Layers": ["a", "b"] }]);
+    let archive = files(&[
+        ("manifest.json".into(), manifest.to_string().into()),
+        ("config.json".into(), config(&two_layers())),
+    ]);
+    let problem = import(tempfile::tempdir().unwrap().path(), &archive).unwrap_err();
+    assert!(
+        problem.contains("layer a: ") && problem.contains("save it again"),
+        "{problem}"
+    );
+}
