@@ -75,8 +75,9 @@ name=faultbench-$version-$(uname -m)-linux
 tar --create --gzip --file "dist/$name.tar.gz" --directory "$stage/deb" \
     --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s/^usr/$name/" usr
 
+install -D --mode 644 --target-directory "$prefix/share/faultbench" ci/deb/apparmor-profile
+install -D --target-directory "$stage/deb/DEBIAN" ci/deb/{postinst,prerm}
 # cargo-deb would have to be compiled first, only to write this file.
-mkdir "$stage/deb/DEBIAN"
 cat >"$stage/deb/DEBIAN/control" <<END
 Package: faultbench
 Version: ${version/-/\~}

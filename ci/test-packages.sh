@@ -62,7 +62,21 @@ try() {
     done
 }
 
+# The .deb turns on its profile in a root with AppArmor 4, and takes it away again.
+try_profile() {
+    local new
+    new=$(mktemp -d)
+    dpkg-deb --raw-extract dist/*.deb "$new"
+    install -D /dev/null "$new/etc/apparmor.d/abi/4.0"
+    DPKG_ROOT=$new "$new/DEBIAN/postinst" configure
+    grep -q userns, "$new/etc/apparmor.d/faultbench"
+    DPKG_ROOT=$new "$new/DEBIAN/prerm" remove
+    test ! -L "$new/etc/apparmor.d/faultbench"
+    rm -r "$new"
+}
+
 (cd dist && sha256sum --check --quiet SHA256SUMS)
+try_profile
 for system; do
     root=$PWD/target/roots/$system
     test -d "$root" || create_root

@@ -91,14 +91,14 @@ impl Backend for Local {
 
     fn record(&self, run: &mut Running<'_>) -> Result<Recorded, RunError> {
         let fabric = run.options.fabric.as_ref();
-        if fabric.is_some_and(|it| it.backend == fabric::Backend::Loopback)
+        if let Some(fabric) = fabric.filter(|it| it.backend == fabric::Backend::Loopback)
             && !run.plan.setting.images.is_empty()
         {
-            return Err(RunError::Refused(
-                "containers need namespaces, which the loopback fabric does not have; use \
-                 --virtual, or see `faultbench doctor`"
-                    .to_owned(),
-            ));
+            return Err(RunError::Refused(format!(
+                "containers need namespaces, which the loopback fabric does not have; it is used for \
+                 this reason: {}. --virtual needs no namespaces",
+                fabric.why
+            )));
         }
         if let Some(fabric) = fabric {
             let supported = fabric.backend.can_have(&run.plan.setting.network);

@@ -86,15 +86,27 @@ fn sysctl(name: &str) -> Option<i64> {
     std::fs::read_to_string(path).ok()?.trim().parse().ok()
 }
 
+const APPARMOR: &str = "kernel.apparmor_restrict_unprivileged_userns";
+
+/// Ubuntu allows user namespaces to a program whose profile asks for them.
+fn apparmor_workaround(program: &std::path::Path) -> String {
+    let profile = format!(
+        "abi <abi/4.0>, profile faultbench-local {program:?} flags=(unconfined) {{ userns, }}"
+    );
+    format!(
+        "Ubuntu's AppArmor limits user namespaces: install faultbench's .deb, or allow this program \
+         with `echo {} | sudo tee /etc/apparmor.d/faultbench-local | sudo apparmor_parser -r`, or \
+         allow all with `sudo sysctl -w {APPARMOR}=0`, or run as root",
+        crate::text::shell::quote(&profile)
+    )
+}
+
 /// The workaround for a namespace failure, based on the settings that `sysctl` reads.
 fn namespace_workaround(errno: Errno, sysctl: impl Fn(&str) -> Option<i64>) -> String {
+    if sysctl(APPARMOR) == Some(1) {
+        return apparmor_workaround(&std::env::current_exe().unwrap_or_default());
+    }
     let closed = [
-        (
-            "kernel.apparmor_restrict_unprivileged_userns",
-            1,
-            0,
-            "Ubuntu's AppArmor restriction",
-        ),
         (
             "kernel.unprivileged_userns_clone",
             0,
@@ -163,6 +175,16 @@ mod tests {
         assert!(
             text.starts_with("unshare(CLONE_NEWUSER) failed with EPERM: "),
             "{text}"
+        );
+    }
+
+    #[test]
+    fn ubuntus_limit_gets_a_profile_for_this_program() {
+        let way = namespace_workaround(Errno::EACCES, |name| (name == APPARMOR).then_some(1));
+        let program = std::env::current_exe().unwrap();
+        assert!(
+            way.contains(&format!("{program:?} flags=(unconfined) {{ userns, }}")),
+            "{way}"
         );
     }
 

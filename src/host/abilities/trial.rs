@@ -199,7 +199,11 @@ pub(super) fn isolation() -> Result<(), String> {
         Fabric::build(2, 0)?;
         Ok(())
     };
-    in_child(all).map_err(|failure| failure.why)
+    in_child(all).map_err(
+        |Failure { why, way_round }| {
+            if way_round.is_empty() { why } else { format!("{why}; {way_round}") }
+        },
+    )
 }
 
 /// Starts a no-op program with a fake clock.
