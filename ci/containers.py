@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs one compose file with Docker Compose and with faultbench, and compares what its services
+"""Runs compose files with Docker Compose and with faultbench, and compares what their services
 see. Then measures how long each takes until another file's services are healthy.
 
     ci/containers.py [--compose PROGRAM] [--rounds N]
@@ -20,6 +20,7 @@ import time
 from pathlib import Path
 
 PROJECT = f"faultbench-containers-{os.getpid()}"
+LIKE_DOCKER = Path(__file__).parent.parent / "fixtures/compose/like-docker"
 
 DOCKERFILE = r"""
 FROM scratch
@@ -105,6 +106,23 @@ networks:
   back: {internal: true, ipam: {config: [{subnet: 172.29.77.0/24}]}}
 """
 
+ENDING = """
+services: {db: {image: IMAGE, healthcheck: {disable: true}, KEYS}}
+networks: {default: {internal: true}}
+"""
+ABORTS = "entrypoint: [sh, -c, 'kill -ABRT $$$$; sleep 1d']"
+ENDINGS = [
+    ABORTS,
+    f"{ABORTS}, init: true",
+    "entrypoint: sh",
+    "entrypoint: sh, tty: true",
+    "entrypoint: sh, stdin_open: true",
+    "entrypoint: sh, tty: true, stdin_open: true, init: true",
+    "entrypoint: 'true', restart: on-failure",
+    "entrypoint: 'false', restart: 'on-failure:1'",
+    "entrypoint: [su, store, -c, 'sleep 1d'], user: root",
+]
+
 TIMED = """
 x-usual: &usual
   image: IMAGE
@@ -147,7 +165,7 @@ class Both:
     def __init__(self, work: Path, text: str, compose: str) -> None:
         self.store = work / "store"
         file = work / "compose.yaml"
-        file.write_text(text.replace("IMAGE", PROJECT).replace("PROJECT", PROJECT))
+        file.write_text(re.sub(r"\b(IMAGE|PROJECT)\b", PROJECT, text))
         self.docker = [compose, "--project-name", PROJECT, "--file", str(file)]
         self.faultbench = ["faultbench", "run", f"--compose={file}", f"--store={self.store}"]
         self.faultbench += ["--time-limit=2s", "--seed=1"]
@@ -155,22 +173,23 @@ class Both:
     def remove_containers(self) -> None:
         output(*self.docker, "down", "--volumes", "--timeout=0")
 
-    def differences(self) -> list[str]:
-        output(*self.faultbench)
+    def docker_lines(self, *up: str) -> list[str]:
+        """What the services print, in the order of their names."""
         try:
-            output(*self.docker, "up", "--wait")
-            found: list[str] = []
-            for service in output(*self.docker, "config", "--services").split():
-                container = output(*self.docker, "ps", "--all", "--quiet", service).strip()
-                logs = subprocess.run(["docker", "logs", container], capture_output=True, text=True)
-                theirs = logs.stdout.splitlines()
-                ours = (self.store / "latest/nodes" / service / "stdout.log").read_text().splitlines()
-                print(f"{service}: compared {len(theirs)} lines")
-                found += difflib.unified_diff(theirs, ours, f"Docker: {service}", "faultbench", lineterm="")
-                found += [] if theirs else [f"{service} printed nothing"]
-            return found
+            output(*self.docker, "up", *up)
+            lines: list[str] = []
+            for service in sorted(output(*self.docker, "config", "--services").split()):
+                for container in output(*self.docker, "ps", "--all", "--quiet", service).split():
+                    logs = subprocess.run(["docker", "logs", container], capture_output=True, text=True)
+                    lines += [f"{service}: {line}" for line in logs.stdout.splitlines()]
+            return lines
         finally:
             self.remove_containers()
+
+    def faultbench_lines(self, *options: str) -> list[str]:
+        output(*self.faultbench, *options)
+        logs = sorted(self.store.glob("latest/nodes/*/stdout.log"))
+        return [f"{log.parent.name}: {line}" for log in logs for line in log.read_text().splitlines()]
 
     def docker_seconds(self) -> float:
         start = time.monotonic()
@@ -190,11 +209,56 @@ class Both:
         return lines["setup"]
 
 
+def compared(docker: list[str], name: str, other: list[str]) -> list[str]:
+    print(f"{name}: compared {len(docker)} lines")
+    found = list(difflib.unified_diff(docker, other, "Docker", name, lineterm=""))
+    return found if docker else ["the services printed nothing"]
+
+
+def compare_keys(work: Path, compose: str) -> list[str]:
+    os.environ["LIKE_DOCKER_IMAGE"] = PROJECT
+    both = Both(work, (LIKE_DOCKER / "compose.yaml").read_text(), compose)
+    others = {
+        "faultbench": both.faultbench_lines(),
+        "faultbench with virtual disks and clocks": both.faultbench_lines(
+            "--schedule=kill on slow when write:checks for 10ms; clock:jump=1s:last at 0s for 1s"
+        ),
+        "expected.txt": (LIKE_DOCKER / "expected.txt").read_text().splitlines(),
+    }
+    # Docker comes last, because it writes to the sources of bind mounts, as root.
+    try:
+        docker = both.docker_lines("--detach")
+    finally:
+        remove = ["--rm", "--network=none", f"--volume={work}:/host", "--entrypoint=rm", PROJECT]
+        output("docker", "run", *remove, "-rf", "/host/shared", "/host/pages")
+    return [line for name, other in others.items() for line in compared(docker, name, other)]
+
+
+def compare_ends(work: Path, compose: str) -> list[str]:
+    """A run must fail if and only if its service ends under Docker."""
+    docker: list[str] = []
+    ours: list[str] = []
+    for keys in ENDINGS:
+        both = Both(work, ENDING.replace("KEYS", keys), compose)
+        code = subprocess.run(both.faultbench, capture_output=True).returncode
+        ours.append(f"{keys}: {code}")
+        try:
+            output(*both.docker, "up", "--detach")
+            time.sleep(3)
+            is_up = output(*both.docker, "ps", "--quiet", "--status=running").strip()
+            docker.append(f"{keys}: {0 if is_up else 3}")
+        finally:
+            both.remove_containers()
+    return compared(docker, "faultbench's exit codes", ours)
+
+
 def compare_and_time(work: Path, compose: str, rounds: int) -> bool:
     (work / "look").write_text(LOOK)
     (work / "conf").mkdir()
     (work / "conf/file").write_text("from the host\n")
-    differences = Both(work, COMPARED, compose).differences()
+    both = Both(work, COMPARED, compose)
+    differences = compared(both.docker_lines("--wait"), "faultbench", both.faultbench_lines())
+    differences += compare_keys(work, compose) + compare_ends(work, compose)
     print("\n".join(differences) or "every service saw the same")
     timed = Both(work, TIMED, compose)
     pairs = [(timed.docker_seconds(), timed.faultbench_seconds()) for _ in range(rounds)]

@@ -378,6 +378,7 @@ impl System for Cluster {
         let description = &self.target.description;
         let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
         description.client != ClientKind::Health && description.serves_clients(node)
+            || !self.exposed(node).is_empty()
             || probes.any(|probe| !matches!(probe, Probe::None))
     }
 

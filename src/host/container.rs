@@ -6,8 +6,11 @@
 //! A container keeps programs apart as Docker does, but it is not a security boundary.
 
 mod identity;
+pub(super) mod init;
 mod mounts;
+mod ports;
 mod settings;
+mod switches;
 
 use std::ffi::{CString, OsStr};
 use std::fs::{self, File};
@@ -21,7 +24,11 @@ use nix::sched::{CloneFlags, setns, unshare};
 
 pub use identity::{Account, Identity, Method, has_many_ids};
 pub use mounts::{FileSystem, Mount, Overlay, Source, make_mount_points};
+pub use ports::open_ports;
 pub use settings::{Limit, signal_number};
+use switches::Switches;
+
+use crate::targets::description::container::{Launch, Privileges};
 
 /// The namespaces that a container's processes share, besides the node's network.
 const SHARED: [(&str, CloneFlags); 3] = [
@@ -40,6 +47,8 @@ pub struct Inside {
     pub limits: Vec<Limit>,
     /// The signal that asks the process to end.
     pub stop_signal: i32,
+    pub privileges: Privileges,
+    pub launch: Launch,
 }
 
 #[derive(Debug, Clone)]
@@ -81,13 +90,25 @@ impl Inside {
         std::env::set_current_dir(&self.workdir).map_err(failed(&workdir))
     }
 
+    /// Answers the switches of users in a new container, if these are faked.
+    pub(super) fn switches(&self) -> Option<Switches> {
+        let is_faked =
+            self.identity.method == Method::Fake && matches!(self.way_in, WayIn::Create(_));
+        (is_faked && super::listener::is_available()).then(|| Switches {
+            hostname: self.hostname.clone(),
+            programs: Default::default(),
+        })
+    }
+
     /// What the child must do between fork and exec.
     pub(super) fn steps(&self) -> io::Result<Steps> {
+        let answered = self.switches().map_or(&[][..], |_| &switches::CALLS);
         Ok(Steps {
+            has_init: self.launch.has_init,
             is_first: matches!(self.way_in, WayIn::Create(_)),
             hostname: CString::new(self.hostname.as_str())?,
             limits: self.limits.clone(),
-            identity: self.identity.prepared(),
+            identity: self.identity.prepared(self.privileges, answered),
         })
     }
 }
@@ -95,6 +116,7 @@ impl Inside {
 /// These methods only make system calls, so they are safe between fork and exec.
 pub(super) struct Steps {
     is_first: bool,
+    has_init: bool,
     hostname: CString,
     limits: Vec<Limit>,
     identity: identity::Prepared,
@@ -110,7 +132,8 @@ impl Steps {
         let named =
             unsafe { libc::sethostname(self.hostname.as_ptr(), self.hostname.count_bytes()) };
         Errno::result(named)?;
-        self.limits.iter().try_for_each(Limit::apply)
+        self.limits.iter().try_for_each(Limit::apply)?;
+        if self.has_init { init::split(|| self.become_user()) } else { Ok(()) }
     }
 
     pub(super) fn become_user(&self) -> io::Result<()> {

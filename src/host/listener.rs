@@ -186,6 +186,11 @@ impl Listener {
         self.answer(call, 0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32)
     }
 
+    /// The call returns 0 without having run.
+    pub(super) fn feign_success(&self, call: Call) -> Result<(), Errno> {
+        self.answer(call, 0, 0, 0)
+    }
+
     pub(super) fn refuse(&self, call: Call, errno: Errno) -> Result<(), Errno> {
         self.answer(call, 0, -(errno as i32), 0)
     }

@@ -19,6 +19,7 @@ use nix::errno::Errno;
 use nix::sys::signal::Signal;
 
 use super::clock::Clock;
+use super::container::init;
 use super::refused::Refused;
 use log_pipe::LogPipe;
 pub use spawn::{Spawn, try_clock};
@@ -61,6 +62,9 @@ pub struct Process {
     status: Option<ExitStatus>,
     /// Set for a process in a container.
     stop_signal: Option<i32>,
+    has_init: bool,
+    /// Closing it would hang up on the process.
+    terminal: Option<std::fs::File>,
     logs: Vec<LogPipe>,
 }
 
@@ -113,9 +117,15 @@ impl Process {
         Ok(pids)
     }
 
+    /// The id of the program that was started, which may be the child of an init process.
+    pub fn main_pid(&self) -> i32 {
+        let child = self.has_init.then(|| self.pids().ok()?.get(1).copied());
+        child.flatten().unwrap_or(self.pid())
+    }
+
     /// The command line from /proc, starting with the program.
     pub fn command(&self) -> Result<Vec<String>, ProcessError> {
-        let path = format!("/proc/{}/cmdline", self.pid());
+        let path = format!("/proc/{}/cmdline", self.main_pid());
         let line = std::fs::read(path).map_err(|error| self.system(error))?;
         let words = line
             .split(|byte| *byte == 0)
@@ -145,6 +155,7 @@ impl Process {
         }
         let status = match self.status {
             Some(status) => status,
+            None if self.has_init => init::status_of_command(self.reap(start, &mut killed)?),
             None => self.reap(start, &mut killed)?,
         };
         self.status = Some(status);

@@ -3,11 +3,14 @@
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
 use std::thread;
 
+use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::pty::{Winsize, openpty};
+use nix::sys::stat::{Mode, fchmod};
 use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
 use terminal_size::{Height, Width, terminal_size};
 
@@ -41,6 +44,33 @@ impl Drop for RawMode {
         // This fails only if the terminal is gone.
         let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, &self.0);
     }
+}
+
+/// Makes a new terminal the command's standard streams, and returns its controlling end. Unlike
+/// `openpty`, it leaves no descriptor to the programs that other threads start.
+pub(super) fn attach(command: &mut std::process::Command) -> io::Result<File> {
+    let master = File::options()
+        .read(true)
+        .write(true)
+        .custom_flags(libc::O_NOCTTY)
+        .open("/dev/ptmx")?;
+    let flags = libc::O_RDWR | libc::O_NOCTTY | libc::O_CLOEXEC;
+    // SAFETY: both calls take only integers, and the second returns a new descriptor.
+    let end = unsafe {
+        Errno::result(libc::unlockpt(master.as_raw_fd()))?;
+        OwnedFd::from_raw_fd(Errno::result(libc::ioctl(
+            master.as_raw_fd(),
+            libc::TIOCGPTPEER,
+            flags,
+        ))?)
+    };
+    // A program of any user may open /dev/stdout.
+    fchmod(&end, Mode::from_bits_truncate(0o666))?;
+    command
+        .stdin(end.try_clone()?)
+        .stdout(end.try_clone()?)
+        .stderr(end);
+    Ok(master)
 }
 
 fn is_interactive() -> bool {

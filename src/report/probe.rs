@@ -11,6 +11,7 @@ use super::text::{problems, word};
 use crate::series::probe::Probed;
 use crate::targets::description::Description;
 use crate::targets::description::layout::NodeKind;
+use crate::targets::description::restart::Restart;
 use crate::targets::description::role::Stage;
 use crate::verdict::{Exit, Verdict};
 
@@ -83,7 +84,7 @@ fn row(description: &Description, kind: &NodeKind) -> [String; 4] {
         notes.push("serves clients".to_owned());
     }
     notes.extend(kind.once.then(|| "runs once".to_owned()));
-    notes.extend(kind.restart.then(|| "restarts".to_owned()));
+    notes.extend((kind.restart != Restart::Never).then(|| "restarts".to_owned()));
     for (stage, word) in [
         (Stage::Started, "started"),
         (Stage::Ready, "ready"),

@@ -204,7 +204,17 @@ fn warnings(file: &Path, project: &Project) -> Vec<String> {
         let names = Vec::from_iter(names.iter().map(String::as_str));
         (!names.is_empty()).then(|| format!("{what}: {}", names.join(", ")))
     };
-    let ignored = listed("these keys have no effect here", &project.notes.ignored);
+    let (limits, ignored) = project
+        .notes
+        .ignored
+        .iter()
+        .cloned()
+        .partition(|it| keys::is_limit(it));
+    let ignored = listed("these keys have no effect here", &ignored);
+    let limits = listed(
+        "these limits are not enforced, so a service that exceeds them goes on",
+        &limits,
+    );
     let unset = &project.variables.unset;
     let unset = listed("these variables are not set, and count as empty", unset);
     let overrides = ["override.yaml", "override.yml"].map(|end| file.with_extension(end));
@@ -215,7 +225,12 @@ fn warnings(file: &Path, project: &Project) -> Vec<String> {
         )
     });
     let others = project.notes.warnings.iter().cloned().chain(overrides);
-    ignored.into_iter().chain(unset).chain(others).collect()
+    ignored
+        .into_iter()
+        .chain(limits)
+        .chain(unset)
+        .chain(others)
+        .collect()
 }
 
 #[cfg(test)]

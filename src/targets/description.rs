@@ -17,6 +17,7 @@ mod of_node;
 mod options;
 pub mod placeholders;
 mod process;
+pub mod restart;
 pub mod role;
 mod security;
 pub mod suites;

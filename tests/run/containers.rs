@@ -22,6 +22,8 @@ pub const TESTS: &[Test] = tests![
     a_virtual_run_repeats,
     power_finds_a_missing_sync_in_a_volume => missing_sync_is_found("volumes = ['/data']"),
     power_finds_a_missing_sync_without_a_volume => missing_sync_is_found(""),
+    power_finds_a_missing_sync_beside_a_volume => missing_sync_is_found("volumes = ['/logs']"),
+    power_finds_a_missing_sync_in_a_nested_bind => missing_sync_is_found(IN_ANOTHERS_BIND),
     power_finds_a_missing_sync_with_a_reader => missing_sync_is_found(WITH_A_READER),
     a_store_that_syncs_survives_power_cuts,
     faults_reach_a_container_of_another_user,
@@ -56,6 +58,13 @@ volumes = ['keys:/keys:ro']
 workdir = '/keys'
 after = 'db'
 ready = { command = ['test', '-f', 'seed'] }";
+
+const IN_ANOTHERS_BIND: &str = "volumes = ['./all/db:/data']
+[role.app]
+image = 'box'
+entrypoint = ['sleep', '1d']
+volumes = ['./all:/all']
+ready = { command = ['test', '-f', '/all/db/key-ready'] }";
 
 /// Writes the target and its image, whose entrypoint switches to the user `store`.
 fn set_up(lab: &Lab, target: &str) -> Outcome {

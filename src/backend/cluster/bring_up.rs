@@ -34,6 +34,22 @@ impl Deadline {
         self.start.elapsed() >= self.within
     }
 
+    pub fn elapsed(self) -> Duration {
+        self.start.elapsed()
+    }
+
+    /// The time for a probe that begins now.
+    pub fn left(self) -> Duration {
+        self.within
+            .saturating_sub(self.elapsed())
+            .max(PROBE_TIMEOUT)
+    }
+
+    /// Backs off, because a probe may start a program that competes with the node for CPU.
+    pub async fn pause(self) {
+        tokio::time::sleep((self.elapsed() / 10).clamp(READY_POLL, READY_POLL_MAX)).await;
+    }
+
     /// Sleeps until the next poll. If the deadline has passed or `not_yet` is a permanent failure,
     /// returns an error with the reason from `not_yet` instead.
     pub async fn wait(self, what: &str, not_yet: NotReady) -> Result<(), String> {
@@ -47,8 +63,7 @@ impl Deadline {
                 "{what} within {within:.1?} (--recovery-deadline): {why}"
             ));
         }
-        // Back off, because a probe may start a program that competes with the node for CPU.
-        tokio::time::sleep((self.start.elapsed() / 10).clamp(READY_POLL, READY_POLL_MAX)).await;
+        self.pause().await;
         Ok(())
     }
 }
@@ -123,12 +138,7 @@ impl Cluster {
                 continue;
             }
             let what = format!("{} did not become ready again", self.topology.name(node));
-            let left = || {
-                within
-                    .saturating_sub(deadline.start.elapsed())
-                    .max(PROBE_TIMEOUT)
-            };
-            while let Err(why) = self.is_healthy(node, left()).await {
+            while let Err(why) = self.is_healthy(node, deadline.left()).await {
                 deadline.wait(&what, NotReady::yet(why)).await?;
             }
         }
@@ -157,10 +167,12 @@ impl Cluster {
         deadline: Deadline,
     ) -> Result<(), String> {
         self.await_process(node, process);
-        let mut within = PROBE_TIMEOUT;
+        let mut within = self
+            .health_times(node)
+            .and_then(|it| it.timeout)
+            .unwrap_or(PROBE_TIMEOUT);
         while let Err(not_yet) = self.serves(node, process, &mut within).await {
-            let left = deadline.within.saturating_sub(deadline.start.elapsed());
-            within = within.min(left.max(PROBE_TIMEOUT));
+            within = within.min(deadline.left());
             self.check_no_exits()?;
             let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;

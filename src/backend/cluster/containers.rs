@@ -1,9 +1,10 @@
 //! The nodes that run as containers.
 //!
 //! `recipe` combines an image with a role's settings, `volumes` and `storage` place its files, and
-//! `names` decides what each container can resolve.
+//! `names` decides what each container can resolve. `readiness` waits for its first start.
 
 mod names;
+mod readiness;
 mod recipe;
 mod storage;
 mod volumes;
@@ -22,11 +23,11 @@ use crate::host::container::{Inside, WayIn};
 use crate::host::dns;
 use crate::host::fabric::Fabric;
 use crate::plan::images::Ids;
-use crate::targets::description::Probe;
 use crate::targets::place::Place;
 use crate::targets::template::Template;
 use crate::targets::{NodeCommand, Target, version};
 use crate::topology::node::NodeId;
+pub(super) use readiness::add_health_checks;
 use recipe::Recipe;
 use storage::Storage;
 
@@ -56,19 +57,6 @@ fn recipes(target: &Target, images: &Images, nodes: usize) -> Result<Vec<Option<
             .map_err(|problem| format!("{name}: {problem}"))
     };
     NodeId::all(nodes).map(recipe).collect()
-}
-
-/// Gives each container without a `ready` probe its image's health check.
-pub(super) fn add_health_checks(target: &mut Target, images: &Images) {
-    for node in NodeId::all(target.description.layout.len()) {
-        let image = images.of_node(target, node);
-        let check = image.and_then(|image| image.config.health_check());
-        let kind = &mut target.description.layout[node.0];
-        if let (Some(words), Some(process)) = (check, kind.processes.first_mut()) {
-            let words = words.iter().map(|word| Template::literal(word));
-            process.ready.get_or_insert(Probe::Command(words.collect()));
-        }
-    }
 }
 
 impl Containers {
@@ -103,7 +91,10 @@ impl Containers {
             storage.write_settings(node, &names::files(recipe, &known))?;
             let socket = fabric.udp_socket(node, dns::ADDRESS.into());
             let socket = socket.map_err(|error| format!("cannot serve DNS on {name}: {error}"))?;
-            sockets.push((socket, known));
+            sockets.push((
+                socket,
+                names::with_networks(&target.description, known, &addresses),
+            ));
         }
         storage.fill(&recipes)?;
         let dns = (!sockets.is_empty()).then(|| dns::Server::start(sockets));
@@ -152,7 +143,10 @@ impl Cluster {
             StartMode::Joining => &process.join,
             StartMode::Usual | StartMode::Removed | StartMode::Upgraded => &[],
         };
-        self.in_container(place, &[&recipe.command, more].concat(), None)
+        let (command, mut inside) =
+            self.in_container(place, &[&recipe.command, more].concat(), None)?;
+        inside.launch = self.target.description.container(place.node)?.launch;
+        Some((command, inside))
     }
 
     /// A command that joins the node's container. If the node is down, the command gets a container

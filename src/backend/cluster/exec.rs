@@ -35,9 +35,14 @@ impl Cluster {
         let name = self.topology.name(node);
         let member = self.members.get(node.0);
         let member = member.ok_or_else(|| format!("there is no node {name}"))?;
-        let (data, first_pid) = (member.data(), member.lock().first_pid());
-        let is_contained = self.target.description.container(node).is_some() && !exec.outside;
-        let pid = first_pid.map(|pid| if is_contained { 1 } else { pid });
+        let data = member.data();
+        let container = self
+            .target
+            .description
+            .container(node)
+            .filter(|_| !exec.outside);
+        let inside = container.map(|it| 1 + i32::from(it.launch.has_init));
+        let pid = member.lock().main_pid().map(|pid| inside.unwrap_or(pid));
         let place = self.target.place(node, &self.addresses, &data);
         let value = |placeholder: &str| match placeholder {
             "pid" => pid.map(|pid| pid.to_string()),

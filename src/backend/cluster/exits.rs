@@ -7,6 +7,9 @@ use std::time::Instant;
 use super::member::{Crash, Exit};
 use super::nodes::Nodes;
 use super::{Cluster, log};
+use crate::runner::client::System;
+use crate::targets::description::Probe;
+use crate::targets::description::restart::Restart;
 use crate::topology::node::NodeId;
 use crate::verdict::logs::failure::FailureOutput;
 
@@ -27,10 +30,12 @@ impl Cluster {
         let mut all = Vec::new();
         for node in self.all() {
             let kind = self.target.description.layout.get(node.0);
+            let may_finish = self.may_finish(node);
             let mut state = self.members[node.0].lock();
-            let (finished, exits): (Vec<_>, Vec<_>) = state.ended().into_iter().partition(|exit| {
-                self.may_finish(node) && exit.status.as_ref().is_ok_and(|it| it.success())
-            });
+            let (finished, exits): (Vec<_>, Vec<_>) = state
+                .ended()
+                .into_iter()
+                .partition(|exit| may_finish && exit.status.as_ref().is_ok_and(|it| it.success()));
             state
                 .finished
                 .extend(finished.iter().map(|exit| exit.process));
@@ -38,8 +43,9 @@ impl Cluster {
             for exit in exits {
                 let logs = self.logs(node, exit.process);
                 let panic = log::panic_lines(&logs, exit.log_starts);
-                let is_excused = self.is_excused(node, &exit, panic.is_some());
                 let has_succeeded = exit.status.as_ref().is_ok_and(|it| it.success());
+                let is_restarted = self.takes_restart(node, has_succeeded);
+                let is_excused = self.is_excused(node, &exit, panic.is_some(), is_restarted);
                 let advice = kind.filter(|_| has_succeeded).map(|kind| {
                     format!(
                         " (if it is meant to, set `once = true` in [role.{}])",
@@ -68,7 +74,7 @@ impl Cluster {
                     crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then_some(noticed));
                 }
                 let may_go_on = is_excused && self.note_exit_for_disk(node);
-                if (may_go_on || self.target.description.restarts(node))
+                if (may_go_on || is_restarted)
                     && let Err(error) = self.start_process(node, exit.process)
                 {
                     tracing::warn!("{error}");
@@ -77,6 +83,33 @@ impl Cluster {
             }
         }
         all
+    }
+
+    /// Whether the node may exit with 0. In a suite, a service may do nothing but wait for the
+    /// others and call `setup_complete`. A job beside other services is restarted until it
+    /// succeeds. A health check or a port shows that a node is meant to keep running.
+    fn may_finish(&self, node: NodeId) -> bool {
+        let description = &self.target.description;
+        let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
+        let is_job = matches!(description.restart_of(node), Restart::OnFailure { .. })
+            && description.role.len() > 1
+            && !self.is_probed(node)
+            && !self.members[node.0].lock().has_listened;
+        is_job
+            || description.layout.get(node.0).is_some_and(|it| it.once)
+            || self.suite_in_containers().is_some() && probes.all(|it| matches!(it, Probe::None))
+    }
+
+    /// Whether the node's `restart` applies to this exit, which then counts against its limit.
+    fn takes_restart(&self, node: NodeId, has_succeeded: bool) -> bool {
+        let times = &mut self.members[node.0].lock().restarts;
+        let follows = self
+            .target
+            .description
+            .restart_of(node)
+            .follows(has_succeeded, *times);
+        *times = times.saturating_add(follows.into());
+        follows
     }
 
     /// Returns true if the node has exited after an I/O error, and its disk works again.
@@ -92,14 +125,19 @@ impl Cluster {
     /// panic. With damaged files it may also panic or abort, which is how many refuse them. Without
     /// memory it may end in any way, because many runtimes can only abort. With `restart`, it may
     /// exit while the cluster starts, which is how many wait for another service.
-    fn is_excused(&self, node: NodeId, exit: &Exit, has_panicked: bool) -> bool {
+    fn is_excused(
+        &self,
+        node: NodeId,
+        exit: &Exit,
+        has_panicked: bool,
+        is_restarted: bool,
+    ) -> bool {
         let signal = exit.status.as_ref().ok().and_then(ExitStatusExt::signal);
         let disk = self.report_disk(node);
         if disk.is_damaged && signal.is_none_or(|it| it == libc::SIGABRT) {
             return true;
         }
-        let is_retrying =
-            self.target.description.restarts(node) && self.started_in.lock().is_zero();
+        let is_retrying = is_restarted && self.started_in.lock().is_zero();
         let may_exit = disk.is_failing || disk.has_failed || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
     }

@@ -66,6 +66,10 @@ pub struct State {
     pub initialised: HashSet<usize>,
     /// Processes that have exited with 0, as they may.
     pub finished: HashSet<usize>,
+    /// How often `restart` has started a process again.
+    pub restarts: u32,
+    /// Its container has been seen to accept connections.
+    pub has_listened: bool,
     pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
@@ -166,6 +170,10 @@ impl State {
 
     pub fn first_pid(&self) -> Option<i32> {
         self.processes.first()?.as_ref().map(Process::pid)
+    }
+
+    pub fn main_pid(&self) -> Option<i32> {
+        self.processes.first()?.as_ref().map(Process::main_pid)
     }
 
     pub fn pids(&self) -> Result<Vec<i32>, String> {

@@ -28,12 +28,14 @@ impl Cluster {
         let probe = match &self.target.description.processes(node)[process].ready {
             Some(probe) => probe,
             None if self.target.library.is_some() => &Probe::None,
-            None => return Ok(()),
+            None => return self.listens(node),
         };
+        let limit = self.health_times(node).and_then(|it| it.timeout);
+        *within = limit.unwrap_or(Duration::MAX).min(*within);
         let attempt = tokio::time::timeout(*within, self.run_probe(node, process, probe));
         attempt.await.unwrap_or_else(|_| {
             let late = format!("no answer within {within:.1?}");
-            *within *= 2;
+            *within = within.saturating_mul(2);
             Err(NotReady::yet(late))
         })
     }

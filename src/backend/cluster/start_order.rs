@@ -53,7 +53,7 @@ impl Cluster {
         for (process, kind) in processes.iter().enumerate() {
             let until_done = async |node| match once {
                 true => self.until_finished(node, process, deadline).await,
-                false => self.until_serves(node, process, deadline).await,
+                false => self.until_up(node, process, deadline).await,
             };
             for &node in nodes {
                 self.await_process(node, process);

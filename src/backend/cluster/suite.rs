@@ -15,7 +15,6 @@ use super::bring_up::Deadline;
 use super::command::NodeTask;
 use super::command::NotReady;
 use crate::runner::client::TestRun;
-use crate::targets::description::Probe;
 use crate::targets::template::Template;
 use crate::text::clip::clipped;
 use crate::topology::node::NodeId;
@@ -31,20 +30,11 @@ const CONTAINER_ENDS_WITHIN: Duration = Duration::from_secs(3);
 const END_POLL: Duration = Duration::from_millis(10);
 
 impl Cluster {
-    fn suite_in_containers(&self) -> Option<&Suite> {
+    pub(super) fn suite_in_containers(&self) -> Option<&Suite> {
         self.target
             .suite
             .as_ref()
             .filter(|it| it.is_in_containers())
-    }
-
-    /// Whether the node may exit with 0. In a suite, a service may do nothing but wait for the
-    /// others and call `setup_complete`. A health check shows that it is meant to keep running.
-    pub(super) fn may_finish(&self, node: NodeId) -> bool {
-        let description = &self.target.description;
-        let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
-        description.layout.get(node.0).is_some_and(|it| it.once)
-            || self.suite_in_containers().is_some() && probes.all(|it| matches!(it, Probe::None))
     }
 
     pub(super) async fn until_set_up(&self, deadline: Deadline) -> Result<(), String> {

@@ -11,11 +11,7 @@ use crate::host::bpf::{end, jump, load};
 use crate::host::files::resolve;
 use crate::host::process::user::User;
 use crate::host::sandbox::user::privileged;
-
-/// The capabilities that Docker grants, except MKNOD, because nothing here restricts devices:
-/// CHOWN, DAC_OVERRIDE, FOWNER, FSETID, KILL, SETGID, SETUID, SETPCAP, NET_BIND_SERVICE, NET_RAW,
-/// SYS_CHROOT, AUDIT_WRITE and SETFCAP.
-const CAPABILITIES: u64 = 0xa004_25fb;
+use crate::targets::description::container::Privileges;
 
 /// The calls that [`Method::Fake`] turns into successes.
 const FAKED: &[libc::c_long] = &[
@@ -142,30 +138,34 @@ fn entry<'a>(file: &'a str, wanted: &str) -> Option<(u32, Vec<&'a str>)> {
 
 /// An [`Identity`] that can be assumed without allocating memory.
 pub(super) struct Prepared {
+    privileges: Privileges,
     real: Option<Account>,
     pretended: Option<User>,
     faking: Option<Vec<sock_filter>>,
 }
 
 impl Identity {
-    pub(super) fn prepared(&self) -> Prepared {
+    /// The `answered` calls are faked elsewhere.
+    pub(super) fn prepared(&self, privileges: Privileges, answered: &[libc::c_long]) -> Prepared {
         let Identity { account, method } = self;
         let pretends = matches!(method, Method::Pretend | Method::PretendAndFake);
         Prepared {
+            privileges,
             real: (*method == Method::Real).then(|| account.clone()),
             pretended: pretends.then(|| User::of(account.uid, account.gid)),
-            faking: matches!(method, Method::Fake | Method::PretendAndFake).then(faking_filter),
+            faking: matches!(method, Method::Fake | Method::PretendAndFake)
+                .then(|| faking_filter(answered)),
         }
     }
 }
 
-fn faking_filter() -> Vec<sock_filter> {
+fn faking_filter(answered: &[libc::c_long]) -> Vec<sock_filter> {
     let allow = end(libc::SECCOMP_RET_ALLOW);
     // `struct seccomp_data` begins with the call's number and the architecture.
     let native = NATIVE.map(|native| [load(4), jump(libc::BPF_JEQ, native, 1, 0), allow]);
     let mut program = Vec::from_iter(native.into_iter().flatten());
     program.push(load(0));
-    for call in FAKED {
+    for call in FAKED.iter().filter(|it| !answered.contains(it)) {
         // An error number of 0 is a success.
         let succeed = end(libc::SECCOMP_RET_ERRNO);
         program.extend([jump(libc::BPF_JEQ, *call as u32, 0, 1), succeed]);
@@ -182,12 +182,15 @@ impl Prepared {
             // SAFETY: the options used here take only an integer.
             Errno::result(unsafe { libc::prctl(option, value, 0, 0, 0) })
         };
-        for unwanted in (0..u64::BITS).filter(|n| CAPABILITIES >> n & 1 == 0) {
+        for unwanted in (0..u64::BITS).filter(|n| self.privileges.capabilities >> n & 1 == 0) {
             match control(libc::PR_CAPBSET_DROP, unwanted.into()) {
                 // The kernel has no more capabilities.
                 Err(Errno::EINVAL) => break,
                 dropped => dropped?,
             };
+        }
+        if self.privileges.forbids_new {
+            control(libc::PR_SET_NO_NEW_PRIVS, 1)?;
         }
         if let Some(account) = &self.real {
             let (uid, gid, groups) = (account.uid, account.gid, &account.groups);

@@ -100,7 +100,9 @@ pub fn make_mount_points(root: &Path, mounts: &[Mount], workdir: &Path) -> io::R
         .into_iter()
         .chain([workdir]);
     let dirs = dirs.filter(|dir| mounts.iter().all(|it| it.target != *dir));
-    let others = mounts.iter().map(|it| (&*it.target, it.is_dir()));
+    // Another container may yet create a missing source, as a file or as a directory.
+    let others = mounts.iter().filter(|it| it.missing_source().is_none());
+    let others = others.map(|it| (&*it.target, it.is_dir()));
     for (target, is_dir) in dirs.map(|dir| (dir, true)).chain(others) {
         let above = mounts.iter().filter(|it| it.target != target);
         let above = above.filter_map(|it| Some((it, target.strip_prefix(&it.target).ok()?)));
@@ -113,7 +115,14 @@ pub fn make_mount_points(root: &Path, mounts: &[Mount], workdir: &Path) -> io::R
             }
         }
     }
-    Ok(())
+    mount_point(root, Path::new("/.dockerenv"), false)?;
+    match symlink(
+        "/proc/mounts",
+        mount_point(root, Path::new("/etc"), true)?.join("mtab"),
+    ) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        linked => linked,
+    }
 }
 
 /// Creates `target` below `root` if it is missing, and returns its path from outside.
@@ -149,7 +158,15 @@ impl Mount {
         }
     }
 
+    fn missing_source(&self) -> Option<&Path> {
+        match &self.source {
+            Source::Path(path) if !path.exists() => Some(path),
+            _ => None,
+        }
+    }
+
     fn attach(&self, root: &Path) -> io::Result<PathBuf> {
+        self.missing_source().map_or(Ok(()), fs::create_dir_all)?;
         let at = mount_point(root, &self.target, self.is_dir())?;
         let mounted = match &self.source {
             Source::Path(path) => bind(path, &at),
@@ -201,6 +218,8 @@ fn mount_kernel_files(root: &Path) -> io::Result<()> {
     }
     new("tmpfs", "/dev", PLAIN, "mode=755")?;
     new("tmpfs", "/dev/shm", INERT, "mode=1777")?;
+    // A kernel may be built without message queues.
+    let _ = new("mqueue", "/dev/mqueue", INERT, "");
     let terminals = "newinstance,ptmxmode=666,mode=620";
     new("devpts", "/dev/pts", MsFlags::MS_NOSUID, terminals)?;
     for device in DEVICES.map(|name| Path::new("/dev").join(name)) {
@@ -255,7 +274,11 @@ fn memory(at: &Path, options: &str) -> io::Result<()> {
             "exec" | "noexec" => flags.set(MsFlags::MS_NOEXEC, option == "noexec"),
             "suid" | "nosuid" => flags.set(MsFlags::MS_NOSUID, option == "nosuid"),
             "rw" | "ro" => flags.set(MsFlags::MS_RDONLY, option == "ro"),
-            "nodev" => {}
+            "atime" | "noatime" => flags.set(MsFlags::MS_NOATIME, option == "noatime"),
+            "nodiratime" => flags.insert(MsFlags::MS_NODIRATIME),
+            "strictatime" => flags.insert(MsFlags::MS_STRICTATIME),
+            // These are the defaults, and a container cannot create devices.
+            "defaults" | "relatime" | "diratime" | "nodev" | "dev" => {}
             _ => rest.push(option),
         }
     }

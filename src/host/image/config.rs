@@ -1,9 +1,12 @@
 //! An image's configuration (OCI image specification, `config.md`), with Docker's health check.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+
+use crate::targets::description::container::HealthTimes;
 
 /// How to run an image. Builders write `null`, or nothing, for what they do not set.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -16,6 +19,7 @@ pub struct Config {
     pub working_dir: Option<String>,
     pub stop_signal: Option<String>,
     volumes: Option<BTreeMap<String, IgnoredAny>>,
+    exposed_ports: Option<BTreeMap<String, IgnoredAny>>,
     healthcheck: Option<Healthcheck>,
 }
 
@@ -23,6 +27,11 @@ pub struct Config {
 #[serde(default, rename_all = "PascalCase")]
 struct Healthcheck {
     test: Option<Vec<String>>,
+    /// In nanoseconds, like the others. Zero means the default.
+    interval: Option<u64>,
+    timeout: Option<u64>,
+    start_period: Option<u64>,
+    start_interval: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -41,6 +50,23 @@ struct RootFs {
 impl Config {
     pub fn volumes(&self) -> impl Iterator<Item = &str> {
         self.volumes.iter().flatten().map(|(path, _)| path.as_str())
+    }
+
+    /// The TCP ports in the image's `EXPOSE`.
+    pub fn ports(&self) -> Vec<u16> {
+        let all = self.exposed_ports.iter().flat_map(BTreeMap::keys);
+        all.filter_map(|it| it.trim_end_matches("/tcp").parse().ok())
+            .collect()
+    }
+
+    pub fn health_times(&self) -> HealthTimes {
+        let check = self.healthcheck.clone().unwrap_or_default();
+        HealthTimes {
+            interval: check.interval.map(Duration::from_nanos),
+            timeout: check.timeout.map(Duration::from_nanos),
+            start_period: check.start_period.map(Duration::from_nanos),
+            start_interval: check.start_interval.map(Duration::from_nanos),
+        }
     }
 
     /// The command of the image's `HEALTHCHECK`.

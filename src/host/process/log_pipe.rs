@@ -19,9 +19,16 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
 pub(super) struct LogPipe(Receiver<()>);
 
 impl LogPipe {
-    pub(super) fn to(mut log: File) -> io::Result<(LogPipe, PipeWriter)> {
-        let (mut output, input) = io::pipe()?;
+    pub(super) fn to(log: File) -> io::Result<(LogPipe, PipeWriter)> {
+        let (output, input) = io::pipe()?;
         fchmod(&input, Mode::from_bits_truncate(0o666))?;
+        Ok((LogPipe::between(output, log)?, input))
+    }
+
+    pub(super) fn between(
+        mut output: impl Read + Send + 'static,
+        mut log: File,
+    ) -> io::Result<LogPipe> {
         let (copying, done) = mpsc::channel();
         let copy = move || {
             let _copying = copying;
@@ -36,7 +43,7 @@ impl LogPipe {
             }
         };
         thread::Builder::new().name("log".to_owned()).spawn(copy)?;
-        Ok((LogPipe(done), input))
+        Ok(LogPipe(done))
     }
 
     /// Waits until the output of processes that have ended is in the file.

@@ -21,6 +21,7 @@ use crate::host::container::{self, Inside, Steps};
 use crate::host::disk::Syncs;
 use crate::host::fabric::Diversion;
 use crate::host::listener::{Installer, Intercepted, Interceptors};
+use crate::host::terminal;
 
 /// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
 /// `env` adds or overrides variables.
@@ -82,9 +83,9 @@ impl<'a> Spawn<'a> {
     /// Like [`Spawn::start`], in a container if one is given. `program` is then looked up there,
     /// `env` is the whole environment, and `inside` replaces `cwd` and `user`.
     pub fn start_maybe_in(&self, inside: Option<&Inside>) -> Result<Process, ProcessError> {
-        if inside.is_none() {
+        let Some(launch) = inside.map(|it| it.launch) else {
             return self.start();
-        }
+        };
         let mut logs = Vec::new();
         let mut pipe_to = |path: &Option<PathBuf>| {
             let Some(path) = path.clone() else {
@@ -96,11 +97,16 @@ impl<'a> Spawn<'a> {
             Ok::<_, ProcessError>(input.into())
         };
         let streams = [
-            Stdio::null(),
+            if launch.keeps_input { Stdio::piped() } else { Stdio::null() },
             pipe_to(&self.stdout)?,
             pipe_to(&self.stderr)?,
         ];
-        let mut process = self.execute(streams, inside, false)?;
+        let mut process = self.execute(streams, inside, launch.has_terminal)?;
+        if let Some(terminal) = &process.terminal {
+            let path = self.stdout.clone().unwrap_or_else(|| "/dev/null".into());
+            let pipe = append(&path).and_then(|log| LogPipe::between(terminal.try_clone()?, log));
+            logs.push(pipe.map_err(|error| ProcessError::Log { path, error })?);
+        }
         process.logs = logs;
         Ok(process)
     }
@@ -128,17 +134,14 @@ impl<'a> Spawn<'a> {
         };
         let tree = Tree::new()?;
         if inside.is_some() && tree.namespace().is_none() {
-            return Err(cannot_start(io::Error::other(
-                "a container needs namespaces",
-            )));
+            let problem = io::Error::other("a container needs namespaces");
+            return Err(cannot_start(problem));
         }
         let steps = inside.map(Inside::steps).transpose();
         let steps = steps.map_err(cannot_start)?;
         let network = self.namespace.map(|fd| fd.as_raw_fd());
         let common = tree.namespace().map(|fd| fd.as_raw_fd());
-        let interceptors = Interceptors::default()
-            .with(self.diversion.clone())
-            .with(self.syncs.clone());
+        let interceptors = self.interceptors(inside);
         let watch = self.clock.map(|clock| clock.watch(interceptors.clone()));
         let watch = watch.transpose()?;
         let intercepted = if watch.is_none() { interceptors.begin()? } else { None };
@@ -152,9 +155,13 @@ impl<'a> Spawn<'a> {
             installer.as_ref().map_or(Ok(()), Installer::install)?;
             steps.as_ref().map_or(Ok(()), Steps::become_user)
         };
+        let mut terminal = None;
         let spawn = |mut command: Command| {
             let [stdin, stdout, stderr] = streams;
             command.stdin(stdin).stdout(stdout).stderr(stderr);
+            if inside.is_some_and(|it| it.launch.has_terminal) {
+                terminal = Some(terminal::attach(&mut command)?);
+            }
             command.envs(self.env.iter().map(|(name, value)| (name, value)));
             command.envs(tree.mark().map(|mark| (mark.name, &mark.value)));
             // SAFETY: in a threaded process, only system calls are safe between fork and exec, and
@@ -170,6 +177,8 @@ impl<'a> Spawn<'a> {
             tree,
             status: None,
             stop_signal: inside.map(|inside| inside.stop_signal),
+            has_init: inside.is_some_and(|it| it.launch.has_init),
+            terminal,
             logs: Vec::new(),
         });
         if let Some(watch) = watch {
@@ -179,6 +188,13 @@ impl<'a> Spawn<'a> {
         }
         intercepted.map_or(Ok(()), Intercepted::answer_for)?;
         started.map_err(cannot_start)
+    }
+
+    fn interceptors(&self, inside: Option<&Inside>) -> Interceptors {
+        Interceptors::default()
+            .with(self.diversion.clone())
+            .with(self.syncs.clone())
+            .with(inside.and_then(Inside::switches))
     }
 
     fn command(&self) -> Command {

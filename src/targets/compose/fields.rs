@@ -126,6 +126,19 @@ impl<'a> Field<'a> {
         duration::parse(self.text()?).map_err(wrong)
     }
 
+    /// A size such as `256m` or `1.5GB`. As in Docker, all units are powers of 1024.
+    pub fn bytes(&self) -> Result<u64, String> {
+        let text = self.text()?.to_lowercase();
+        let size = text.trim_end_matches('b').trim_end_matches('i');
+        let unit = "kmgt".find(|unit| size.ends_with(unit));
+        let number = size[..size.len() - usize::from(unit.is_some())]
+            .trim()
+            .parse::<f64>();
+        let number = number.ok().filter(|it| it.is_finite() && *it >= 0.0);
+        let wrong = || self.error(format_args!("expected a size such as 256m, not {text:?}"));
+        Ok((number.ok_or_else(wrong)? * 1024_f64.powi(unit.map_or(0, |it| it as i32 + 1))) as u64)
+    }
+
     /// The items of a list. Any other value is a list of one.
     pub fn items(&self) -> Vec<Field<'a>> {
         let item = |node: &'a Node| Field {

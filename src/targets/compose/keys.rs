@@ -26,8 +26,8 @@ pub const TOP: Keys = Keys {
 };
 
 pub const SERVICE: Keys = Keys {
-    ignored: "ports expose logging label_file annotations attach develop platform \
-              pull_policy pull_refresh_after init tty stdin_open cap_drop security_opt shm_size \
+    ignored: "logging label_file annotations attach develop platform \
+              pull_policy pull_refresh_after \
               cpus cpuset cpu_count cpu_percent cpu_shares cpu_period cpu_quota cpu_rt_runtime \
               cpu_rt_period mem_limit mem_reservation mem_swappiness memswap_limit pids_limit \
               oom_kill_disable oom_score_adj blkio_config storage_opt cgroup_parent",
@@ -54,13 +54,19 @@ pub const SERVICE: Keys = Keys {
     ],
 };
 
-/// The capabilities in `cap_add` that affect only speed, or that Docker grants anyway.
-pub const HARMLESS_CAPABILITIES: &str = "IPC_LOCK SYS_NICE SYS_RESOURCE CHOWN DAC_OVERRIDE FOWNER \
-                                         FSETID KILL SETGID SETUID SETPCAP NET_BIND_SERVICE";
+/// The capabilities in `cap_add` that affect only speed.
+pub const HARMLESS_CAPABILITIES: &str = "IPC_LOCK SYS_NICE SYS_RESOURCE";
+
+/// Whether an ignored key restricts a service in Docker.
+pub fn is_limit(key: &str) -> bool {
+    let mut starts = "cpu mem pids_ oom_ blkio_ storage_ security_ deploy.resources".split(' ');
+    starts.any(|it| key.starts_with(it))
+}
 
 pub const DEPLOY: Keys =
     ignoring("resources labels placement mode endpoint_mode update_config rollback_config");
-pub const RESTART_POLICY: Keys = ignoring("delay max_attempts window");
+/// Compose ignores these too.
+pub const RESTART_POLICY: Keys = ignoring("delay window");
 pub const DEPENDENCY: Keys = ignoring("restart");
 
 pub const HOOK: Keys = Keys {
@@ -72,7 +78,7 @@ pub const HOOK: Keys = Keys {
 };
 
 pub const MOUNT: Keys = Keys {
-    ignored: "consistency tmpfs",
+    ignored: "consistency",
     refused: &[("image", "mount a volume or a directory")],
 };
 pub const BIND_OPTIONS: Keys = ignoring("propagation selinux recursive");

@@ -45,14 +45,15 @@ impl Mounts {
                 mounts.add(secret(kind, dir, &item, project)?, &item)?;
             }
         }
-        for item in service.items("tmpfs") {
-            let text = item.text()?;
-            let (path, options) = text.split_once(':').unwrap_or((text, ""));
-            if !options.is_empty() {
-                let warning = item.error(format_args!("the options {options} have no effect"));
-                project.notes.warnings.push(warning);
-            }
-            mounts.tmpfs.push(path.to_owned());
+        mounts.tmpfs.extend(service.texts("tmpfs")?);
+        let size = service.get("shm_size").map(|it| it.bytes()).transpose()?;
+        let mut paths = mounts
+            .volumes
+            .iter()
+            .chain(&mounts.tmpfs)
+            .flat_map(|it| it.split(':'));
+        if let Some(bytes @ 1..) = size.filter(|_| paths.all(|it| it != "/dev/shm")) {
+            mounts.tmpfs.push(format!("/dev/shm:size={bytes}"));
         }
         Ok(mounts)
     }
@@ -60,7 +61,10 @@ impl Mounts {
     fn add(&mut self, mount: Mount, item: &Field) -> Result<(), String> {
         let source = mount.source.as_deref();
         if source.is_some_and(|it| ENGINE_SOCKETS.iter().any(|s| Path::new(it).ends_with(s))) {
-            return Err(item.unsupported("a run has no engine whose socket could be mounted"));
+            return Err(item.unsupported(
+                "a run has no engine whose socket could be mounted; leave the service out \
+                 with `compose.without` in a target file",
+            ));
         }
         // Docker takes a relative target from the root.
         let target = format!("/{}", mount.target.trim_matches('/'));
@@ -91,10 +95,16 @@ impl Mounts {
         if let Some(options) = fields.get("volume") {
             (options.fields()?).finish(&keys::VOLUME_OPTIONS, &mut project.notes)?;
         }
+        let options = fields
+            .get("tmpfs")
+            .map(|it| memory_options(&it, project))
+            .transpose()?;
         fields.finish(&keys::MOUNT, &mut project.notes)?;
         let source = match (kind, source) {
             ("tmpfs", _) => {
-                self.tmpfs.push(target);
+                let mode = if is_read_only { "ro" } else { "rw" };
+                self.tmpfs
+                    .push(format!("{target}:{mode}{}", options.unwrap_or_default()));
                 return Ok(None);
             }
             ("volume", name) => name.map(|name| volume(name, item, project)).transpose()?,
@@ -109,6 +119,20 @@ impl Mounts {
             is_read_only,
         }))
     }
+}
+
+/// The `tmpfs` table of a mount, as options that each begin with a comma.
+fn memory_options(table: &Field, project: &mut Project) -> Result<String, String> {
+    let mut fields = table.fields()?;
+    let mut options = String::new();
+    if let Some(size) = fields.get("size") {
+        options += &format!(",size={}", size.bytes()?);
+    }
+    if let Some(mode) = fields.get("mode") {
+        options += &format!(",mode={:o}", mode.number::<u32>()?);
+    }
+    fields.finish(&keys::NONE, &mut project.notes)?;
+    Ok(options)
 }
 
 /// Reads `[SOURCE:]TARGET[:MODES]`.

@@ -16,6 +16,8 @@ pub struct Attachment {
     pub aliases: BTreeSet<String>,
     /// From `extra_hosts`.
     pub hosts: BTreeMap<String, String>,
+    /// The container's own TCP ports, from `expose` and `ports`.
+    pub ports: BTreeSet<u16>,
 }
 
 impl Attachment {
@@ -52,8 +54,33 @@ impl Attachment {
             let address = ipv4(&field, address)?.to_string();
             attachment.hosts.insert(name.to_owned(), address);
         }
+        for item in [service.items("expose"), service.items("ports")].concat() {
+            attachment.ports.extend(tcp_port(&item)?);
+        }
         Ok(attachment)
     }
+}
+
+/// Reads `[HOST:]PORT[-LAST][/PROTOCOL]` or the long syntax. Nothing is published on the host.
+fn tcp_port(item: &Field) -> Result<Option<u16>, String> {
+    let (ports, protocol) = if item.is_map() {
+        let mut fields = item.fields()?;
+        (
+            fields.required("target")?,
+            fields.text("protocol")?.unwrap_or("tcp"),
+        )
+    } else {
+        item.text()?
+            .split_once('/')
+            .unwrap_or((item.text()?, "tcp"))
+    };
+    let first = ports
+        .rsplit(':')
+        .next()
+        .and_then(|own| own.split('-').next()?.trim().parse().ok());
+    let first =
+        first.ok_or_else(|| item.error(format_args!("expected [HOST:]PORT, not {ports:?}")))?;
+    Ok(protocol.eq_ignore_ascii_case("tcp").then_some(first))
 }
 
 fn ipv4(field: &Field, text: &str) -> Result<Ipv4Addr, String> {

@@ -1,14 +1,17 @@
 //! Groups services into roles, and writes them as the tables of a target file.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use toml::{Table, Value};
 
 use super::service::Service;
+use crate::targets::description::container::{HealthTimes, Privileges};
+use crate::targets::description::restart::Restart;
 use crate::targets::template::Template;
 
 /// The tables whose entries are overridden one by one.
-const MERGED: [&str; 4] = ["env", "after", "hosts", "ulimits"];
+const MERGED: [&str; 5] = ["env", "health", "after", "hosts", "ulimits"];
 
 /// Numbered services with one image, such as `etcd0` to `etcd2`, become the nodes of one role.
 pub fn of(services: &[Service]) -> Result<Table, String> {
@@ -107,7 +110,6 @@ fn node(service: &Service, is_once: bool) -> Table {
     };
     let (attachment, health) = (&service.attachment, &service.health);
     let flag = |is_on: bool| is_on.then_some(Value::Boolean(true));
-    let time = |time| Value::from(humantime::format_duration(time).to_string());
     let text = |text: &Option<String>| text.clone().map(Value::from);
     set("image", Some(service.image.clone().into()));
     set("command", service.command.as_deref().map(argv));
@@ -118,7 +120,16 @@ fn node(service: &Service, is_once: bool) -> Table {
     set("hostname", text(&service.hostname));
     set("once", flag(is_once));
     set("exempt", flag(service.is_exempt));
-    set("restart", flag(service.restarts));
+    set("restart", restart(service.restart));
+    set("init-process", flag(service.launch.has_init));
+    set("tty", flag(service.launch.has_terminal));
+    set("stdin-open", flag(service.launch.keeps_input));
+    set("no-new-privileges", flag(service.forbids_new_privileges));
+    let own = Some(service.capabilities.clone()).filter(|it| *it != Privileges::usual());
+    set("capabilities", own.map(Value::from));
+    let ports = Vec::from_iter(attachment.ports.iter().copied().map(i64::from));
+    set("expose", list(&ports));
+    set("health", health.times.map(health_times));
     set("read-only", flag(service.is_read_only));
     set("stop-signal", text(&service.stop_signal));
     set("stop-timeout", service.stop_timeout.map(time));
@@ -149,6 +160,31 @@ fn node(service: &Service, is_once: bool) -> Table {
     let replicas = Some(service.replicas).filter(|count| *count > 1);
     set("nodes", replicas.map(|count| i64::from(count).into()));
     table
+}
+
+fn time(time: Duration) -> Value {
+    humantime::format_duration(time).to_string().into()
+}
+
+fn restart(policy: Restart) -> Option<Value> {
+    match policy {
+        Restart::Never => None,
+        Restart::Always => Some(true.into()),
+        Restart::OnFailure { .. } => Some(policy.to_string().into()),
+    }
+}
+
+fn health_times(times: HealthTimes) -> Value {
+    let all = [
+        ("interval", times.interval),
+        ("timeout", times.timeout),
+        ("start-period", times.start_period),
+        ("start-interval", times.start_interval),
+    ];
+    let given = all
+        .into_iter()
+        .filter_map(|(key, it)| Some((key.to_owned(), time(it?))));
+    Value::Table(given.collect())
 }
 
 fn list<'a, T: Clone + Into<Value> + 'a>(items: impl IntoIterator<Item = &'a T>) -> Option<Value> {

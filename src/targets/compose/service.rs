@@ -9,9 +9,10 @@ use super::networks::Attachment;
 use super::project::{Project, read_text};
 use super::variables::Values;
 use super::{keys, words};
+use crate::targets::description::container::{HealthTimes, Launch, Privileges};
+use crate::targets::description::restart::Restart;
 
-/// Docker's defaults for a health check.
-const HEALTH_INTERVAL: Duration = Duration::from_secs(30);
+/// Docker's default.
 const HEALTH_RETRIES: u32 = 3;
 const EXEMPT: &str = "com.antithesis.exclude_from_faults";
 
@@ -28,7 +29,10 @@ pub struct Service {
     pub user: Option<String>,
     pub workdir: Option<String>,
     pub hostname: Option<String>,
-    pub restarts: bool,
+    pub restart: Restart,
+    pub launch: Launch,
+    pub capabilities: Vec<String>,
+    pub forbids_new_privileges: bool,
     /// A label excludes it from faults.
     pub is_exempt: bool,
     pub is_read_only: bool,
@@ -52,6 +56,7 @@ pub struct Health {
     pub command: Option<Vec<String>>,
     /// How long Docker would wait before it calls the service unhealthy.
     pub patience: Duration,
+    pub times: Option<HealthTimes>,
 }
 
 #[derive(Debug, Clone)]
@@ -80,6 +85,12 @@ impl Service {
             workdir: fields.text("working_dir")?.map(str::to_owned),
             hostname: fields.text("hostname")?.map(str::to_owned),
             is_read_only: fields.flag("read_only")?.unwrap_or(false),
+            launch: Launch {
+                has_init: fields.flag("init")?.unwrap_or(false),
+                has_terminal: fields.flag("tty")?.unwrap_or(false),
+                keeps_input: fields.flag("stdin_open")?.unwrap_or(false),
+            },
+            capabilities: capabilities(&mut fields, notes)?,
             stop_signal: fields.text("stop_signal")?.map(str::to_owned),
             stop_timeout: fields.time("stop_grace_period")?,
             ulimits: ulimits(&mut fields, notes)?,
@@ -91,11 +102,11 @@ impl Service {
             ..Service::default()
         };
         let container = fields.text("container_name")?.map(str::to_owned);
-        let container = container.unwrap_or_else(|| format!("{}-{name}-1", project.name));
         service.read_deployment(&mut fields, &mut project.notes)?;
-        if service.replicas == 1 {
-            service.attachment.aliases.insert(container);
-        }
+        service.attachment.aliases.insert(match service.replicas {
+            1 => container.unwrap_or_else(|| format!("{}-{name}-1", project.name)),
+            _ => format!("{}-{name}-{{n}}", project.name),
+        });
         service.read_dependencies(&mut fields, &mut project.notes)?;
         service.read_privileges(&mut fields, &mut project.notes)?;
         let lacks_image = fields.field().error("it needs `image` or `build`");
@@ -105,20 +116,25 @@ impl Service {
     }
 
     fn read_deployment(&mut self, fields: &mut Fields, notes: &mut Notes) -> Result<(), String> {
+        let restart = |it: &Field| it.text()?.parse::<Restart>().map_err(|why| it.error(why));
         let mut replicas = fields.get("scale");
         if let Some(policy) = fields.get("restart") {
-            self.restarts = match policy.text()?.split(':').next() {
-                Some("no" | "false" | "") => false,
-                Some("always" | "unless-stopped" | "on-failure") => true,
-                _ => return Err(policy.error("expected no, always, on-failure or unless-stopped")),
-            };
+            self.restart = restart(&policy)?;
         }
         if let Some(deploy) = fields.get("deploy") {
             let mut deploy = deploy.fields()?;
             replicas = deploy.get("replicas").or(replicas);
             if let Some(policy) = deploy.get("restart_policy") {
                 let mut policy = policy.fields()?;
-                self.restarts = policy.text("condition")? != Some("none");
+                self.restart = policy
+                    .get("condition")
+                    .as_ref()
+                    .map_or(Ok(Restart::Always), restart)?;
+                if let Some(times) = policy.get("max_attempts")
+                    && let Restart::OnFailure { times_max } = &mut self.restart
+                {
+                    *times_max = times.number()?;
+                }
                 policy.finish(&keys::RESTART_POLICY, notes)?;
             }
             deploy.finish(&keys::DEPLOY, notes)?;
@@ -165,13 +181,16 @@ impl Service {
     /// Reads the keys that are accepted only if they ask for no more than the service has anyway.
     fn read_privileges(&mut self, fields: &mut Fields, notes: &mut Notes) -> Result<(), String> {
         let is_root = |user: &str| matches!(user.split(':').next(), Some("root" | "0"));
-        for item in fields.items("cap_add") {
-            let name = item.text()?.to_uppercase();
-            let mut harmless = keys::HARMLESS_CAPABILITIES.split(' ');
-            if !harmless.any(|known| known == name.trim_start_matches("CAP_")) {
-                return Err(item.unsupported(&format!("containers cannot get {name}")));
+        for item in fields.items("security_opt") {
+            match item
+                .text()?
+                .split_once([':', '='])
+                .unwrap_or((item.text()?, "true"))
+            {
+                ("no-new-privileges", flag) => self.forbids_new_privileges = flag != "false",
+                ("seccomp" | "apparmor", "unconfined") | ("label", "disable") => {}
+                _ => item.ignore(notes),
             }
-            item.ignore(notes);
         }
         for item in fields.items("group_add") {
             if !self.user.as_deref().is_some_and(is_root) {
@@ -196,6 +215,26 @@ impl Service {
         }
         Ok(())
     }
+}
+
+/// As in Docker, `cap_add` wins over `cap_drop`.
+fn capabilities(service: &mut Fields, notes: &mut Notes) -> Result<Vec<String>, String> {
+    let name = |text: &str| text.to_uppercase().trim_start_matches("CAP_").to_owned();
+    let mut all = Privileges::usual();
+    for dropped in service.texts("cap_drop")?.iter().map(|it| name(it)) {
+        all.retain(|it| dropped != *it && dropped != "ALL");
+    }
+    for item in service.items("cap_add") {
+        let added = name(item.text()?);
+        if keys::HARMLESS_CAPABILITIES.split(' ').any(|it| it == added) {
+            item.ignore(notes);
+        } else if Privileges::possible().all(|it| it != added) {
+            return Err(item.unsupported(&format!("containers cannot get {added}")));
+        } else if !all.contains(&added) {
+            all.push(added);
+        }
+    }
+    Ok(all)
 }
 
 /// Other labels are ignored.
@@ -244,13 +283,20 @@ fn health(service: &mut Fields, notes: &mut Notes) -> Result<Health, String> {
     };
     let is_disabled = fields.flag("disable")?.unwrap_or(false);
     let retries = fields.get("retries").map(|it| it.number()).transpose()?;
-    let interval = fields.time("interval")?.unwrap_or(HEALTH_INTERVAL);
+    let times = HealthTimes {
+        interval: fields.time("interval")?,
+        timeout: fields.time("timeout")?,
+        start_period: fields.time("start_period")?,
+        start_interval: fields.time("start_interval")?,
+    };
+    let interval = times.interval.unwrap_or(HealthTimes::INTERVAL);
     let checking = interval.saturating_mul(retries.unwrap_or(HEALTH_RETRIES));
     let health = Health {
         command: if is_disabled { Some(Vec::new()) } else { command },
-        patience: checking.saturating_add(fields.time("start_period")?.unwrap_or_default()),
+        patience: checking.saturating_add(times.start_period.unwrap_or_default()),
+        times: (!is_disabled).then_some(times),
     };
-    fields.finish(&keys::ignoring("start_interval timeout"), notes)?;
+    fields.finish(&keys::NONE, notes)?;
     Ok(health)
 }
 

@@ -40,7 +40,8 @@ fn a_file_reads_like_the_output_of_docker_compose_config() {
     assert!(written.builds["sample-migrate"].ends_with("compose.yaml build migrate"));
     let warnings = written.warnings.join("\n");
     for part in [
-        "deploy.resources, networks.ipam, ports",
+        "no effect here: networks.ipam",
+        "goes on: deploy.resources",
         "&& echo dropped",
         ": debug",
     ] {
@@ -66,6 +67,7 @@ fn services_become_roles() {
         [db.node.db1]
         address = "172.28.0.5"
         aliases = ["primary", "sample-db1-1"]
+        health.interval = "10s"
         ready.command = ["/bin/sh", "-c", 'pg_isready -U "$POSTGRES_USER"']
         volumes = [
             "data:/var/lib/postgresql/data",
@@ -89,7 +91,8 @@ fn services_become_roles() {
         ["Web_App.x"]
         image = "app"
         nodes = 2
-        aliases = ["Web_App.x"]
+        aliases = ["Web_App.x", "sample-Web_App.x-{n}"]
+        expose = [80]
         after = { migrate = "finished", db2 = "started" }
         command = ["serve", "--port", "80"]
         hosts = { other = "10.1.1.1" }
@@ -107,7 +110,10 @@ fn what_would_change_behavior_is_refused_by_name() {
         ("network_mode: host", "`network_mode`: not supported"),
         ("extends: other", "docker compose config"),
         ("cap_add: [NET_ADMIN]", "cannot get NET_ADMIN"),
-        ("volumes: ['/run/docker.sock:/s']", "no engine"),
+        ("volumes: ['/run/docker.sock:/s']", "`compose.without`"),
+        ("restart: on-failure:x", "on-failure[:TIMES]"),
+        ("shm_size: big", "a size such as"),
+        ("expose: [http]", "expected [HOST:]PORT"),
         ("volumes: ['data:/data']", "there is no volume \"data\""),
         ("extra_hosts: ['h:host-gateway']", "cannot reach the host"),
         ("enviroment: [A=b]", "did you mean \"environment\"?"),
@@ -126,6 +132,36 @@ fn what_would_change_behavior_is_refused_by_name() {
     }
     let harmless = service("privileged: false, dns: [], x-mine: 1").unwrap();
     assert_eq!(harmless.warnings, [""; 0]);
+}
+
+#[test]
+fn each_spelling_of_a_key_reaches_the_role() {
+    for (keys, expected) in [
+        (
+            "ports: [80, '[::1]:1-2:90-91', 53/udp, { target: 7, published: 8 }]",
+            "expose = [7, 80, 90]",
+        ),
+        (
+            "deploy: { restart_policy: { condition: on-failure, max_attempts: 2 } }",
+            "restart = 'on-failure:2'",
+        ),
+        (
+            "cap_drop: [all], cap_add: [CAP_SYS_PTRACE]",
+            "capabilities = ['SYS_PTRACE']",
+        ),
+        ("cap_drop: [ALL]", "capabilities = []"),
+        ("shm_size: 1.5KiB", "tmpfs = ['/dev/shm:size=1536']"),
+        (
+            "shm_size: 1g, tmpfs: /dev/shm:exec",
+            "tmpfs = ['/dev/shm:exec']",
+        ),
+    ] {
+        let compose = service(keys).unwrap();
+        assert_eq!(compose.warnings, [""; 0]);
+        for (key, value) in table(expected) {
+            assert_eq!(compose.roles["db"][&key], value, "{keys}");
+        }
+    }
 }
 
 #[test]

@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serde::Deserialize;
+
 use super::{Argv, Description};
 use crate::targets::template::Template;
+use crate::text::{duration, names};
 use crate::topology::node::NodeId;
 
 #[derive(Debug, Clone)]
@@ -25,6 +28,118 @@ pub struct Container {
     pub stop_timeout: Option<Duration>,
     /// The soft and the hard value of each limit.
     pub ulimits: BTreeMap<String, [i64; 2]>,
+    pub launch: Launch,
+    pub privileges: Privileges,
+    /// The TCP ports on which it serves. `None` keeps what the image has.
+    pub expose: Option<Vec<u16>>,
+    /// `None` unless its probe is a health check in Docker's sense.
+    pub health: Option<HealthTimes>,
+}
+
+/// What the main process gets, unlike the commands that join it.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Launch {
+    pub has_init: bool,
+    pub has_terminal: bool,
+    pub keeps_input: bool,
+}
+
+/// The times of a health check. The image's own fill the gaps.
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct HealthTimes {
+    #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
+    pub interval: Option<Duration>,
+    #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
+    pub timeout: Option<Duration>,
+    #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
+    pub start_period: Option<Duration>,
+    #[serde(default, deserialize_with = "duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "duration::Time"))]
+    pub start_interval: Option<Duration>,
+}
+
+impl HealthTimes {
+    /// Docker's defaults.
+    pub const INTERVAL: Duration = Duration::from_secs(30);
+    const START_INTERVAL: Duration = Duration::from_secs(5);
+
+    /// As in Docker, zero counts as a gap.
+    pub fn or(self, other: HealthTimes) -> HealthTimes {
+        let first =
+            |both: [Option<Duration>; 2]| both.into_iter().flatten().find(|it| !it.is_zero());
+        HealthTimes {
+            interval: first([self.interval, other.interval]),
+            timeout: first([self.timeout, other.timeout]),
+            start_period: first([self.start_period, other.start_period]),
+            start_interval: first([self.start_interval, other.start_interval]),
+        }
+    }
+
+    /// The pause before the next check of a container of this age, if one was asked for.
+    pub fn pause(self, age: Duration) -> Option<Duration> {
+        match self.start_period.and_then(|it| it.checked_sub(age)) {
+            Some(left) => Some(
+                self.start_interval
+                    .unwrap_or(Self::START_INTERVAL)
+                    .min(left),
+            ),
+            None => self.interval,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Privileges {
+    /// A bit for each of root's capabilities.
+    pub capabilities: u64,
+    /// Set-user-id programs gain nothing.
+    pub forbids_new: bool,
+}
+
+/// The capabilities that reach nothing outside a container, with their numbers. Docker grants all
+/// but the last, and also MKNOD, but nothing here restricts devices.
+const CAPABILITIES: [(&str, u32); 14] = [
+    ("CHOWN", 0),
+    ("DAC_OVERRIDE", 1),
+    ("FOWNER", 3),
+    ("FSETID", 4),
+    ("KILL", 5),
+    ("SETGID", 6),
+    ("SETUID", 7),
+    ("SETPCAP", 8),
+    ("NET_BIND_SERVICE", 10),
+    ("NET_RAW", 13),
+    ("SYS_CHROOT", 18),
+    ("AUDIT_WRITE", 29),
+    ("SETFCAP", 31),
+    ("SYS_PTRACE", 19),
+];
+
+impl Privileges {
+    pub fn possible() -> impl Iterator<Item = &'static str> + Clone {
+        CAPABILITIES.iter().map(|(name, _)| *name)
+    }
+
+    pub fn usual() -> Vec<String> {
+        Self::possible()
+            .take(CAPABILITIES.len() - 1)
+            .map(str::to_owned)
+            .collect()
+    }
+
+    pub(super) fn bits(capabilities: &[String]) -> Result<u64, String> {
+        capabilities.iter().try_fold(0, |bits, name| {
+            let found = CAPABILITIES.iter().find(|(known, _)| known == name);
+            let (_, number) =
+                found.ok_or_else(|| names::missing("capability", name, Self::possible()))?;
+            Ok(bits | 1 << number)
+        })
+    }
 }
 
 /// An entry of `volumes`.
@@ -122,6 +237,15 @@ impl Description {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_health_check_has_dockers_pauses() {
+        let times = |text| toml::from_str::<HealthTimes>(text).unwrap();
+        let both =
+            times("interval = 0\nstart-period = 12").or(times("interval = 9\nstart-period = 1"));
+        let pauses = [0, 10, 13].map(|age| both.pause(Duration::from_secs(age)).unwrap().as_secs());
+        assert_eq!(pauses, [5, 2, 9]);
+    }
 
     #[test]
     fn volumes_are_read_in_dockers_short_syntax() {

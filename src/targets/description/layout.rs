@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use super::container::Container;
+use super::restart::Restart;
 use super::role::{RoleTable, Stage};
 use super::{ClientKind, Description, Nodes, Probe, ProcessKind};
 use crate::plan::NODES_MAX;
@@ -31,7 +32,7 @@ pub struct NodeKind {
     pub once: bool,
     /// `None` unless the target or its suites say so.
     pub exempt: Option<bool>,
-    pub restart: bool,
+    pub restart: Restart,
     pub networks: Vec<String>,
     pub address: Option<Ipv4Addr>,
     pub aliases: Vec<String>,
@@ -101,6 +102,7 @@ impl<'a> Expanded<'a> {
             last.ready.get_or_insert(listens);
         }
         let networks = table.networks.clone();
+        let numbered = |alias: &String| alias.replace("{n}", &(index + 1).to_string());
         Ok(NodeKind {
             name: name.clone(),
             role: self.name.to_owned(),
@@ -111,10 +113,10 @@ impl<'a> Expanded<'a> {
             after: Vec::new(),
             once: self.once,
             exempt: self.table.exempt,
-            restart: table.restart == Some(true),
+            restart: table.restart.unwrap_or_default(),
             networks: networks.unwrap_or_else(|| vec![DEFAULT_NETWORK.to_owned()]),
             address: table.address,
-            aliases: table.aliases.clone().unwrap_or_default(),
+            aliases: table.aliases.iter().flatten().map(numbered).collect(),
             unit: table.unit.clone(),
             container,
         })
@@ -297,7 +299,7 @@ impl NodeKind {
     /// Whether it has none of the settings that only a local cluster can follow.
     pub(super) fn is_plain(&self) -> bool {
         let is_placed = self.address.is_some() || !self.aliases.is_empty();
-        !(is_placed || self.once || self.restart)
+        !(is_placed || self.once || self.restart != Restart::Never)
             && self.after.is_empty()
             && self.container.is_none()
     }

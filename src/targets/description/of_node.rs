@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::container::Container;
+use super::restart::Restart;
 use super::{Argv, ClientKind, Description, ProcessKind};
 use crate::faults::link::{Link, one_way};
 use crate::targets::template::Template;
@@ -47,7 +48,13 @@ impl Description {
 
     /// Whether the node's processes start again after a crash.
     pub fn restarts(&self, node: NodeId) -> bool {
-        self.layout.get(node.0).is_some_and(|kind| kind.restart)
+        self.restart_of(node) != Restart::Never
+    }
+
+    pub fn restart_of(&self, node: NodeId) -> Restart {
+        self.layout
+            .get(node.0)
+            .map_or(Restart::Never, |kind| kind.restart)
     }
 
     pub fn has_containers(&self) -> bool {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
 
-use super::container::Container;
+use super::container::{Container, HealthTimes, Launch, Privileges};
 use super::process::SetupStep;
+use super::restart::Restart;
 use super::{Argv, Nodes, Probe, ProcessKind, Start};
 use crate::targets::template::Template;
 use crate::text::{duration, typed};
@@ -38,13 +39,13 @@ pub struct RoleTable {
     /// Faults choose its nodes only if they name them.
     pub exempt: Option<bool>,
     /// Starts a process again after it has crashed. The crash is still reported.
-    pub restart: Option<bool>,
+    pub restart: Option<Restart>,
     #[serde(default)]
     pub env: BTreeMap<String, Template>,
     /// Nodes that share no network cannot reach each other.
     pub networks: Option<Vec<String>>,
     pub address: Option<Ipv4Addr>,
-    /// More names under which containers find the node.
+    /// More names under which containers find the node. `{n}` is its number in the role.
     pub aliases: Option<Vec<String>>,
     pub hostname: Option<String>,
 
@@ -75,6 +76,16 @@ pub struct RoleTable {
     pub stop_timeout: Option<Duration>,
     /// The soft and the hard value of each limit.
     pub ulimits: Option<BTreeMap<String, [i64; 2]>>,
+    /// Runs the command below an init process, as `docker run --init` does.
+    pub init_process: Option<bool>,
+    pub tty: Option<bool>,
+    pub stdin_open: Option<bool>,
+    /// Root's capabilities, instead of Docker's usual ones.
+    pub capabilities: Option<Vec<String>>,
+    pub no_new_privileges: Option<bool>,
+    /// The TCP ports on which the container serves, instead of the image's.
+    pub expose: Option<Vec<u16>>,
+    pub health: Option<HealthTimes>,
 }
 
 fn port<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u16>, D::Error> {
@@ -137,7 +148,8 @@ impl RoleTable {
         overridden!(hostname, process, command, user, init, start, drift, join);
         overridden!(package, files, ready, setup, image, entrypoint, workdir);
         overridden!(hosts, volumes, tmpfs, read_only, stop_signal);
-        overridden!(stop_timeout, ulimits);
+        overridden!(stop_timeout, ulimits, init_process, tty, stdin_open);
+        overridden!(capabilities, no_new_privileges, expose, health);
         Ok(all)
     }
 
@@ -177,8 +189,11 @@ impl RoleTable {
                 ulimits,
                 hostname
             ));
+            let key = key.or(first_key!(self, init_process, tty, stdin_open, expose));
+            let key = key.or(first_key!(self, capabilities, no_new_privileges, health));
             return key.map_or(Ok(None), |key| Err(format!("`{key}` needs an `image`")));
         };
+        let capabilities = self.capabilities.clone().unwrap_or_else(Privileges::usual);
         Ok(Some(Container {
             image,
             entrypoint: self.entrypoint.clone(),
@@ -192,6 +207,17 @@ impl RoleTable {
             stop_signal: self.stop_signal.clone(),
             stop_timeout: self.stop_timeout,
             ulimits: self.ulimits.clone().unwrap_or_default(),
+            launch: Launch {
+                has_init: self.init_process.unwrap_or_default(),
+                has_terminal: self.tty.unwrap_or_default(),
+                keeps_input: self.stdin_open.unwrap_or_default(),
+            },
+            privileges: Privileges {
+                capabilities: Privileges::bits(&capabilities)?,
+                forbids_new: self.no_new_privileges.unwrap_or_default(),
+            },
+            expose: self.expose.clone(),
+            health: self.health,
         }))
     }
 }

@@ -40,6 +40,32 @@ pub(super) fn known_to(description: &Description, node: NodeId, addresses: &[Ipv
     Names([node.0].into_iter().chain(others).map(entry).collect())
 }
 
+/// Adds the names of the form `db.NETWORK`. Compose puts its project before a network's name,
+/// unless the file gives the whole name.
+pub(super) fn with_networks(
+    description: &Description,
+    mut known: Names,
+    addresses: &[Ipv4Addr],
+) -> Names {
+    let project = description.composed.as_ref().map(|it| &it.name);
+    for (address, names) in &mut known.0 {
+        let own = description
+            .layout
+            .iter()
+            .zip(addresses)
+            .filter(|(_, it)| *it == address);
+        let networks = own.flat_map(|(kind, _)| &kind.networks);
+        let short = names.clone();
+        for network in networks {
+            let prefixed = project.map(|project| format!("{project}_{network}"));
+            for domain in prefixed.iter().chain([network]) {
+                names.extend(short.iter().map(|name| format!("{name}.{domain}")));
+            }
+        }
+    }
+    known
+}
+
 /// The contents of [`FILES`].
 pub(super) fn files(recipe: &Recipe, known: &Names) -> [String; 3] {
     let mut hosts = LOOPBACK.to_owned();

@@ -11,7 +11,9 @@ use crate::host::files::resolve;
 use crate::host::image::{Image, Owners};
 use crate::plan::images::Ids;
 use crate::targets::Target;
-use crate::targets::description::container::{Container, Origin, Volume, mount_target};
+use crate::targets::description::container::{
+    Container, Launch, Origin, Privileges, Volume, mount_target,
+};
 use crate::targets::description::{Argv, Description};
 use crate::targets::template::Template;
 use crate::topology::node::NodeId;
@@ -42,6 +44,7 @@ pub(super) struct Recipe {
     pub read_only: bool,
     limits: BTreeMap<String, Limit>,
     stop_signal: i32,
+    privileges: Privileges,
 }
 
 impl Recipe {
@@ -67,10 +70,15 @@ impl Recipe {
         let volumes = volumes(container, image, &mounts, &description.dir)?;
         let (owners, process) = (image.owners()?, kind.processes.first());
         let user = process.and_then(|process| process.user.clone());
-        let user = given([&user, &config.user]);
+        let user = given([&user, &config.user])
+            .filter(|it| ids != Ids::Single || !is_usual_root(it, container, image));
         let places = volumes.iter().map(|it| &*it.target).chain([&*workdir]);
         let identity = identity(image, &owners, user, places, ids)?;
         let mut env = environment(image, &hostname, &identity.account);
+        if container.launch.has_terminal {
+            env.entry("TERM".to_owned())
+                .or_insert(Template::literal("xterm"));
+        }
         let own = description.env_of(node).into_iter();
         env.extend(own.map(|(name, value)| (name.clone(), value.clone())));
         let stop_signal = given([&container.stop_signal, &config.stop_signal]);
@@ -83,6 +91,7 @@ impl Recipe {
             read_only: container.read_only,
             limits: limits(container)?,
             stop_signal: signal_number(stop_signal.unwrap_or("SIGTERM"))?,
+            privileges: container.privileges,
             owners,
             env,
             hostname,
@@ -110,6 +119,8 @@ impl Recipe {
             identity: self.identity.clone(),
             limits: self.limits.values().copied().chain(usual).collect(),
             stop_signal: self.stop_signal,
+            privileges: self.privileges,
+            launch: Launch::default(),
         }
     }
 }
@@ -118,6 +129,13 @@ impl Recipe {
 fn given(settings: [&Option<String>; 2]) -> Option<&str> {
     let mut settings = settings.into_iter().flatten().map(String::as_str);
     settings.find(|text| !text.is_empty())
+}
+
+/// Whether this user only says that the image's entrypoint starts as root, as it always does.
+fn is_usual_root(user: &str, container: &Container, image: &Image) -> bool {
+    let is_root = |user: &str| user.split(':').all(|it| ["", "0", "root"].contains(&it));
+    let has_entrypoint = container.entrypoint.is_none() && image.config.entrypoint.is_some();
+    has_entrypoint && is_root(user) && image.config.user.as_deref().is_none_or(is_root)
 }
 
 fn check_name(key: &str, name: &str, bytes_max: usize) -> Result<(), String> {

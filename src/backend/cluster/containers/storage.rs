@@ -18,7 +18,7 @@ use super::super::disks::{self, Disks};
 use super::super::member::Member;
 use super::names;
 use super::recipe::Recipe;
-use super::volumes::{self, ROOT, Stored};
+use super::volumes::{self, ROOT, Stored, User};
 use crate::faults::testbed::Contents;
 use crate::host::container::{FileSystem, Mount, Overlay, Source, make_mount_points};
 use crate::host::files::{self, Copier};
@@ -190,7 +190,9 @@ impl Storage {
                     .and_then(|()| fs::set_permissions(&to, fs::Permissions::from_mode(0o755))),
             }
         };
-        seed().map_err(|error| match error.kind() {
+        let add = |below: &PathBuf| fs::create_dir_all(to.join(files::resolve(&to, below)?));
+        let seeded = seed().and_then(|()| volume.mount_points.iter().try_for_each(add));
+        seeded.map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => format!(
                 "{} is writable, so it is copied, but it is larger than {} GiB; add :ro",
                 volume.describe(),
@@ -258,6 +260,20 @@ impl Storage {
         make().map_err(dirs.cannot("create the container"))
     }
 
+    /// Another node goes around the virtual disk, unless it writes and ends before any fault.
+    fn source(&self, stored: &Stored, user: &User) -> PathBuf {
+        let may_hold_disk = user.node == stored.home || user.is_once && !user.volume.read_only;
+        let mut path = match may_hold_disk && stored.is_on_disk_of(stored.home) {
+            true => self.nodes[stored.home.0].data.join(&stored.name),
+            false => self.direct(stored),
+        };
+        // A link that a container has made must not lead to this machine's files.
+        let resolved =
+            |below: &PathBuf| files::resolve(&self.direct(stored), below).unwrap_or_default();
+        path.extend(user.below.as_ref().map(resolved));
+        path
+    }
+
     pub fn file_system(&self, node: NodeId, recipe: &Recipe) -> FileSystem {
         let dirs = &self.nodes[node.0];
         let bind = |source, target, read_only| Mount {
@@ -266,20 +282,22 @@ impl Storage {
             read_only,
         };
         let mut mounts = recipe.mounts.clone();
+        for stored in &self.volumes {
+            for user in stored.users.iter().filter(|it| it.node == node) {
+                let target = user.volume.target.clone();
+                mounts.push(bind(
+                    self.source(stored, user),
+                    target,
+                    user.volume.read_only,
+                ));
+            }
+        }
         for volume in &recipe.volumes {
-            let stored = self.volumes.iter().find(|it| it.is(node, volume));
-            let source = match (stored, &volume.origin) {
-                // Other writers are one-shot services. A reader goes around the virtual disk.
-                (Some(it), _)
-                    if it.is_on_disk_of(node) || it.is_on_disk_of(it.home) && !volume.read_only =>
-                {
-                    self.nodes[it.home.0].data.join(&it.name)
-                }
-                (Some(it), _) => self.direct(it),
-                (None, Origin::Bind(path)) => path.clone(),
-                (None, _) => unreachable!("only read-only bind mounts are not stored"),
-            };
-            mounts.push(bind(source, volume.target.clone(), volume.read_only));
+            if let Origin::Bind(path) = &volume.origin
+                && self.volumes.iter().all(|it| !it.is(node, volume))
+            {
+                mounts.push(bind(path.clone(), volume.target.clone(), volume.read_only));
+            }
         }
         if recipe.has_data {
             mounts.push(bind(dirs.data.clone(), dirs.data.clone(), false));
