@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties tests packages disk selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties fuzz tests packages disk selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -39,6 +39,10 @@ check_properties() {
     FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
         -- --include-ignored
     FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts
+}
+
+check_fuzz() {
+    fuzz/run.sh
 }
 
 # The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.

@@ -1,5 +1,7 @@
 //! Shared code for the fuzz targets. Run `cargo +nightly fuzz run edn` (or `json_lines`, `plume`,
-//! `dbcop`, `cobra`, `any_format`) from the root of the repository.
+//! `dbcop`, `cobra`, `any_format`) from the root of the repository. `compose`, `image`,
+//! `assertions` and `schedule` also need `--features program`. `fuzz/run.sh` runs those four with
+//! a stable compiler.
 //!
 //! No input may cause a panic, a hang or memory exhaustion. Every parsed operation must be readable
 //! again after it is written.
