@@ -133,10 +133,21 @@ impl Steps {
             unsafe { libc::sethostname(self.hostname.as_ptr(), self.hostname.count_bytes()) };
         Errno::result(named)?;
         self.limits.iter().try_for_each(Limit::apply)?;
-        if self.has_init { init::split(|| self.become_user()) } else { Ok(()) }
+        if !self.has_init {
+            return Ok(());
+        }
+        // The command can write to /proc/1/fd only if process 1 is its equal.
+        self.identity.pretend()?;
+        init::split(|| {
+            self.identity.assume()?;
+            self.identity.drop_capabilities()
+        })
     }
 
     pub(super) fn become_user(&self) -> io::Result<()> {
+        if !self.has_init {
+            self.identity.pretend()?;
+        }
         self.identity.assume()
     }
 }

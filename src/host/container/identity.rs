@@ -174,10 +174,38 @@ fn faking_filter(answered: &[libc::c_long]) -> Vec<sock_filter> {
     program
 }
 
+/// These methods only make system calls. The process must have a single thread.
 impl Prepared {
-    /// Only makes system calls. The process must have a single thread.
+    pub(super) fn pretend(&self) -> io::Result<()> {
+        self.pretended.as_ref().map_or(Ok(()), User::enter)
+    }
+
+    /// Keeps only the capabilities that an exec would leave.
+    pub(super) fn drop_capabilities(&self) -> io::Result<()> {
+        let is_root = nix::unistd::geteuid().is_root();
+        let kept = if is_root { self.privileges.capabilities as u32 } else { 0 };
+        // Version 3 for this thread, and its effective, permitted and inheritable sets in halves.
+        let mut header = [0x2008_0522_u32, 0];
+        let mut sets = [0_u32; 6];
+        // SAFETY: both arrays have the layout and the size that capget(2) describes.
+        unsafe {
+            Errno::result(libc::syscall(
+                libc::SYS_capget,
+                &raw mut header,
+                &raw mut sets,
+            ))?;
+            sets = [sets[1] & kept, sets[1] & kept, 0, 0, 0, 0];
+            Errno::result(libc::syscall(
+                libc::SYS_capset,
+                &raw mut header,
+                &raw const sets,
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// Follows [`Self::pretend`].
     pub(super) fn assume(&self) -> io::Result<()> {
-        self.pretended.as_ref().map_or(Ok(()), User::enter)?;
         let control = |option, value: libc::c_ulong| {
             // SAFETY: the options used here take only an integer.
             Errno::result(unsafe { libc::prctl(option, value, 0, 0, 0) })

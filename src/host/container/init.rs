@@ -17,6 +17,7 @@ const SIGNALED: i32 = 128;
 /// Returns in a new child. The caller runs `prepare`, and then serves that child until it ends.
 pub(super) fn split(prepare: impl Fn() -> io::Result<()>) -> io::Result<()> {
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+    let (prepared, preparing) = io::pipe()?;
     // SAFETY: without a new stack, this is a fork that runs none of libc's handlers.
     let child =
         Errno::result(unsafe { libc::syscall(libc::SYS_clone, libc::SIGCHLD, 0, 0, 0, 0) })?;
@@ -26,6 +27,9 @@ pub(super) fn split(prepare: impl Fn() -> io::Result<()>) -> io::Result<()> {
         close_inherited()?;
         serve(child as i32);
     }
+    drop(preparing);
+    // This returns when the init process has closed its descriptors.
+    nix::unistd::read(&prepared, &mut [0])?;
     // SAFETY: these calls take only integers. The second fails if there is no terminal.
     unsafe {
         libc::setpgid(0, 0);
