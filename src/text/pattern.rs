@@ -39,7 +39,6 @@ pub fn matches_path(pattern: &str, path: &str) -> bool {
 }
 
 /// The pattern for a relative path and others of its kind: `wal/0007.log` gives `./wal/*.log`.
-#[cfg(can_run)]
 pub fn file_class(path: &str) -> String {
     let mut class = String::from("./");
     let mut push = |c: char| {
@@ -60,7 +59,6 @@ pub fn file_class(path: &str) -> String {
 }
 
 /// Whether a word looks like a hexadecimal number or a random name.
-#[cfg(can_run)]
 fn is_generated(word: &str) -> bool {
     let has = |text: &str, is: fn(&u8) -> bool| text.as_bytes().iter().any(is);
     let is_number = has(word, u8::is_ascii_digit) && word.bytes().all(|c| c.is_ascii_hexdigit());
