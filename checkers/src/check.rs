@@ -26,8 +26,11 @@ pub use checker::{Checker, Params};
 pub(crate) use initial::InitialValue;
 pub use initial::first_found;
 
+use rustc_hash::FxHashSet;
+
 use crate::formats::MISSING_PROCESS;
-use crate::history::{Paired, Pairing};
+use crate::history::events::Clients;
+use crate::history::{CallId, Paired, Pairing};
 use crate::statistics::observations::Observer;
 use crate::{Op, OpType, Value};
 use assertions::Assertions;
@@ -46,6 +49,9 @@ pub struct Check {
     separator: Option<Separator>,
     is_lenient: bool,
     pairing: Pairing,
+    clients: Clients,
+    /// The numbers of the pending calls whose invocations are marked as final.
+    finals: FxHashSet<usize>,
     succeeded: u64,
     observer: Observer,
     /// Whether any operation queried the store's state.
@@ -73,6 +79,8 @@ impl Check {
             separator: (params.independent == Some(true)).then(Separator::default),
             is_lenient: params.lenient,
             pairing: Pairing::default(),
+            clients: Clients::default(),
+            finals: FxHashSet::default(),
             succeeded: 0,
             observer: Observer::of(functions),
             is_asked: false,
@@ -130,14 +138,24 @@ impl Check {
     }
 
     fn take(&mut self, op: &Op) -> Result<Paired, OpError> {
-        let separated = self.separator.as_mut().map(|keys| keys.separated(op));
-        let separated = separated.transpose()?;
-        let op = separated.as_ref().unwrap_or(op);
-        let declined = declined(op, self.functions.is_empty());
-        let op = declined.as_ref().unwrap_or(op);
+        match &mut self.separator {
+            Some(keys) => keys.separated(op).and_then(|op| self.take_separated(&op)),
+            None => self.take_separated(op),
+        }
+    }
+
+    fn take_separated(&mut self, op: &Op) -> Result<Paired, OpError> {
+        if is_declined(op, self.functions.is_empty()) {
+            return self.take_separated(&Op {
+                kind: OpType::Fail,
+                value: Value::Nil,
+                ..op.clone()
+            });
+        }
         let paired = self.pairing.place(op)?;
         let Some(call) = paired.call() else {
             self.assertions.event(op)?;
+            self.clients.see(op);
             self.checker.event(op);
             self.commands.event(op);
             self.pairing.take(op, paired);
@@ -153,18 +171,42 @@ impl Check {
         if matches!(paired, Paired::Alone(_)) {
             self.allow_alone(op)?;
         }
-        let requests = self.requests.as_mut();
-        let filled = requests.map_or(Ok(None), |requests| requests.pass(call.process, op))?;
-        let op = filled.as_ref().unwrap_or(op);
+        match &mut self.requests {
+            Some(requests) => {
+                let filled = requests.pass(call.process, op)?;
+                self.hand_over(call, filled.as_ref().unwrap_or(op))?;
+            }
+            None => self.hand_over(call, op)?,
+        }
+        self.pairing.take(op, paired);
+        Ok(paired)
+    }
+
+    /// Gives the checker an event under its client's name, and with the mark of its invocation.
+    #[inline(always)]
+    fn hand_over(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        let process = self.clients.of(call.process);
+        if process == call.process && !op.is_final && self.finals.is_empty() {
+            return self.judge(call, op);
+        }
+        let mut op = self.clients.renamed(op);
+        match op.kind {
+            OpType::Invoke => self.finals.extend(op.is_final.then_some(call.number)),
+            _ => op.is_final |= self.finals.remove(&call.number),
+        }
+        self.judge(CallId { process, ..call }, &op)
+    }
+
+    #[inline(always)]
+    fn judge(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         self.checker.take(call, op)?;
         if let Some(foresight) = &mut self.foresight {
             foresight.take(op);
         }
-        self.pairing.take(op, paired);
         self.succeeded += u64::from(op.kind == OpType::Ok);
         self.is_asked = self.is_asked || self.observer.asks(op);
         self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;
-        Ok(paired)
+        Ok(())
     }
 
     /// Checks that this completion is allowed to appear without an invocation.
@@ -224,16 +266,11 @@ impl Check {
     }
 }
 
-/// Converts a conditional call that returned `false` into a failed operation. A user-defined model
-/// judges the results of its locks itself.
-fn declined(op: &Op, is_custom: bool) -> Option<Op> {
-    let is_declined = matches!(op.value, Value::Bool(false))
+/// Whether a conditional call returned `false`, and so has failed. A user-defined model judges the
+/// results of its locks itself.
+fn is_declined(op: &Op, is_custom: bool) -> bool {
+    matches!(op.value, Value::Bool(false))
         && op.kind == OpType::Ok
         && (op.f == "cas"
-            || !is_custom && matches!(&*op.f, "acquire" | "release" | "txn" | "transfer"));
-    is_declined.then(|| Op {
-        kind: OpType::Fail,
-        value: Value::Nil,
-        ..op.clone()
-    })
+            || !is_custom && matches!(&*op.f, "acquire" | "release" | "txn" | "transfer"))
 }

@@ -13,6 +13,7 @@ pub mod cobra;
 pub mod edn;
 pub mod json_lines;
 
+mod arrangement;
 mod awdit;
 mod beginning;
 mod by_time;

@@ -13,6 +13,7 @@ mod span;
 pub mod value;
 
 pub use op::{Op, OpType, Process};
+#[cfg(test)]
 pub(crate) use pairing::each_call;
 pub use pairing::{CallId, Paired, Pairing, Warnings};
 pub use span::Span;

@@ -35,6 +35,7 @@ pub mod search;
 mod sequential;
 mod summary;
 mod trial;
+mod turns;
 pub mod vocabulary;
 
 use crate::Op;
@@ -43,9 +44,11 @@ use crate::check::report::Report;
 use crate::check::{Checker, OpError, Params};
 use crate::consistency::Model as Consistency;
 use crate::history::CallId;
+use crate::history::events::SameClient;
 use by_key::ByKey;
 use calls::Calls;
 use judge::Judge;
+use turns::Turns;
 use vocabulary::Vocabulary;
 
 /// Checks one object per key. All objects have the same type.
@@ -56,6 +59,8 @@ pub struct Linearizable<V: Vocabulary> {
     sequential: bool,
     /// In a sequential check, also require each key's writes to follow real-time order.
     writes_in_time: bool,
+    /// Whether the calls of one client may overlap.
+    has_turns: bool,
     /// A cheaper checker for a model weaker than sequential consistency. Set to `None` if that
     /// checker rejects an event.
     follows: Option<Box<dyn Checker>>,
@@ -72,6 +77,7 @@ impl<V: Vocabulary> Linearizable<V> {
             calls: Calls::new(vocabulary),
             witness: params.witness,
             sequential,
+            has_turns: false,
             writes_in_time: params.assume.linearizable_writes && !params.sessions_only,
         }
     }
@@ -88,6 +94,10 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
         Ok(())
     }
 
+    fn event(&mut self, op: &Op) {
+        self.has_turns |= SameClient::of(op).is_some();
+    }
+
     /// Sequential consistency needs only each process's order, which the completions provide.
     fn takes_ends_alone(&self) -> bool {
         self.sequential
@@ -100,6 +110,7 @@ impl<V: Vocabulary> Checker for Linearizable<V> {
             budget,
             witness: self.witness,
             writes_in_time: self.writes_in_time,
+            has_turns: self.has_turns,
         };
         let (calls, succeeded) = (self.calls.calls.len(), self.calls.succeeded);
         report(&judge, self.sequential, follows, calls, succeeded)
@@ -122,12 +133,17 @@ fn report(
     };
     report.figure("calls", calls);
     report.figure("ok", succeeded);
-    let outcomes = judge.decide();
-    report.figure("keys", outcomes.len());
+    let keys = judge.keys();
+    report.figure("keys", keys.len());
     if sequential {
-        sequential::conclude(judge, &outcomes, follows, &mut report)
+        let turns = judge
+            .has_turns
+            .then(|| Turns::among(judge, 0..calls as u32));
+        sequential::conclude(judge, &turns.unwrap_or_default(), follows, &mut report)
+    } else if judge.has_turns {
+        judge.conclude(&turns::decide(judge, &keys), &mut report)
     } else {
-        judge.conclude(&outcomes, &mut report)
+        judge.conclude(&judge.decide(&keys), &mut report)
     }
     report
 }

@@ -94,9 +94,11 @@ impl check::Checker for Checker {
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let succeeded = self.calls.succeeded;
-        let mut history = self.calls.finish().finish();
-        history.data.is_one_store = !self.has_nodes;
-        judge(&history, &self.claims, self.agreement, succeeded, budget)
+        judge::each_branch(self.calls.finish(), Lowering::units, |lowering| {
+            let mut history = lowering.finish();
+            history.data.is_one_store = !self.has_nodes;
+            judge(&history, &self.claims, self.agreement, succeeded, budget)
+        })
     }
 }
 

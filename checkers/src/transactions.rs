@@ -39,7 +39,7 @@ use crate::consistency::AnomalySet;
 use crate::graph::rows::Rows;
 use crate::graph::{Graph, Kinds};
 use crate::history::value::MicroF;
-use crate::history::{CallId, Value, each_call};
+use crate::history::{CallId, Value};
 use axioms::View;
 use codes::Code;
 use evidence::{Evidence, Searched};
@@ -222,9 +222,11 @@ impl<D: Datatype> Transactions<D> {
     }
 
     /// Checks another history with the same parameters and returns its anomalies.
-    fn anomalies_of(&self, ops: &[Op], budget: &Budget) -> AnomalySet {
+    fn anomalies_of(&self, events: &[minimal::Event], budget: &Budget) -> AnomalySet {
         let mut other = Transactions::<D>::new(&self.params);
-        let taken = each_call(ops, |call, op| other.history.take(call, op));
+        let taken = events
+            .iter()
+            .try_for_each(|it| other.history.take(it.call, &it.op));
         taken.map_or_else(|_| AnomalySet::default(), |()| other.judge(budget).1)
     }
 }

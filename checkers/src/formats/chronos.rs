@@ -85,9 +85,11 @@ fn transaction(object: &Value) -> Option<Parsed<Call>> {
 
 /// Parses a hybrid timestamp into its physical and logical parts.
 fn stamp(value: &Value) -> Option<Stamp> {
-    match value {
-        Value::Int(at) => Some((*at, 0)),
-        _ => Some((value.get("p")?.as_int()?, value.get("l")?.as_int()?)),
+    // JavaScript and protobuf put large integers in quotes.
+    let int = |part: &Value| part.as_int().or_else(|| part.as_name()?.parse().ok());
+    match int(value) {
+        Some(at) => Some((at, 0)),
+        None => Some((int(value.get("p")?)?, int(value.get("l")?)?)),
     }
 }
 

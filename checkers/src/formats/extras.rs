@@ -132,6 +132,7 @@ impl Extra {
         lacks_data
             || self.roles.iter().any(|role| match role {
                 Role::Key => op.key.is_none(),
+                Role::Final => lexicon::truth(value) == Some(true),
                 Role::Time => op.time.is_none(),
                 Role::Value | Role::Old | Role::New => {
                     is_bare && (is_ok || op.kind == OpType::Invoke)

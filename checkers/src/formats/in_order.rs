@@ -1,17 +1,11 @@
 //! Converts calls with start and end times into invocations and completions, sorted by time. All
 //! calls are buffered until the end of the file.
-//!
-//! At equal timestamps, invocations sort before completions. The operations then count as
-//! concurrent, so a tie cannot cause a false violation. If a client's operations overlap, the later
-//! operation gets a new process ID. As in Jepsen, a client also gets a new ID after an unknown
-//! outcome.
 
 use std::borrow::Cow;
 
-use rustc_hash::FxHashMap;
-
 use crate::history::{Op, OpType, Process, Value};
 
+use super::arrangement::{Arranged, Arrangement, Tick, Timed};
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
 
@@ -49,57 +43,21 @@ pub(super) struct End {
     pub error: Option<Value>,
 }
 
-#[derive(Debug)]
-struct Event {
-    at: Stamp,
-    is_end: bool,
-    call: u32,
+const STAMP_BITS: u32 = i64::BITS;
+
+fn tick((time, tie_breaker): Stamp) -> Tick {
+    (Tick::from(time) << STAMP_BITS) + Tick::from(tie_breaker.abs_diff(i64::MIN))
 }
 
-/// A client's current process ID.
-#[derive(Debug, Clone, Copy)]
-struct ClientState {
-    process: i64,
-    is_busy: bool,
-}
-
-/// Gives each call a process that has no other call under way.
-#[derive(Debug, Default)]
-pub(super) struct Processes {
-    names: FxHashMap<i64, ClientState>,
-    /// The next unused process ID.
-    free: i64,
-}
-
-impl Processes {
-    pub fn above(clients: impl Iterator<Item = i64>) -> Processes {
-        Processes {
-            names: FxHashMap::default(),
-            free: clients
-                .max()
-                .map_or(0, |last| last.saturating_add(1).max(0)),
-        }
-    }
-
-    /// Returns the process ID for the client's next call.
-    pub fn begin(&mut self, client: i64) -> i64 {
-        let name = self.names.entry(client).or_insert(ClientState {
-            process: client,
-            is_busy: false,
-        });
-        if name.is_busy {
-            name.process = self.free;
-            self.free = self.free.saturating_add(1);
-        }
-        name.is_busy = true;
-        name.process
-    }
-
-    /// After an unknown outcome, the process stays busy, so its ID is never reused.
-    pub fn end(&mut self, client: i64, process: i64, kind: OpType) {
-        let name = self.names.get_mut(&client);
-        if let Some(name) = name.filter(|name| name.process == process) {
-            name.is_busy = kind == OpType::Info;
+impl Call {
+    fn timed(&self) -> Timed {
+        let end = self.end.as_ref();
+        Timed {
+            client: self.client,
+            start: tick(self.begin),
+            // Clock skew can put the end time before the start time.
+            end: end.map(|end| tick(end.at.max(self.begin))),
+            is_definite: end.is_some_and(|end| end.kind != OpType::Info),
         }
     }
 }
@@ -107,12 +65,8 @@ impl Processes {
 #[derive(Debug, Default)]
 pub(super) struct InOrder {
     calls: Vec<Call>,
-    /// Sorted in reverse time order once the file has been read, so `pop` yields the next event.
-    events: Vec<Event>,
-    is_sorted: bool,
-    clients: Processes,
-    /// The process of each call.
-    processes: Vec<i64>,
+    /// Present once the file has been read.
+    events: Option<Arrangement>,
 }
 
 impl InOrder {
@@ -121,44 +75,29 @@ impl InOrder {
         if self.calls.len() >= CALLS_MAX {
             return Err(too_many());
         }
-        let number = self.calls.len() as u32;
-        let event = |at, is_end| Event {
-            at,
-            is_end,
-            call: number,
-        };
-        self.events.push(event(call.begin, false));
-        let end = call.end.as_ref();
-        // Clock skew can put the end time before the start time, so clamp the end time.
-        self.events
-            .extend(end.map(|end| event(end.at.max(call.begin), true)));
         self.calls.push(call);
         Ok(())
     }
 
     /// Stores the next event in `op`. Returns false at the end.
     pub fn next(&mut self, op: &mut Op, context: Context) -> bool {
-        if !self.is_sorted {
-            self.is_sorted = true;
-            let first = |event: &Event| (event.at, event.is_end, event.call);
-            self.events
-                .sort_unstable_by_key(|event| std::cmp::Reverse(first(event)));
-            self.clients = Processes::above(self.calls.iter().map(|call| call.client));
-            self.processes = vec![0; self.calls.len()];
-        }
-        let Some(event) = self.events.pop() else {
-            return false;
+        let events = self.events.get_or_insert_with(|| {
+            Arrangement::of(&Vec::from_iter(self.calls.iter().map(Call::timed)), None)
+        });
+        let event = match events.next() {
+            None => return false,
+            Some(Arranged::Event(event)) => event,
+            Some(Arranged::SameClient(same)) => {
+                *op = same.event(context.position);
+                return true;
+            }
         };
-        let number = event.call as usize;
-        if !event.is_end {
-            self.processes[number] = self.clients.begin(self.calls[number].client);
-        }
-        let process = self.processes[number];
-        let call = &mut self.calls[number];
+        let call = &mut self.calls[event.call];
         *op = Op {
             index: context.position,
-            time: Some(event.at.0),
-            process: Process::Client(process),
+            time: Some((event.at >> STAMP_BITS) as i64),
+            kind: if event.is_end { OpType::Info } else { OpType::Invoke },
+            process: Process::Client(event.process),
             f: call.f.clone(),
             key: call.key.clone(),
             ..Op::default()
@@ -167,7 +106,6 @@ impl InOrder {
             op.value = std::mem::take(&mut call.argument);
         } else if let Some(end) = call.end.take() {
             (op.kind, op.value, op.error) = (end.kind, end.value, end.error);
-            self.clients.end(call.client, process, op.kind);
         }
         true
     }
@@ -223,6 +161,7 @@ mod tests {
             (3, Invoke, Some(0)),
             (5, Invoke, Some(1)),
             (5, Info, Some(0)),
+            (0, Info, None),
             (6, Invoke, Some(2)),
             (9, Ok, Some(1)),
         ];

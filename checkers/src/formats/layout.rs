@@ -16,6 +16,7 @@ mod leftovers;
 mod outcomes;
 mod refusal;
 mod roles;
+mod sequence;
 mod table;
 mod versions;
 mod wrapper;
@@ -24,8 +25,9 @@ pub(super) use guesses::Guesses;
 pub(super) use refusal::Refusal;
 pub use table::FIELDS_MAX;
 
+use super::arrangement::{Arranged, Placed};
 use super::fields::split_tuple;
-use super::in_order::{CALLS_MAX, Processes};
+use super::in_order::CALLS_MAX;
 use super::lexicon::{self, Meaning, Role, Usage};
 use super::map::{Map, word_of};
 use super::names::interned;
@@ -38,6 +40,7 @@ use data::{Data, Habits};
 use leftovers::Gaps;
 use refusal::Settled;
 use roles::Roles;
+use sequence::{Event, Sequence};
 use table::{Row, Table};
 
 /// Collects the records of a file.
@@ -106,14 +109,6 @@ impl Records {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Event {
-    Begin(u32),
-    End(u32),
-    /// A record of a process that is no client.
-    Other(u32),
-}
-
 /// A table that is understood. It yields the events of the history.
 pub(super) struct Layout {
     table: Table,
@@ -121,10 +116,7 @@ pub(super) struct Layout {
     calls: Calls,
     habits: Vec<Habits>,
     clock: Clock,
-    events: std::vec::IntoIter<Event>,
-    processes: Processes,
-    /// The process of each call that has begun.
-    begun: Vec<i64>,
+    events: Sequence,
 }
 
 impl Layout {
@@ -139,15 +131,13 @@ impl Layout {
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
         let mut layout = Layout {
             habits: data::habits(&table, &roles, &calls),
-            processes: Processes::above(calls.all.iter().map(|call| call.client)),
-            begun: vec![0; calls.all.len()],
-            events: Vec::new().into_iter(),
+            events: Sequence::of(&table, &roles, &clock, &mut calls)?,
             table,
             roles,
             calls,
             clock,
         };
-        layout.events = layout.ordered()?.into_iter();
+        guesses.rivals.extend(layout.events.arrangement.rivals());
         let gaps = layout.gaps()?;
         let rivals = leftovers::settle((&layout.table, &mut layout.roles), &layout.calls, &gaps)?;
         guesses
@@ -164,6 +154,7 @@ impl Layout {
             guesses.word(&said.field, &said.word, &said.meaning);
         }
         (guesses.map.void, guesses.map.by_time) = (asked.void.clone(), asked.by_time);
+        guesses.map.ties = asked.ties;
         let mut units = times::UNITS.into_iter();
         guesses.map.unit = units.find(|(_, unit)| Some(*unit) == self.clock.unit);
         guesses.has_nanoseconds = self.clock.unit.is_some();
@@ -192,30 +183,6 @@ impl Layout {
         }
     }
 
-    /// Events stay in the order of the file. Whole calls are ordered by time, and invocations come
-    /// first among equal times, so that a tie cannot cause a false violation.
-    fn ordered(&mut self) -> Settled<Vec<Event>> {
-        let fields = (&self.table, &self.roles);
-        let mut events: Vec<(i128, Event)> = Vec::with_capacity(2 * self.calls.all.len());
-        for (number, call) in (0..).zip(&mut self.calls.all) {
-            let (mut begin, mut end) = (call.asked.map(i128::from), call.answered.map(i128::from));
-            if let Some(row) = call.asked().filter(|_| !self.roles.are_events) {
-                let span = self.clock.span(fields, row)?;
-                let has_failed = call.outcome == Meaning::Fail;
-                (begin, end) = (Some(span.0), span.1.or(has_failed.then_some(span.0)));
-                call.outcome = if end.is_some() { call.outcome } else { Meaning::Info };
-            }
-            events.extend(begin.map(|at| (at, Event::Begin(number))));
-            events.extend(end.map(|at| (at, Event::End(number))));
-        }
-        for row in &self.calls.others {
-            let start = self.clock.exact(fields, *row, Role::Start);
-            events.push((start.unwrap_or(*row as i128), Event::Other(*row as u32)));
-        }
-        events.sort_unstable();
-        Ok(events.iter().map(|(_, event)| *event).collect())
-    }
-
     /// Checks the data of every call, and finds what all calls lack.
     fn gaps(&self) -> Settled<Gaps> {
         let data = self.data();
@@ -242,14 +209,17 @@ impl Layout {
 
     /// Stores the next event in `op`. Returns the line of its record, or `None` at the end.
     pub fn next(&mut self, op: &mut Op, position: u64) -> Settled<Option<u64>> {
-        let Some(event) = self.events.next() else {
+        let Some(event) = self.events.next(&self.calls) else {
             return Ok(None);
         };
         let row;
         (row, *op) = match event {
-            Event::Other(row) => (row as Row, self.other(row as Row)),
-            Event::Begin(number) => self.of_call(number as usize, false)?,
-            Event::End(number) => self.of_call(number as usize, true)?,
+            Event::Other(row) => (row, self.other(row)),
+            Event::Arranged(Arranged::Event(event)) => self.of_call(event)?,
+            Event::Arranged(Arranged::SameClient(same)) => {
+                *op = same.event(position);
+                return Ok(Some(self.table.line(0)));
+            }
         };
         let cell = |role| self.roles.cell(&self.table, row, role);
         let is_set = |role| cell(role).and_then(lexicon::truth) == Some(true);
@@ -265,9 +235,11 @@ impl Layout {
         Ok(Some(self.table.line(row)))
     }
 
-    fn of_call(&mut self, number: usize, is_end: bool) -> Settled<(Row, Op)> {
-        let call: Call = self.calls.all[number];
-        let row = if is_end { call.answered() } else { call.asked() }.unwrap_or_default();
+    fn of_call(&self, event: Placed) -> Settled<(Row, Op)> {
+        let call: Call = self.calls.all[event.call];
+        let is_end = event.is_end;
+        let row = call.answered().filter(|_| is_end).or(call.asked());
+        let row = row.unwrap_or_default();
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = data.argument(&call)?;
         let removes = ["delete", "del", "remove"].contains(&&*function.name);
@@ -281,33 +253,23 @@ impl Layout {
         };
         let fields = (&self.table, &self.roles);
         let time = match self.roles.are_events {
-            true => self.clock.exact(fields, row, Role::Time),
-            false => {
-                let (start, end) = self.clock.span(fields, row)?;
-                Some(end.filter(|_| is_end).unwrap_or(start))
-            }
+            true => self.clock.exact(fields, event.at as Row, Role::Time),
+            false => Some(event.at),
         };
         let errors = self.roles.all(Role::Error).iter();
         let mut errors = errors.filter_map(|at| self.table.cell(row, *at));
         let error =
             errors.find(|error| is_end && kind != OpType::Ok && !lexicon::is_no_error(error));
-        let mut op = Op {
+        let op = Op {
             time: time.map(times::nanoseconds),
             kind,
-            process: Process::Client(call.client),
+            process: Process::Client(event.process),
             f: function.name.clone(),
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
             error: error.cloned(),
             ..Op::default()
         };
-        if self.calls.may_overlap {
-            match is_end {
-                false => self.begun[number] = self.processes.begin(call.client),
-                true => self.processes.end(call.client, self.begun[number], kind),
-            }
-            op.process = Process::Client(self.begun[number]);
-        }
         Ok((row, op))
     }
 

@@ -25,8 +25,28 @@ pub struct Map {
     pub(super) unit: Option<(&'static str, i64)>,
     /// Whether events happened in the order of their times, or in that of the file.
     pub(super) by_time: Option<bool>,
+    pub(super) ties: Option<Ties>,
     /// Whether to read the whole file before interpreting it, even if it starts like Jepsen's.
     pub(super) is_whole: bool,
+}
+
+/// What it means if a client's call begins at the time at which its last one ended. By default, it
+/// follows that call, and overlaps the calls of other clients that end at that time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ties {
+    /// The two calls may have overlapped.
+    Overlap,
+    /// It also follows the calls that other clients ended then to make their next.
+    Ordered,
+}
+
+impl Ties {
+    fn name(self) -> &'static str {
+        match self {
+            Ties::Overlap => "overlap",
+            Ties::Ordered => "ordered",
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +92,7 @@ impl Map {
         self.void.extend(other.void.iter().cloned());
         self.unit = other.unit.or(self.unit);
         self.by_time = other.by_time.or(self.by_time);
+        self.ties = other.ties.or(self.ties);
         self.is_whole |= other.is_whole;
     }
 
@@ -223,6 +244,9 @@ impl Map {
             ("void", ..) => self.void.push(value.to_lowercase()),
             ("order", _, "time" | "file") => self.by_time = Some(value == "time"),
             ("order", ..) => return Err(one_of(&["time", "file"])),
+            ("ties", _, "overlap") => self.ties = Some(Ties::Overlap),
+            ("ties", _, "ordered") => self.ties = Some(Ties::Ordered),
+            ("ties", ..) => return Err(one_of(&["overlap", "ordered"])),
             ("layout", _, "whole") => self.is_whole = true,
             ("layout", ..) => return Err("expected layout=whole".to_owned()),
             ("unit", ..) => {
@@ -233,7 +257,7 @@ impl Map {
                 let role = Role::all()
                     .find(|role| role.name() == name)
                     .ok_or_else(|| {
-                        let others = ["records", "void", "unit", "order", "layout"];
+                        let others = ["records", "void", "unit", "order", "ties", "layout"];
                         let names: Vec<&str> = Role::all().map(Role::name).chain(others).collect();
                         format!("before the `=`, {}, or FIELD:WORD", one_of(&names))
                     })?;
@@ -324,6 +348,7 @@ impl fmt::Display for Map {
         entries.extend(self.unit.map(|(unit, _)| entry("unit", unit)));
         let order = |by_time| entry("order", if by_time { "time" } else { "file" });
         entries.extend(self.by_time.map(order));
+        entries.extend(self.ties.map(|ties| entry("ties", ties.name())));
         entries.extend(self.is_whole.then(|| entry("layout", "whole")));
         f.write_str(&entries.join(","))
     }
@@ -342,6 +367,24 @@ pub struct Rival {
 }
 
 impl Rival {
+    /// The reading in which clients take turns within a tick of the clock.
+    pub(super) fn of_ties(is_stricter: bool) -> Rival {
+        let map = |ties| Map {
+            ties: Some(ties),
+            ..Map::default()
+        };
+        Rival {
+            question: "in which order calls with equal times happened".to_owned(),
+            this: map(Ties::Overlap),
+            other: map(Ties::Ordered),
+            is_stricter,
+        }
+    }
+
+    pub(crate) fn is_of_ties(&self) -> bool {
+        self.other.ties.is_some()
+    }
+
     /// The reading in which an ignored field is the key.
     pub(super) fn of_key(field: &str) -> Rival {
         Rival {
@@ -360,7 +403,7 @@ mod tests {
     #[test]
     fn a_map_survives_being_printed() {
         let text = "# a comment\nprocess = who, f=In.Op\nErr:a\\, b\\: c\\s=info # why\n\
-                    status=Err,void=put,unit=ms,order=time,records=ops,Err:=ok";
+                    status=Err,void=put,unit=ms,order=time,ties=overlap,records=ops,Err:=ok";
         let map: Map = text.parse().unwrap();
         assert_eq!(map.meaning("Err", "a, b: c "), Some("info"));
         assert_eq!(map.meaning("Err", ""), Some("ok"));

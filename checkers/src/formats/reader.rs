@@ -10,6 +10,7 @@ pub use opening::{open, open_mapped};
 
 use crate::history::Op;
 
+use super::by_time::Merged;
 use super::error::{Foreign, ParseError, ReadError, excerpt};
 use super::fields::Context;
 use super::layout::Guesses;
@@ -44,8 +45,8 @@ pub struct OpReader {
     stage: Stage,
     map: Map,
     guesses: Guesses,
-    /// The remaining events with their lines, if they were sorted by time.
-    sorted: Option<std::vec::IntoIter<(Option<u64>, Op)>>,
+    /// The remaining events, if they were merged by time.
+    sorted: Option<Merged>,
     /// The line of the last event, if it was held in memory.
     held_line: Option<u64>,
     has_indices: bool,

@@ -1,7 +1,7 @@
-//! Parses times as other tools write them: numbers, quoted numbers and dates. Decimals are parsed
+//! Parses times as other tools write them: as numbers, or [`spelled`] out. Decimals are parsed
 //! digit by digit, because a float cannot tell nanoseconds apart in a time since 1970.
 
-use chrono::{DateTime, NaiveDateTime};
+mod spelled;
 
 use crate::history::Value;
 
@@ -15,6 +15,8 @@ pub(super) const UNITS: [(&str, i64); 4] = [
 
 /// Times are compared in attoseconds. This many make a nanosecond.
 pub(super) const PER_NANOSECOND: i128 = 1_000_000_000;
+
+pub(super) const HOUR_NS: i64 = 3_600_000_000_000;
 
 /// Strips a unit suffix such as `ms` from a normalized name. Also returns the number of nanoseconds
 /// per unit, or 0 if there is no suffix.
@@ -45,8 +47,10 @@ pub(super) fn named(name: &str) -> (&str, i64) {
 pub(super) enum Written {
     /// `fraction` counts parts of 10^18, and has the sign of the number.
     Number { whole: i64, fraction: i64 },
-    /// Nanoseconds since 1970.
-    Date(i64),
+    /// A date, counted from 1970, or a length of time with its unit.
+    Nanoseconds(i64),
+    /// Nanoseconds since midnight.
+    OfDay(i64),
 }
 
 impl Written {
@@ -59,9 +63,10 @@ impl Written {
             Value::Float(number) => decimal(&number.to_string()),
             Value::BigNumber(digits) => decimal(digits),
             Value::Tagged(tag, date) if &**tag == "inst" => Written::of(date),
+            Value::Map(members) => spelled::object(members).map(Written::Nanoseconds),
             value => {
                 let text = value.as_name()?.trim();
-                decimal(text).or_else(|| date(text).map(Written::Date))
+                decimal(text).or_else(|| spelled::text(text))
             }
         }
     }
@@ -69,7 +74,9 @@ impl Written {
     /// The time in attoseconds, if a number counts `unit` nanoseconds.
     pub fn exact(self, unit: i64) -> i128 {
         match self {
-            Written::Date(nanos) => i128::from(nanos) * PER_NANOSECOND,
+            Written::Nanoseconds(nanos) | Written::OfDay(nanos) => {
+                i128::from(nanos) * PER_NANOSECOND
+            }
             Written::Number { whole, fraction } => {
                 let unit = i128::from(unit);
                 i128::from(whole) * unit * PER_NANOSECOND
@@ -109,24 +116,6 @@ fn decimal(text: &str) -> Option<Written> {
     })
 }
 
-/// Converts an RFC 3339 date such as `2024-05-01T10:00:00.123+02:00` to nanoseconds since 1970. The
-/// UTC offset may be missing or lack its colon, and a comma may replace the decimal point.
-fn date(text: &str) -> Option<i64> {
-    // Go writes its zero time for a call that never returned.
-    if text.starts_with("0001-01-01") {
-        return Some(0);
-    }
-    if let Ok(date) = DateTime::parse_from_rfc3339(text) {
-        return date.timestamp_nanos_opt();
-    }
-    let text = text.replacen(' ', "T", 1).replace(',', ".");
-    let with_offset = DateTime::parse_from_str(&text, "%Y-%m-%dT%H:%M:%S%.f%#z");
-    let date = with_offset.map(|date| date.to_utc()).or_else(|_| {
-        NaiveDateTime::parse_from_str(&text, "%Y-%m-%dT%H:%M:%S%.f").map(|date| date.and_utc())
-    });
-    date.ok()?.timestamp_nanos_opt()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,12 +135,41 @@ mod tests {
             "2024-05-01 10:00:00,123",
             "2024-05-01T10:00:00.123",
             "1714557600.123",
+            "2024-05-01 12:00:00.123 +0200 CEST m=+0.004",
+            "2024-05-01 07:00:00.123 -0300 -03",
+            "2024/05/01 10:00:00.123000",
+            "2024-05-01 10:00:00.123 UTC",
+            "2024-05-01 12:00:00.123 +02:00",
+            "2024-05-01 9:00:00.123 -01:00:00",
+            "2024-05-01T12:00:00.123+02:00[Europe/Paris]",
+            "SystemTime { tv_sec: 1714557600, tv_nsec: 123000000 }",
+            "476266h0m0.123s",
+            "1714557600123000µs",
         ] {
             let read = read(Value::str(text), 1_000_000_000);
             assert_eq!(read, Some(1_714_557_600_123_000_000), "{text}");
         }
-        for text in ["noon", "", "2024-05-01", "10:00:00", "2024-13-01T10:00:00Z"] {
+        for text in [
+            "noon",
+            "",
+            "2024-05-01",
+            "25:00:00",
+            "3 men",
+            "2024-05-01 10:00:00 CST",
+            "2024-13-01T10:00:00Z",
+        ] {
             assert_eq!(read(Value::str(text), 1), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn times_of_day_count_from_midnight() {
+        for text in ["13:00:01.5", "13:00:01,500", "1:00:01.5 PM"] {
+            assert_eq!(
+                read(Value::str(text), 1),
+                Some(46_801_500_000_000),
+                "{text}"
+            );
         }
     }
 

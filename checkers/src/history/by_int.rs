@@ -16,7 +16,7 @@ pub(crate) fn slot<T: Default>(items: &mut Vec<T>, at: usize) -> &mut T {
 }
 
 /// Missing keys map to `T::default()`.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct ByInt<T> {
     dense: Vec<T>,
     sparse: FxHashMap<i64, T>,

@@ -19,20 +19,24 @@
 //! to `end` is a [`FaultWindow`].
 //!
 //! A third process, `history`, records metadata about the file. Its `sessions-only` event means
-//! that the order of operations is known only within each session.
+//! that the order of operations is known only within each session. Its `same-client` events tie
+//! processes to their [`Clients`].
 //!
 //! [`Timeline`] also supports Jepsen's convention, in which each nemesis operation is recorded as
 //! two `info` events. A fault lasts from the completion of one operation to the completion of its
 //! counterpart: `start` to `stop`, `start-partition` to `stop-partition`, `kill` to `start`, or
 //! `pause` to `resume`.
 
+mod clients;
 mod timeline;
 
 use super::{Op, OpType, Process};
+pub use clients::Clients;
+pub(crate) use clients::SameClient;
 pub use timeline::Timeline;
 
 /// The process that records metadata about the file.
-const HISTORY: &str = "history";
+pub(crate) const HISTORY: &str = "history";
 const SESSIONS_ONLY: &str = "sessions-only";
 
 /// Creates the event that marks a history as having no times.

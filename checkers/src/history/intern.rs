@@ -11,7 +11,7 @@ pub(crate) type ValueId = u32;
 /// Nil has the same id in every interner.
 pub(crate) const NIL: ValueId = 0;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Interner {
     values: Vec<Value>,
     /// The ids of integer values. An entry of [`NIL`] means that the integer has no id yet.

@@ -218,6 +218,7 @@ impl Pairing {
 }
 
 /// Passes each client event and its call to `take`. Stops at the first error.
+#[cfg(test)]
 pub(crate) fn each_call(
     ops: &[Op],
     mut take: impl FnMut(CallId, &Op) -> Result<(), OpError>,

@@ -86,12 +86,10 @@ impl Set {
     fn begin(&mut self, call: CallId, op: &Op, begin: Moment) {
         let key = self.keys.intern(keys::of(op));
         let set = slot(&mut self.sets, key as usize);
-        self.linearizable &= op.f != BROADCAST && !op.is_final;
+        self.linearizable &= op.f != BROADCAST;
         let element = (op.f != "read").then(|| set.attempt(&op.value));
-        let replica = self.timeline.is_final_read(op).then(|| {
-            let node = op.node.as_deref().map(Value::str);
-            self.replicas.intern(&node.unwrap_or(call.process.into()))
-        });
+        let is_final = self.timeline.is_final_read(op);
+        let replica = is_final.then(|| self.replica(call, op));
         let begun = Call {
             key,
             begin,
@@ -99,6 +97,11 @@ impl Set {
             replica,
         };
         self.open.insert(call.number, begun);
+    }
+
+    fn replica(&mut self, call: CallId, op: &Op) -> u32 {
+        let node = op.node.as_deref().map(Value::str);
+        self.replicas.intern(&node.unwrap_or(call.process.into()))
     }
 
     fn end(&mut self, call: CallId, op: &Op, now: Moment) -> Result<(), OpError> {
@@ -114,6 +117,7 @@ impl Set {
             let position = BEFORE_ALL;
             self.begin(call, op, Moment { position, ..now });
         }
+        let marked = op.is_final.then(|| self.replica(call, op));
         let Some(call) = self.open.remove(&call.number) else {
             return Ok(());
         };
@@ -134,7 +138,7 @@ impl Set {
             }
             (Some(element), OpType::Fail) => set.refuse(element, ReportedFailure::of(op)),
             (None, OpType::Ok) => {
-                set.read(call.begin, now, shown, call.replica);
+                set.read(call.begin, now, shown, call.replica.or(marked));
                 self.reads_ok += 1;
             }
             _ => {}
@@ -153,6 +157,7 @@ impl Checker for Set {
             OpType::Invoke => self.begin(call, op, now),
             _ => self.end(call, op, now)?,
         }
+        self.linearizable &= !op.is_final;
         self.events = self.events.saturating_add(1);
         Ok(())
     }

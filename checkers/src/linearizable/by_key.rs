@@ -9,6 +9,7 @@ use crate::linearizable::calls::{CallLog, Calls};
 use crate::linearizable::evidence::Explainer;
 use crate::linearizable::model::{Interval, Model, replays};
 use crate::linearizable::numbered::{Numbered, OpId};
+use crate::linearizable::process_order::OfProcess;
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::linearizable::{greedy, retrying};
 
@@ -78,6 +79,27 @@ impl<'a> Operations<'a> {
             key: if let [key] = keys { *key } else { NO_KEY },
             calls,
         }
+    }
+
+    /// The operations with their keys and processes, which are numbered from 0.
+    pub fn of_processes(&self) -> Vec<Interval<OfProcess<OpId>>> {
+        let mut keys = FxHashMap::default();
+        let mut processes = FxHashMap::default();
+        let ops = self
+            .ops
+            .iter()
+            .zip(self.explainer().calls)
+            .map(|(op, call)| {
+                let call = self.history.call(call);
+                let key = keys.len() as u32;
+                let process = processes.len() as u32;
+                op.with(OfProcess {
+                    key: *keys.entry(call.key).or_insert(key),
+                    process: *processes.entry(call.process).or_insert(process),
+                    op: op.op,
+                })
+            });
+        ops.collect()
     }
 
     /// Returns an explainer that identifies operations by their index in `ops`.

@@ -254,6 +254,10 @@ impl Checker for CustomChecker {
         self.inner.take(call, op)
     }
 
+    fn event(&mut self, op: &Op) {
+        self.inner.event(op);
+    }
+
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let succeeded = self.inner.calls.succeeded;
         let mut report = Box::new(self.inner).finish(budget);

@@ -8,7 +8,7 @@ use crate::linearizable::evidence::Evidence;
 use crate::linearizable::minimal::{self, Core, OPS_TRIED_MAX};
 use crate::linearizable::model::{Decision, Interval, Model, NEVER};
 use crate::linearizable::numbered::{Numbered, OpId};
-use crate::linearizable::outcome::{Cause, Stuck};
+use crate::linearizable::outcome::{CLIENT_ORDER, Cause, Stuck};
 use crate::linearizable::refused;
 use crate::linearizable::search::Search;
 use crate::linearizable::trial::has_order;
@@ -39,6 +39,7 @@ pub(crate) fn explain(
     let allowed = OPS_TRIED_MAX / count;
     let searched;
     let (stuck, core) = match cause {
+        Cause::Stuck(CLIENT_ORDER, stuck) => (Some(stuck), None),
         Cause::Stuck(_, stuck) => {
             let before = ops[stuck.op as usize].finish;
             let core = core(object, ops, before, None, meter, allowed, try_steps);

@@ -42,6 +42,8 @@ pub(crate) struct Judge<'a> {
     pub witness: bool,
     /// Whether a sequential order must also keep each key's writes in real-time order.
     pub writes_in_time: bool,
+    /// Whether the calls of one client may overlap.
+    pub has_turns: bool,
 }
 
 impl<'a> Judge<'a> {
@@ -65,14 +67,17 @@ impl<'a> Judge<'a> {
         budget.meter()
     }
 
-    /// Checks all keys. A quick first pass decides the easy keys. The remaining keys are searched
-    /// from smallest to largest, so that one hard key cannot starve the others.
-    pub fn decide(&self) -> Vec<SearchResult> {
+    /// The keys that have calls.
+    pub fn keys(&self) -> Vec<u32> {
         let keys = 0..self.objects.keys();
-        let keys: Vec<u32> = keys
-            .filter(|key| !self.objects.calls(*key).is_empty())
-            .collect();
-        let decided = self.on_all_threads(&keys, |key| self.decide_quickly(*key));
+        keys.filter(|key| !self.objects.calls(*key).is_empty())
+            .collect()
+    }
+
+    /// Checks the keys. A quick first pass decides the easy keys. The remaining keys are searched
+    /// from smallest to largest, so that one hard key cannot starve the others.
+    pub fn decide(&self, keys: &[u32]) -> Vec<SearchResult> {
+        let decided = self.on_all_threads(keys, |key| self.decide_quickly(*key));
         let waits =
             |(at, outcome): (usize, &Result<_, usize>)| Some((*outcome.as_ref().err()?, at));
         let mut waiting: Vec<(usize, usize)> =
@@ -113,7 +118,7 @@ impl<'a> Judge<'a> {
 
     /// Tries a direct method or a short search. If a longer search is needed, returns `Err` with
     /// the key's operation count.
-    fn decide_quickly(&self, key: u32) -> Result<SearchResult, usize> {
+    pub fn decide_quickly(&self, key: u32) -> Result<SearchResult, usize> {
         let mut meter = self.meter();
         let decided = meter
             .check_clock()
@@ -139,9 +144,8 @@ impl<'a> Judge<'a> {
         })
     }
 
-    /// Checks the model's necessary conditions. Then tries a longer search, beam search, and a
-    /// search with the remaining budget.
-    fn search_long(&self, key: u32, ops: usize) -> SearchResult {
+    /// Checks the model's necessary conditions. Then tries a longer search.
+    pub fn search_longer(&self, key: u32, ops: usize) -> SearchResult {
         let found = self.objects.operations(&[key]);
         if let Some(contradiction) = found.object.refute(&found.ops) {
             return SearchResult {
@@ -152,10 +156,16 @@ impl<'a> Judge<'a> {
             };
         }
         let longer = self.meter().fresh(STEPS_BEFORE_BEAM * ops as u64);
-        let outcome = self.search(key, longer);
+        self.search(key, longer)
+    }
+
+    /// Tries a longer search, beam search, and a search with the remaining budget.
+    fn search_long(&self, key: u32, ops: usize) -> SearchResult {
+        let outcome = self.search_longer(key, ops);
         if !matches!(outcome.verdict, Verdict::Unknown(_)) {
             return outcome;
         }
+        let found = self.objects.operations(&[key]);
         for width in WIDTHS {
             let mut meter = self.meter().fresh((BEAM_STEPS * width * ops) as u64);
             let order = beam::linearization(&found.object, &found.ops, width, &mut meter);

@@ -6,6 +6,9 @@ use crate::linearizable::numbered::{Numbered, StateId};
 use crate::linearizable::search::Furthest;
 use crate::linearizable::vocabulary::Contradiction;
 
+/// The method whose verdicts depend on more than the intervals of operations.
+pub(crate) const CLIENT_ORDER: &str = "client-order";
+
 pub(crate) struct SearchResult {
     pub key: u32,
     pub method: &'static str,

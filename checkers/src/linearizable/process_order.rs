@@ -61,6 +61,8 @@ pub(crate) struct ProcessOrder<'a, M: Model> {
     stuck: u32,
     stuck_states: Vec<M::State>,
     in_time: Option<RealTimeWrites>,
+    /// Whether real time binds reads as it binds writes.
+    are_reads_in_time: bool,
 }
 
 /// Real-time constraints on the writes of each key.
@@ -124,6 +126,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
             stuck: 0,
             stuck_states: Vec::new(),
             in_time: None,
+            are_reads_in_time: false,
         };
         let mut known: FxHashMap<(u32, u32), u32> = FxHashMap::default();
         for (i, op) in (0u32..).zip(ops) {
@@ -156,7 +159,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
     pub fn with_writes_in_time(mut self, taken: Vec<u32>) -> Self {
         let mut left = vec![BTreeSet::new(); self.states.len()];
         for (i, op) in (0u32..).zip(self.ops) {
-            if !self.model.reads_only(&op.op.op) && taken[i as usize] != NEVER {
+            if self.is_timed(i) && taken[i as usize] != NEVER {
                 left[op.op.key as usize].insert((taken[i as usize], i));
             }
         }
@@ -164,14 +167,25 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
         self
     }
 
-    /// Whether `op` is a write that must wait for an earlier, unplaced write to the same key.
+    /// Requires all operations of each key to follow real-time order.
+    pub fn with_all_in_time(mut self) -> Self {
+        self.are_reads_in_time = true;
+        let finishes = self.ops.iter().map(|op| op.finish).collect();
+        self.with_writes_in_time(finishes)
+    }
+
+    fn is_timed(&self, op: u32) -> bool {
+        self.are_reads_in_time || !self.model.reads_only(&self.call(op).op)
+    }
+
+    /// Whether `op` must wait for an earlier, unplaced operation on the same key.
     fn waits(&self, op: u32) -> bool {
         let Some(in_time) = &self.in_time else {
             return false;
         };
         let first = in_time.left[self.call(op).key as usize].first();
         let is_late = |(taken, _): &(u32, u32)| *taken < self.ops[op as usize].start;
-        first.is_some_and(is_late) && !self.model.reads_only(&self.call(op).op)
+        first.is_some_and(is_late) && self.is_timed(op)
     }
 
     /// Whether `op` blocks the next write of some process.
@@ -270,6 +284,7 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
                 let call = self.call(op);
                 let is_alone = self.actors[call.key as usize] == 1;
                 match self.after(op) {
+                    _ if self.are_reads_in_time && self.waits(op) => break,
                     Some(after) if is_alone || self.model.reads_only(&call.op) => {
                         self.place(op, after, None);
                     }
@@ -318,8 +333,8 @@ impl<'a, M: Model> ProcessOrder<'a, M> {
             };
             let call = self.call(op);
             self.hash ^= zobrist(u64::from(op));
-            let writes = !self.model.reads_only(&call.op);
-            if let Some(in_time) = self.in_time.as_mut().filter(|_| writes) {
+            let is_timed = self.is_timed(op);
+            if let Some(in_time) = self.in_time.as_mut().filter(|_| is_timed) {
                 let taken = in_time.taken[op as usize];
                 in_time.left[call.key as usize].extend((taken != NEVER).then_some((taken, op)));
             }

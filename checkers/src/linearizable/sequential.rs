@@ -5,8 +5,6 @@
 //! Finally, all keys are searched together. If writes are assumed to be linearizable, the order
 //! must also keep each key's writes in real-time order.
 
-use rustc_hash::FxHashMap;
-
 use crate::check::Checker;
 use crate::check::budget::Exhausted;
 use crate::check::report::{Finding, Report, Validity};
@@ -20,6 +18,7 @@ use crate::linearizable::model::{Decision, Interval, Model, NEVER};
 use crate::linearizable::numbered::{Numbered, OpId};
 use crate::linearizable::outcome::{SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::{OfProcess, ProcessOrder, replays_in_process_order};
+use crate::linearizable::turns::Turns;
 
 /// Longer histories are not shrunk: searching them without real-time constraints is too slow.
 const SHRUNK_OPS_MAX: usize = 2000;
@@ -40,22 +39,23 @@ enum Answer {
     Unknown(Exhausted, Stuck),
 }
 
-/// Checks all keys together. `outcomes` says which keys are linearizable. `follows` optionally
-/// checks a weaker model, whose violation also rules out sequential consistency.
+/// Checks all keys together. `follows` optionally checks a weaker model, whose violation also
+/// rules out sequential consistency.
 pub(crate) fn conclude(
     judge: &Judge<'_>,
-    outcomes: &[SearchResult],
+    turns: &Turns,
     follows: Option<Box<dyn Checker>>,
     report: &mut Report,
 ) {
-    let is_valid = |outcome: &&SearchResult| matches!(outcome.verdict, Verdict::Valid(_));
-    let doubtful: Vec<u32> = outcomes
-        .iter()
-        .filter(|outcome| !is_valid(outcome))
-        .map(|outcome| outcome.key)
-        .collect();
-    let keys: Vec<u32> = outcomes.iter().map(|outcome| outcome.key).collect();
-    report.figure("keys_linearizable", outcomes.len() - doubtful.len());
+    let keys = judge.keys();
+    let is_valid = |outcome: &SearchResult| matches!(outcome.verdict, Verdict::Valid(_));
+    let are_linearizable: Vec<bool> = match turns.is_empty() {
+        true => judge.decide(&keys).iter().map(is_valid).collect(),
+        false => judge.on_all_threads(&keys, |key| turns.prove(judge, *key).is_some()),
+    };
+    let judged = keys.iter().zip(are_linearizable);
+    let doubtful = Vec::from_iter(judged.filter_map(|(key, is_so)| (!is_so).then_some(*key)));
+    report.figure("keys_linearizable", keys.len() - doubtful.len());
     if doubtful.is_empty() {
         if judge.witness {
             add_witness(judge, &keys, report);
@@ -127,21 +127,10 @@ impl<'a> JointSearch<'a> {
         let found = judge.objects.operations(keys);
         let taken = judge.writes_in_time.then(|| judge.objects.taken(keys));
         let taken = taken.map(|taken| found.ops.iter().map(|op| taken[&op.start]).collect());
-        let (mut keys, mut processes) = (FxHashMap::default(), FxHashMap::default());
         let explainer = found.explainer();
-        let calls = explainer.calls.iter();
-        let searched = found.ops.iter().zip(calls).map(|(op, call)| {
-            let call = explainer.history.call(*call);
-            let (key, process) = (keys.len() as u32, processes.len() as u32);
-            op.with(OfProcess {
-                key: *keys.entry(call.key).or_insert(key),
-                process: *processes.entry(call.process).or_insert(process),
-                op: op.op,
-            })
-        });
         JointSearch {
             judge,
-            searched: searched.collect(),
+            searched: found.of_processes(),
             taken,
             found,
             explainer,

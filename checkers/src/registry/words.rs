@@ -8,6 +8,7 @@ use super::locks::Locks;
 use super::models::{ModelKind, model_named};
 use super::quoted_numbers::numbers;
 use crate::formats::{lexicon, plain_name};
+use crate::history::events::HISTORY;
 use crate::{Op, OpType, Process, Value};
 
 /// Rules for rewriting a history's operations into the form that a model expects.
@@ -106,7 +107,7 @@ fn client_named(process: &Process) -> Option<Process> {
         return None;
     };
     let number = lexicon::process(&Value::str(name))?;
-    (*process != Process::NEMESIS).then_some(Process::Client(number))
+    (*process != Process::NEMESIS && name != HISTORY).then_some(Process::Client(number))
 }
 
 /// Whether clients have names. A client is any non-nemesis process that invokes operations.

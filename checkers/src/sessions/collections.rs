@@ -13,7 +13,7 @@ mod rules;
 mod violation;
 
 use super::calls::Calls;
-use super::judge::judge;
+use super::judge::{each_branch, judge};
 use crate::Op;
 use crate::check::budget::{Budget, Meter};
 use crate::check::report::Report;
@@ -59,7 +59,6 @@ impl check::Checker for CollectionsChecker {
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let (succeeded, is_ordered) = (self.calls.succeeded, self.is_ordered);
-        let history = self.calls.finish().finish();
         let objects = if is_ordered { "lists" } else { "sets" };
         let violations = |part: &History, claims: &[Model], meter: &mut Meter| match claims {
             [claim] => rules::violations(part, *claim, is_ordered, meter),
@@ -70,13 +69,20 @@ impl check::Checker for CollectionsChecker {
                 meter,
             ),
         };
-        judge(
-            &history,
-            &self.claims,
-            objects,
-            succeeded,
-            budget,
-            &violations,
+        each_branch(
+            self.calls.finish(),
+            |it| &mut it.units,
+            |lowering| {
+                let history = lowering.finish();
+                judge(
+                    &history,
+                    &self.claims,
+                    objects,
+                    succeeded,
+                    budget,
+                    &violations,
+                )
+            },
         )
     }
 }

@@ -101,13 +101,18 @@ pub(crate) struct Recorded<T> {
 }
 
 /// Units in completion order.
-#[derive(Debug)]
+///
+/// An indefinite unit that took effect follows the earlier units of its process, as the later units
+/// do, but need not precede those. Sessions cannot branch, so they show one of the two orders.
+#[derive(Debug, Clone)]
 pub(crate) struct Units<T> {
     /// The open session of each process.
     open: FxHashMap<i64, u32>,
     /// The process of each session.
     processes: Vec<i64>,
     pub all: Vec<Recorded<T>>,
+    /// Whether such a unit is a session of its own. If not, it ends its session.
+    pub sets_aside: bool,
 }
 
 impl<T> Default for Units<T> {
@@ -116,21 +121,18 @@ impl<T> Default for Units<T> {
             open: FxHashMap::default(),
             processes: Vec::new(),
             all: Vec::new(),
+            sets_aside: false,
         }
     }
 }
 
 impl<T> Units<T> {
-    /// Adds the next unit of a process. An indefinite unit ends its session, because it may take
-    /// effect after the process's later units.
+    /// Adds the next unit of a process.
     pub fn push(&mut self, process: i64, span: Span, outcome: Outcome, done: T) {
         let next = self.processes.len() as u32;
         let session = *self.open.entry(process).or_insert(next);
         if session == next {
             self.processes.push(process);
-        }
-        if outcome == Outcome::Indefinite {
-            self.end_session(process);
         }
         self.all.push(Recorded {
             session,
@@ -145,19 +147,45 @@ impl<T> Units<T> {
         self.open.remove(&process);
     }
 
+    /// Whether a process went on after an indefinite unit.
+    pub fn may_branch(&self) -> bool {
+        let mut is_in_doubt = vec![false; self.processes.len()];
+        self.all.iter().any(|unit| {
+            let is_indefinite = unit.outcome == Outcome::Indefinite;
+            std::mem::replace(&mut is_in_doubt[unit.session as usize], is_indefinite)
+        })
+    }
+
+    /// The session of each unit that counts. Adds the sessions that branch off to `processes`.
+    fn branched(&self, counts: &[bool], processes: &mut Vec<i64>) -> Vec<u32> {
+        let mut current: Vec<Option<u32>> = (0..processes.len() as u32).map(Some).collect();
+        let sessions = self.all.iter().zip(counts).map(|(unit, counts)| {
+            let current = &mut current[unit.session as usize];
+            let mut branch = || {
+                processes.push(self.processes[unit.session as usize]);
+                processes.len() as u32 - 1
+            };
+            match unit.outcome {
+                _ if !counts => unit.session,
+                Outcome::Indefinite if self.sets_aside => branch(),
+                Outcome::Indefinite => current.take().unwrap_or_else(branch),
+                _ => *current.get_or_insert_with(branch),
+            }
+        });
+        sessions.collect()
+    }
+
     /// Builds a history of the units whose `counts` flag is set. Also returns their `all` indices.
     pub fn numbered<D>(&self, counts: &[bool], data: D) -> (SessionHistory<D>, Vec<u32>) {
-        let units = self.all.iter().zip(0..);
+        let mut processes = self.processes.clone();
+        let sessions = self.branched(counts, &mut processes);
+        let units = sessions.iter().copied().zip(0..);
         let counted = units.filter(|(_, at)| counts[*at as usize]);
-        let by_session = Rows::new(
-            self.processes.len(),
-            counted.map(|(unit, at)| (unit.session, at)),
-        );
-        let (order, starts) = by_session.into_parts();
+        let (order, starts) = Rows::new(processes.len(), counted).into_parts();
         let units = || order.iter().map(|at: &u32| &self.all[*at as usize]);
         let history = SessionHistory {
-            processes: self.processes.clone(),
-            session_of: units().map(|unit| unit.session).collect(),
+            processes,
+            session_of: order.iter().map(|at| sessions[*at as usize]).collect(),
             spans: units().map(|unit| unit.span).collect(),
             acknowledged: units()
                 .map(|unit| unit.outcome == Outcome::Committed)

@@ -4,6 +4,7 @@ use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, STEPS_MAX, Shrinkable};
 use crate::consistency::Model;
+use crate::sessions::history::Units;
 
 /// A history that can explain and shrink its violations.
 pub(crate) trait Judged: Shrinkable + Sized {
@@ -84,6 +85,36 @@ pub(super) fn judge<H: Judged>(
     };
     let reports = [Some(alone), together].into_iter().flatten();
     Report::joined(reports).expect("there is at least one report")
+}
+
+/// Judges a recording once for each way in which sessions can show its [`Units`].
+pub(super) fn each_branch<R: Clone, T>(
+    mut recording: R,
+    units: fn(&mut R) -> &mut Units<T>,
+    judge: impl Fn(R) -> Report,
+) -> Report {
+    let copy = units(&mut recording)
+        .may_branch()
+        .then(|| recording.clone());
+    let first = judge(recording);
+    let Some(mut copy) = copy else {
+        return first;
+    };
+    units(&mut copy).sets_aside = true;
+    let mut reports = [first, judge(copy)];
+    if reports[0].validity.and(reports[1].validity) != reports[0].validity {
+        reports.reverse();
+    }
+    let [mut worse, other] = reports;
+    let mut has_news = false;
+    for (claim, same) in worse.claims.iter_mut().zip(&other.claims) {
+        has_news |= same.validity == Validity::Invalid && claim.validity != Validity::Invalid;
+        claim.validity = claim.validity.and(same.validity);
+    }
+    if has_news {
+        worse.add_violations(other.findings);
+    }
+    worse
 }
 
 impl<H: Judged> Judge<'_, H> {

@@ -13,10 +13,17 @@ use crate::check::budget::Budget;
 use crate::check::report::Report;
 use crate::check::shrink::{self, FINDINGS_SHRUNK_MAX, Shrinkable, reached};
 use crate::consistency::{Anomaly, AnomalySet};
-use crate::history::Span;
 use crate::history::sorting::sort_by_number;
 use crate::history::value::MicroF;
+use crate::history::{CallId, Span};
 use crate::{Op, OpType, Process, Value};
+
+/// An event of a sub-history. It names its call, because a client's transactions may overlap.
+pub(crate) struct Event {
+    position: u32,
+    pub call: CallId,
+    pub op: Op,
+}
 
 /// Adds a minimal example to the first finding of each anomaly. `shown` holds the anomalies of the
 /// full history, and `again` checks a sub-history.
@@ -25,7 +32,7 @@ pub(crate) fn shrink<D: Datatype>(
     report: &mut Report,
     shown: AnomalySet,
     budget: &Budget,
-    again: impl Fn(&[Op], &Budget) -> AnomalySet,
+    again: impl Fn(&[Event], &Budget) -> AnomalySet,
 ) {
     let mut shrunk: Vec<&'static str> = Vec::new();
     for finding in &mut report.findings {
@@ -107,12 +114,20 @@ impl<D: Datatype> History<D> {
     }
 
     /// Rebuilds the events of `txns`, restricted to `keys`.
-    fn ops(&self, txns: &[TxnId], keys: &[u32]) -> Vec<Op> {
-        let mut events: Vec<(u32, Op)> = Vec::new();
+    fn ops(&self, txns: &[TxnId], keys: &[u32]) -> Vec<Event> {
+        let mut events = Vec::new();
         for txn in txns {
             let row = self.txn(*txn);
+            let event = |position, kind, side| Event {
+                position,
+                call: CallId {
+                    number: *txn as usize,
+                    process: row.process,
+                },
+                op: self.op(*txn, keys, kind, side),
+            };
             if row.invoked {
-                events.push((row.begin, self.op(*txn, keys, OpType::Invoke, 0)));
+                events.push(event(row.begin, OpType::Invoke, 0));
             }
             let kind = match row.outcome {
                 Outcome::Ok => OpType::Ok,
@@ -120,11 +135,16 @@ impl<D: Datatype> History<D> {
                 Outcome::Info => continue,
             };
             if row.end != NEVER {
-                events.push((row.end, self.op(*txn, keys, kind, 1)));
+                events.push(event(row.end, kind, 1));
             }
         }
-        sort_by_number(&mut events, |(at, _)| u64::from(*at));
-        events.into_iter().map(|(_, op)| op).collect()
+        sort_by_number(&mut events, |event| u64::from(event.position));
+        let mut numbers = FxHashMap::default();
+        for Event { call, .. } in &mut events {
+            let next = numbers.len();
+            call.number = *numbers.entry(call.number).or_insert(next);
+        }
+        events
     }
 
     fn op(&self, txn: TxnId, keys: &[u32], kind: OpType, side: usize) -> Op {

@@ -56,6 +56,10 @@ fn sessions<D: Datatype>(inference: &mut Inference<D>, meter: &mut Meter) -> Res
         };
         if let Some(before) = before {
             inference.edge(before, txn, PROCESS);
+            // On a coarse clock, only the client knows that it waited for the answer.
+            if !inference.history.sessions_only && inference.history.txn(before).end > row.begin {
+                inference.edge(before, txn, REALTIME);
+            }
         }
     }
     Ok(())

@@ -22,6 +22,7 @@ use super::*;
 use crate::check::Params;
 use crate::check::report::{Report, Validity};
 use crate::consistency::Model::{self, *};
+use crate::history::each_call;
 use crate::history::value::MicroF;
 use crate::testing::recording::{Recording, anomalies};
 use crate::transactions::isolation::polygraph::Form;

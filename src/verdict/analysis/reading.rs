@@ -152,9 +152,15 @@ pub(super) fn settle<'a>(
         understood
             .alternatives
             .extend(of_order.into_iter().flatten());
+        let mut rivals = reader.rivals();
+        rivals.retain(|rival| {
+            understood
+                .model
+                .depends_on(rival, &request.params.consistency)
+        });
         understood
             .alternatives
-            .extend(reader.rivals().into_iter().map(Alternative::from));
+            .extend(rivals.into_iter().map(Alternative::from));
         let layout = reader.layout().cloned();
         let reading = Reading {
             choices,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::history::events::Clients;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
 use serde::{Deserialize, Serialize};
@@ -39,8 +40,10 @@ pub fn find(
 ) -> Vec<Operation> {
     let mut open: BTreeMap<Process, Op> = BTreeMap::new();
     let mut found = Vec::new();
+    let mut clients = Clients::default();
     while !wanted.is_empty() {
         let (first, last) = match history.next() {
+            Some(op) if clients.see(&op) => continue,
             Some(op) if op.kind == OpType::Invoke => match open.insert(op.process.clone(), op) {
                 Some(unanswered) => (None, unanswered),
                 None => continue,
@@ -53,7 +56,7 @@ pub fn find(
         };
         let first = first.as_ref().unwrap_or(&last);
         if wanted.remove(&first.index) | wanted.remove(&last.index) {
-            found.push(Operation::new(first, &last, words));
+            found.push(Operation::new(&clients.renamed(first), &last, words));
         }
     }
     found.sort_by_key(|operation| operation.indices);

@@ -49,6 +49,8 @@ pub(super) struct Calls {
     pub strays: Vec<Row>,
     /// Whether a client may have several calls under way.
     pub may_overlap: bool,
+    /// Whether some calls name no client.
+    pub lack_clients: bool,
     /// The pending call of each client or ID.
     open: FxHashMap<String, usize>,
     names: FxHashMap<String, i64>,
@@ -96,6 +98,7 @@ impl Calls {
                 let choices = left.map(|(_, column)| Map::of_field(Role::Process, &column.path));
                 return Err(Refusal::of(table, row, words, choices));
             }
+            calls.lack_clients |= name.is_none();
             let client = match &name {
                 Some(name) => calls.client(name, are_numbers),
                 None if roles.are_events && !by_id => -1,

@@ -4,7 +4,8 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{Role, plain};
-use crate::formats::times::{self, Written};
+use crate::formats::map::Map;
+use crate::formats::times::{self, HOUR_NS, Written};
 
 #[derive(Debug)]
 pub(super) struct Clock {
@@ -13,9 +14,65 @@ pub(super) struct Clock {
     /// The unit of the fields whose names give none. `None` if they are whole numbers, whose unit
     /// is guessed later.
     pub unit: Option<i64>,
+    /// Whether times of day before noon belong to the second day.
+    passes_midnight: bool,
+    /// Whether a call from 0 to 0 returned within the clock's first tick.
+    may_end_at_zero: bool,
+}
+
+/// The times of a call, in attoseconds.
+pub(super) struct Span {
+    pub start: i128,
+    /// `None` if the call never returned.
+    pub end: Option<i128>,
 }
 
 const ROLES: [Role; 4] = [Role::Start, Role::End, Role::Duration, Role::Time];
+
+/// The kinds of times in a table.
+#[derive(Default)]
+struct Seen {
+    has_fractions: bool,
+    /// Whether moments, and whether durations, are written with their units.
+    has_dates: bool,
+    has_spelled_durations: bool,
+    earliest: Option<i64>,
+    /// A record with a time of day in each hour.
+    hours: [Option<Row>; 24],
+}
+
+impl Seen {
+    fn add(&mut self, time: Written, role: Role, row: Row) {
+        match time {
+            Written::Number { whole, fraction } => {
+                self.has_fractions |= fraction != 0;
+                if role != Role::Duration && whole > 0 {
+                    self.earliest = Some(self.earliest.unwrap_or(whole).min(whole));
+                }
+            }
+            _ if role == Role::Duration => self.has_spelled_durations = true,
+            Written::Nanoseconds(_) => self.has_dates = true,
+            Written::OfDay(nanos) => {
+                self.has_dates = true;
+                self.hours[(nanos / HOUR_NS).min(23) as usize] = Some(row);
+            }
+        }
+    }
+
+    /// Times of day pass midnight if they lie on both sides of it, and none is between 6 and 18.
+    fn passes_midnight(&self, table: &Table) -> Settled<bool> {
+        let any = |hours: &[Option<Row>]| hours.iter().any(Option::is_some);
+        if !any(&self.hours[6..18]) {
+            return Ok(any(&self.hours[..6]) && any(&self.hours[18..]));
+        }
+        let words = [
+            "times of day around the clock",
+            "dates, to tell the days apart",
+        ];
+        let around = self.hours[23].and(self.hours[0]);
+        around.map_or(Ok(false), |row| Err(Refusal::of(table, row, words, [])))
+    }
+}
 
 impl Clock {
     pub fn infer(table: &Table, roles: &Roles) -> Settled<Clock> {
@@ -23,57 +80,73 @@ impl Clock {
             let unit = times::named(&plain(&table.columns[roles.one(role)?].name)).1;
             (unit > 0).then_some(unit)
         };
-        let (mut has_fractions, mut has_dates, mut earliest) = (false, false, None);
+        let mut seen = Seen::default();
         for role in ROLES {
             let Some(column) = roles.one(role) else {
                 continue;
             };
             for row in 0..table.len() {
-                match written(table, row, column)? {
-                    Some(Written::Number { whole, fraction }) => {
-                        has_fractions |= fraction != 0;
-                        if role != Role::Duration && whole > 0 {
-                            earliest = Some(earliest.unwrap_or(whole).min(whole));
-                        }
-                    }
-                    Some(Written::Date(_)) => has_dates = true,
-                    None => {}
+                if let Some(time) = written(table, row, column)? {
+                    seen.add(time, role, row);
                 }
             }
         }
         let asked = table.map.unit.map(|(_, unit)| unit);
         let moments = [Role::Start, Role::End, Role::Time];
-        let has_scale = has_fractions || has_dates || named(Role::Duration).is_some();
-        let guessed = has_scale.then(|| times::unit_of_fractions(earliest.unwrap_or(0)));
+        let has_lengths = seen.has_spelled_durations || named(Role::Duration).is_some();
+        let has_scale = seen.has_fractions || seen.has_dates || has_lengths;
+        let guessed = has_scale.then(|| times::unit_of_fractions(seen.earliest.unwrap_or(0)));
         let unit = asked.or(moments.into_iter().find_map(named));
-        if unit.is_none() && !has_dates && named(Role::Duration).is_some() {
+        if unit.is_none() && !seen.has_dates && has_lengths {
             let words = ["a start without a unit", "one, to add the duration to it"];
-            let choices = times::UNITS.map(|unit| crate::formats::map::Map {
+            let choices = times::UNITS.map(|unit| Map {
                 unit: Some(unit),
-                ..Default::default()
+                ..Map::default()
             });
             return Err(Refusal::of(table, 0, words, choices));
         }
         let unit = unit.or(guessed);
-        Ok(Clock {
+        let mut clock = Clock {
             units: ROLES.map(|role| named(role).or(unit).unwrap_or(1)),
             unit,
-        })
+            passes_midnight: seen.passes_midnight(table)?,
+            may_end_at_zero: false,
+        };
+        clock.may_end_at_zero = clock.is_zero_a_time(table, roles);
+        Ok(clock)
+    }
+
+    /// An end of 0 is a time if only calls that start at 0 have it, and the clock is so coarse that
+    /// other times are equal too.
+    fn is_zero_a_time(&self, table: &Table, roles: &Roles) -> bool {
+        let exact = |row, role| self.exact((table, roles), row, role);
+        let at_zero = (0..table.len()).filter(|row| exact(*row, Role::End) == Some(0));
+        let at_zero: Vec<Row> = at_zero.collect();
+        if at_zero.is_empty() || at_zero.iter().any(|row| exact(*row, Role::Start) > Some(0)) {
+            return false;
+        }
+        let both = |row| [Role::Start, Role::End].map(|role| exact(row, role));
+        let mut all: Vec<i128> = (0..table.len()).flat_map(both).flatten().collect();
+        all.sort_unstable();
+        all.windows(2).filter(|pair| pair[0] == pair[1]).count() > 1
     }
 
     /// A time in attoseconds.
     pub fn exact(&self, (table, roles): (&Table, &Roles), row: Row, role: Role) -> Option<i128> {
         let unit = self.units[ROLES.iter().position(|known| *known == role)?];
-        Some(Written::of(roles.cell(table, row, role)?)?.exact(unit))
+        let time = match Written::of(roles.cell(table, row, role)?)? {
+            Written::OfDay(nanos)
+                if self.passes_midnight && role != Role::Duration && nanos < 12 * HOUR_NS =>
+            {
+                Written::Nanoseconds(nanos + 24 * HOUR_NS)
+            }
+            time => time,
+        };
+        Some(time.exact(unit))
     }
 
-    /// When a call began, and when it returned. A call that never returned has no end, or one that
-    /// is zero, negative or the largest integer.
-    pub fn span(
-        &self,
-        (table, roles): (&Table, &Roles),
-        row: Row,
-    ) -> Settled<(i128, Option<i128>)> {
+    /// A call that never returned has no end, or one that is zero, negative or the largest integer.
+    pub fn span(&self, (table, roles): (&Table, &Roles), row: Row) -> Settled<Span> {
         let exact = |role| self.exact((table, roles), row, role);
         let refuse = |words| Refusal::of(table, row, words, []);
         let start =
@@ -91,14 +164,15 @@ impl Clock {
                     }
                 )
             });
-        let end =
-            exact(Role::End).filter(|end| !is_endless && (*end > 0 || start < 0 && *end >= start));
+        let may_be_early = start < 0 || self.may_end_at_zero;
+        let is_time = |end: &i128| !is_endless && (*end > 0 || may_be_early && *end >= start);
+        let end = exact(Role::End).filter(is_time);
         match end.or(length.map(|length| start.saturating_add(length))) {
             Some(end) if end < start => Err(refuse([
                 "a call that ends before it starts",
                 "both times from one clock",
             ])),
-            end => Ok((start, end)),
+            end => Ok(Span { start, end }),
         }
     }
 }
@@ -109,7 +183,7 @@ fn written(table: &Table, row: Row, column: Col) -> Settled<Option<Written>> {
     };
     Written::of(value).map(Some).ok_or_else(|| {
         let found = format!("{value} in `{}`", table.columns[column].path);
-        let expected = "a number, or a date such as 2024-05-01T10:00:00.5Z";
+        let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z";
         Refusal::of(table, row, [&found, expected], [])
     })
 }

@@ -221,7 +221,7 @@ impl Clues<'_> {
             return Ok(Meaning::Info);
         }
         let fields = (self.table, self.roles);
-        let has_end = self.roles.are_events || self.clock.span(fields, row)?.1.is_some();
+        let has_end = self.roles.are_events || self.clock.span(fields, row)?.end.is_some();
         if flag.is_some() || !has_end {
             return Ok(Meaning::Ok);
         }

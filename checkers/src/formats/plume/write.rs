@@ -9,6 +9,7 @@ use std::io::Write as _;
 
 use crate::formats::{OpWriter, Unwritable};
 use crate::history::Value;
+use crate::history::events::Clients;
 use crate::history::{Op, OpType};
 
 use super::ABORTED;
@@ -17,6 +18,7 @@ use super::ABORTED;
 pub(super) struct Lines {
     /// The number of committed transactions written so far.
     transactions: i64,
+    clients: Clients,
     nil_was_read: bool,
     zero_was_written: bool,
 }
@@ -33,7 +35,8 @@ impl OpWriter for Lines {
             index: op.index,
             what,
         };
-        let Some(session) = op.process.client() else {
+        let Some(session) = op.process.client().map(|it| self.clients.of(it)) else {
+            self.clients.see(op);
             return Ok(());
         };
         let transaction = match op.kind {

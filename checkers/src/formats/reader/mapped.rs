@@ -4,7 +4,7 @@
 use std::io;
 
 use super::{FIX_ADVICE, OpReader};
-use crate::formats::by_time;
+use crate::formats::by_time::{Line, Merged};
 use crate::formats::csv::Header;
 use crate::formats::error::ReadError;
 use crate::formats::in_order::CALLS_MAX;
@@ -99,15 +99,21 @@ impl OpReader {
                     let problem = format!("more than {CALLS_MAX} calls are too many to sort");
                     return Err(self.io_error(io::Error::new(io::ErrorKind::OutOfMemory, problem)));
                 }
-                events.push((self.line(), std::mem::take(op)));
+                events.push(Line {
+                    number: self.line(),
+                    op: std::mem::take(op),
+                });
             }
-            by_time::sort(&mut events);
-            (self.sorted, self.is_written) = (Some(events.into_iter()), false);
+            let merged = Merged::of(events, self.map.ties);
+            self.guesses.rivals.extend(merged.rivals());
+            self.sorted = Some(merged);
+            self.is_written = false;
         }
         let Some(next) = self.sorted.as_mut().and_then(Iterator::next) else {
             return Ok(false);
         };
-        (self.held_line, *op) = next;
+        self.held_line = next.number;
+        *op = next.op;
         Ok(true)
     }
 

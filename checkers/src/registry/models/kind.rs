@@ -4,6 +4,7 @@ use crate::Op;
 use crate::check::per_key::PerKey;
 use crate::check::{Check, Checker, Params, keys};
 use crate::consistency::{self, Model as Consistency};
+use crate::formats::Rival;
 use crate::registry::claims::{self, Judged, Procedure};
 
 /// A data model and its checker.
@@ -47,6 +48,18 @@ impl ModelKind {
     /// Infers from one operation whether values are `[key value]` pairs. Returns `None` if unsure.
     pub fn detect_keys(&self, op: &Op) -> Option<bool> {
         keys::are_keyed([op])
+    }
+
+    /// Whether another reading of a file could change this model's verdict. The order of calls with
+    /// equal times cannot if the checker follows each client's own order.
+    pub fn depends_on(&self, rival: &Rival, claims: &[Consistency]) -> bool {
+        let needs_time =
+            |it: &Consistency| it.keeps_real_time() || *it == Consistency::Linearizable;
+        let follows_clients = self.judged.is_object()
+            || self.functions.is_empty()
+            || matches!(self.judged, Judged::Lists | Judged::RegisterTransactions)
+            || !claims.is_empty() && !claims.iter().any(needs_time);
+        !(rival.is_of_ties() && follows_clients)
     }
 
     /// Whether a two-element value may be a `[key value]` pair in this model.

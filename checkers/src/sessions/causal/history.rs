@@ -82,7 +82,7 @@ pub struct Access {
 }
 
 /// Builds a [`History`] from units in completion order.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Recorder {
     /// The values that a read of an unwritten key may return. Reports show the first one.
     initial: Vec<ValueId>,
@@ -92,7 +92,7 @@ pub struct Recorder {
     versions: Vec<ValueId>,
     version_ids: FxHashMap<u64, u32>,
     /// Each unit stores the end offset of its range in `accesses`.
-    units: Units<u32>,
+    pub(crate) units: Units<u32>,
     accesses: Vec<Access>,
     /// True if the history does not say how the units of different sessions are ordered in time.
     pub timeless: bool,
@@ -176,8 +176,8 @@ impl Recorder {
         }
     }
 
-    /// Records the next unit of a process. An indefinite unit ends its session, because it may take
-    /// effect after the process's later units.
+    /// Records the next unit of a process. An indefinite unit that took effect ends its session,
+    /// because it may have done so after the process's later units.
     pub fn unit(&mut self, process: i64, span: Span, outcome: Outcome, accesses: &[Access]) {
         self.accesses.extend_from_slice(accesses);
         let end = self.accesses.len() as u32;

@@ -4,6 +4,7 @@ use super::history::{Access, History, Outcome, Recorder};
 use crate::check::{InitialValue, OpError, Params, keys};
 use crate::history::Span;
 use crate::sessions::calls::Recording;
+use crate::sessions::history::Units;
 use crate::{Op, Value};
 
 const FUNCTIONS: &[&str] = &["read", "write", "cas", "txn"];
@@ -13,6 +14,7 @@ const MICRO_OPS: &str = "a list of micro-operations [f key value], where f is r 
 /// The value of a `read` or `write` is the value read or written. A `txn` carries a list of
 /// `[r key value]` and `[w key value]`. A `cas` carries `[old new]`; if it succeeds, it is recorded
 /// as a read of `old` and a write of `new`.
+#[derive(Clone)]
 pub(crate) struct Lowering {
     recorder: Recorder,
     initial: InitialValue,
@@ -26,6 +28,10 @@ impl Lowering {
             recorder,
             initial: InitialValue::new(params),
         }
+    }
+
+    pub fn units(&mut self) -> &mut Units<u32> {
+        &mut self.recorder.units
     }
 
     pub fn finish(mut self) -> History {

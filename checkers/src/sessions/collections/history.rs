@@ -20,17 +20,17 @@ const MICRO_OPS: &str = "a list of micro-operations [append key element] and [r 
 type Entry = (u32, u32);
 
 /// A call's adds and read results, in order.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Done {
     adds: Vec<Entry>,
     reads: Vec<(u32, Vec<u32>)>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Lowering {
     keys: Interner,
     elements: Interner,
-    units: Units<Done>,
+    pub units: Units<Done>,
 }
 
 impl Recording for Lowering {
