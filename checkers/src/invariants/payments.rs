@@ -2,8 +2,8 @@
 //!
 //! The amounts that one account receives are different powers of ten. Each digit of a balance
 //! therefore says how often one payment was applied, and no search is needed. A read must show
-//! every payment that was acknowledged before it began. It may show those that had begun when it
-//! ended, unless they failed.
+//! every payment that was acknowledged, or that another read had shown, before it began. It may
+//! show those that had begun when it ended, unless they failed.
 
 use serde_json::json;
 
@@ -47,6 +47,14 @@ struct Call {
     began: u64,
     ended: u64,
     at: Moment,
+    /// For a payment, the first read to end that showed it.
+    seen: Option<Sighting>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Sighting {
+    ended: u64,
+    at: Moment,
 }
 
 impl Checker for Payments {
@@ -60,6 +68,9 @@ impl Checker for Payments {
                 call.value = balance.ok_or_else(|| OpError::wrong_value(op, "an integer"))?;
             }
             (call.kind, call.ended, call.at) = (op.kind, self.events, Moment::of(op));
+            if call.is_read && op.kind == OpType::Ok {
+                self.note_sightings(self.calls[number]);
+            }
         }
         self.events += 1;
         Ok(())
@@ -77,7 +88,7 @@ impl Checker for Payments {
             for (digit, number) in self.accounts[account].into_iter().enumerate() {
                 let payment = number.map(|number| &self.calls[number]);
                 if let Some(number) = number {
-                    is_checked[number] |= is_owed(&self.calls[number], read);
+                    is_checked[number] |= was_acknowledged(&self.calls[number], read);
                 }
                 let Some(anomaly) = judge(read, digit, payment) else {
                     continue;
@@ -143,8 +154,20 @@ impl Payments {
             began: self.events,
             ended: u64::MAX,
             at: Moment::of(op),
+            seen: None,
         });
         Ok(())
+    }
+
+    fn note_sightings(&mut self, read: Call) {
+        for (digit, number) in self.accounts[read.account as usize].into_iter().enumerate() {
+            if let Some(number) = number.filter(|_| times(&read, digit) > 0) {
+                self.calls[number].seen.get_or_insert(Sighting {
+                    ended: read.ended,
+                    at: read.at,
+                });
+            }
+        }
     }
 
     fn finding(
@@ -162,13 +185,16 @@ impl Payments {
         let paid = paid.filter(|payment| payment.began < read.ended && balance >= 0);
         let payment = format!("the payment of {amount} to {account}");
         let often = if times == 2 { "twice".to_owned() } else { format!("{times} times") };
+        let only_seen = paid.filter(|paid| anomaly == MISSING && !was_acknowledged(paid, read));
+        let seen = only_seen.and_then(|paid| paid.seen).map(|seen| seen.at);
+        let known = if seen.is_some() { "seen in a balance" } else { "acknowledged" };
         let (summary, note) = match (anomaly, paid) {
             (TWICE, _) => (
                 format!("{payment} was sent once, but applied {often}: the balance is {balance}"),
                 format!("counts {amount} {often}"),
             ),
             (MISSING, _) => (
-                format!("{payment} was acknowledged, but a later read of {balance} lacks it"),
+                format!("{payment} was {known}, but a later read of {balance} lacks it"),
                 format!("lacks {amount}"),
             ),
             (_, Some(_)) => (
@@ -180,7 +206,12 @@ impl Payments {
                 "is not a sum of payments".to_owned(),
             ),
         };
-        let events: Vec<Moment> = paid.into_iter().chain([read]).map(|it| it.at).collect();
+        let events: Vec<Moment> = paid
+            .map(|it| it.at)
+            .into_iter()
+            .chain(seen)
+            .chain([read.at])
+            .collect();
         let details = json!({ "amount": amount, "balance": balance, "times": times });
         let proof = "the amounts that one account receives are different powers of ten, so each \
                      digit of its balance says how often one payment was applied";
@@ -191,6 +222,11 @@ impl Payments {
 }
 
 fn is_owed(payment: &Call, read: &Call) -> bool {
+    let was_seen = payment.seen.is_some_and(|seen| seen.ended < read.began);
+    was_acknowledged(payment, read) || was_seen && payment.kind != OpType::Fail
+}
+
+fn was_acknowledged(payment: &Call, read: &Call) -> bool {
     payment.kind == OpType::Ok && payment.ended < read.began
 }
 

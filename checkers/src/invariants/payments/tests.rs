@@ -42,6 +42,19 @@ fn missing_and_failed_payments_are_told_apart() {
 }
 
 #[test]
+fn a_payment_that_was_seen_is_owed() {
+    let mut recording = Recording::default();
+    recording.call(0, "pay", 10);
+    recording.invoke(1, "pay", 1);
+    recording.info(1, "pay", 1);
+    recording.call(0, "read", 11);
+    recording.call(2, "read", 10);
+    let summary = "the payment of 1 to the account was seen in a balance, but a later read of 10 \
+                   lacks it";
+    assert_eq!(found(&recording), [("missing-payment", summary.to_owned())]);
+}
+
+#[test]
 fn payments_that_nobody_read_prove_nothing() {
     let mut recording = Recording::default();
     recording.call(0, "read", Value::Nil);
@@ -68,9 +81,9 @@ struct Timed {
     value: i64,
 }
 
-/// Tries every subset of the payments.
-fn is_explained(read: &Timed, payments: &[Timed]) -> bool {
-    (0..1 << payments.len()).any(|subset: usize| {
+/// The subset of the payments that explains a read, as bits.
+fn explained(read: &Timed, payments: &[Timed]) -> Option<usize> {
+    (0..1 << payments.len()).find(|subset: &usize| {
         let is_in = |at: usize| subset >> at & 1 == 1;
         let all = || payments.iter().enumerate();
         let fits = |(at, it): (usize, &Timed)| match is_in(at) {
@@ -110,7 +123,11 @@ proptest! {
         let follows = |read: &Timed| {
             payments.iter().any(|it| it.kind == OpType::Ok && it.ended < read.began)
         };
-        let expected = match reads.iter().all(|read| is_explained(read, payments)) {
+        let keeps = |first: &Timed, second: &Timed| {
+            let subsets = explained(first, payments).zip(explained(second, payments));
+            subsets.is_some_and(|(seen, later)| first.ended > second.began || seen & !later == 0)
+        };
+        let expected = match keeps(&reads[0], &reads[1]) && keeps(&reads[1], &reads[0]) {
             false => Validity::Invalid,
             true if reads.iter().any(follows) => Validity::Valid,
             true => Validity::Unknown,
