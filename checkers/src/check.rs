@@ -28,15 +28,15 @@ pub use initial::first_found;
 
 use rustc_hash::FxHashSet;
 
-use crate::formats::MISSING_PROCESS;
 use crate::history::events::Clients;
 use crate::history::{CallId, Paired, Pairing};
 use crate::statistics::observations::Observer;
-use crate::{Op, OpType, Value};
+use crate::{Op, OpType, Process, Value};
 use assertions::Assertions;
 use budget::Budget;
 use commands::CommandChecks;
 use foresight::Foresight;
+pub(crate) use foresight::Reads;
 pub use keys::Separator;
 use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 use requests::Requests;
@@ -97,7 +97,12 @@ impl Check {
     /// Also reports a read that ended before any client began to write its value, whatever the
     /// model. If `are_collections`, each element of a read is such a value. `init` needs no write.
     pub fn forbid_foresight(&mut self, are_collections: bool, init: Option<Value>) {
-        self.foresight = Some(Foresight::new(are_collections, init));
+        let reads = if are_collections { Reads::Elements } else { Reads::Values };
+        self.forbid_foresight_of(reads, init);
+    }
+
+    pub(crate) fn forbid_foresight_of(&mut self, reads: Reads, init: Option<Value>) {
+        self.foresight = Some(Foresight::new(reads, init));
     }
 
     /// Adds the next event and returns the operation it belongs to.
@@ -112,15 +117,30 @@ impl Check {
 
     /// Sets a register's initial value by recording a write before the start of the history.
     pub fn hold(&mut self, key: Value, value: Value) {
-        for kind in [OpType::Invoke, OpType::Ok] {
-            let op = Op {
+        self.hold_any(&key, &[&value]);
+    }
+
+    /// Lets each register of a check for linearizability start with any value. `ops` is the whole
+    /// history, which must then be pushed.
+    pub fn hold_anything(&mut self, ops: &[Op]) {
+        for register in initial::Register::all(ops, self.separator.is_some()) {
+            self.hold_any(&register.key, &register.possible_starts());
+        }
+    }
+
+    /// Records concurrent writes before the start of the history, so that any may be the last.
+    fn hold_any(&mut self, key: &Value, values: &[&Value]) {
+        let events = |kind| {
+            (1..).zip(values).map(move |(writer, value): (i64, _)| Op {
                 kind,
-                process: MISSING_PROCESS,
+                process: Process::Client(-writer),
                 f: "write".into(),
                 key: (!key.is_nil()).then(|| key.clone()),
-                value: value.clone(),
+                value: (*value).clone(),
                 ..Op::default()
-            };
+            })
+        };
+        for op in events(OpType::Invoke).chain(events(OpType::Ok)) {
             let Ok(paired) = self.pairing.place(&op) else {
                 return;
             };

@@ -7,10 +7,12 @@ mod clock;
 mod clues;
 mod counter_transactions;
 mod detect;
+mod errors;
 mod locks;
 mod models;
 mod order;
 mod quoted_numbers;
+mod replaced;
 mod settings;
 mod survey;
 #[cfg(test)]

@@ -11,7 +11,7 @@ use faultbench_checkers::consistency::Model as Consistency;
 use faultbench_checkers::formats::{FORMATS, Format, ReadOptions};
 use faultbench_checkers::registry::{Asked, TIME_UNITS, TimeUnit};
 
-use super::input::{self, histories};
+use super::input::{self, History, histories};
 use super::map_args::MapArgs;
 use super::preview::preview;
 use super::{CommandResult, Failure, folder, own_run, typed};
@@ -75,12 +75,17 @@ pub struct CheckArgs {
     #[command(flatten)]
     map: MapArgs,
 
+    /// Check all files as one history, such as one file for each client; their times must come from
+    /// one clock [default: detect]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    join: Option<bool>,
+
     /// Show the first operations of each kind as they were understood, and do not check them
     #[arg(long, conflicts_with_all = ["json", "html", "pictures"])]
     preview: bool,
 
-    /// The initial value of each register, or `unknown` to use the first value read. For the bank
-    /// model, the total balance of all accounts
+    /// The initial value of each register, or `unknown` to allow any. For the bank model,
+    /// the total balance of all accounts
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<String>,
 
@@ -158,7 +163,9 @@ pub struct CheckArgs {
 }
 
 pub fn main(args: &CheckArgs) -> CommandResult {
-    let histories: Vec<PathBuf> = args.files.iter().flat_map(|file| histories(file)).collect();
+    let paths: Vec<PathBuf> = args.files.iter().flat_map(|file| histories(file)).collect();
+    let is_searched = paths.len() > args.files.len();
+    let histories = input::grouped(paths, args.join, &args.request());
     let draws = args.html.is_some() || args.pictures.is_some();
     if draws && histories.len() > 1 {
         let count = histories.len();
@@ -166,7 +173,7 @@ pub fn main(args: &CheckArgs) -> CommandResult {
             "--html and --pictures need a single history, but got {count}; check each separately"
         )));
     }
-    if histories.len() > args.files.len() && !args.json && !args.preview {
+    if is_searched && histories.len() > 1 && !args.json && !args.preview {
         return Ok(folder::judge_all(&histories, &|file| {
             args.request_for(file)
         }));
@@ -190,17 +197,21 @@ pub fn main(args: &CheckArgs) -> CommandResult {
 
 /// Checks one history and prints the result. If the report page or a diagram cannot be written, the
 /// error is added to `failures`.
-fn check(args: &CheckArgs, file: &Path, failures: &mut Vec<String>) -> Result<Exit, AnalysisError> {
-    let name = file.display().to_string();
+fn check(
+    args: &CheckArgs,
+    file: &History,
+    failures: &mut Vec<String>,
+) -> Result<Exit, AnalysisError> {
+    let name = file.name.clone();
     let mut request = args.request_for(file)?;
     if args.preview {
-        let (text, exit) = preview(&input::source(file, &name, None)?, request)?;
+        let (text, exit) = preview(&file.source(None)?, request)?;
         out!("{}", fitted(&text));
         return Ok(exit);
     }
     let progress = Reading::begin(&name);
     request.on_violation = progress.on_violation();
-    let history = input::source(file, &name, Some(&progress))?;
+    let history = file.source(Some(&progress))?;
     let mut analysis = analyse_source(&history, &request)?;
     let mut collector = args.html.as_ref().map(|_| Collector::default());
     if let Some(collector) = &mut collector {
@@ -249,8 +260,11 @@ fn explain(
 }
 
 impl CheckArgs {
-    fn request_for(&self, file: &Path) -> Result<Request, AnalysisError> {
-        own_run::follow_plan(file, self.request())
+    fn request_for(&self, history: &History) -> Result<Request, AnalysisError> {
+        match history.path() {
+            Some(path) => own_run::follow_plan(path, self.request()),
+            None => Ok(self.request()),
+        }
     }
 
     fn request(&self) -> Request {

@@ -1,20 +1,19 @@
 //! Checks many histories at once.
 
-use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::input;
+use super::input::History;
 use crate::report::folder::{self, Row};
 use crate::verdict::Exit;
 use crate::verdict::analysis::{AnalysisError, Request, analyse_source};
 
 /// Builds the request for one history.
-type Requests<'a> = &'a (dyn Fn(&Path) -> Result<Request, AnalysisError> + Sync);
+type Requests<'a> = &'a (dyn Fn(&History) -> Result<Request, AnalysisError> + Sync);
 
 /// Checks the histories in parallel. Prints a line for each history, and then a summary table.
-pub fn judge_all(histories: &[PathBuf], requests: Requests) -> Exit {
+pub fn judge_all(histories: &[History], requests: Requests) -> Exit {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
     let rows = Mutex::new(Vec::with_capacity(histories.len()));
@@ -35,11 +34,10 @@ pub fn judge_all(histories: &[PathBuf], requests: Requests) -> Exit {
     exits.fold(Exit::Valid, Exit::worse)
 }
 
-fn row(history: &Path, requests: Requests) -> Row {
-    let source = history.display().to_string();
+fn row(history: &History, requests: Requests) -> Row {
     let judged = requests(history).and_then(|mut request| {
         request.threads_max = 1;
-        analyse_source(&input::source(history, &source, None)?, &request)
+        analyse_source(&history.source(None)?, &request)
     });
-    Row::new(source, judged)
+    Row::new(history.name.clone(), judged)
 }

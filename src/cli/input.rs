@@ -1,5 +1,7 @@
 //! Finds and opens recorded histories.
 
+mod grouping;
+
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -11,6 +13,7 @@ use crate::report::reading::Reading;
 use crate::verdict::analysis::room::Guarded;
 use crate::verdict::analysis::{AnalysisError, Input, Source};
 use crate::verdict::run_dir::RunDir;
+pub use grouping::{History, grouped};
 
 /// History files in a Jepsen run directory, in order of preference.
 const JEPSEN_HISTORIES: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "jepsen.log"];

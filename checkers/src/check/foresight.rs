@@ -1,6 +1,8 @@
 //! Finds a read that ended before any client began to write its value. No store can do that, so it
 //! breaks every model, including those whose definitions ignore real time.
 
+mod composed;
+
 use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
@@ -10,17 +12,68 @@ use super::report::{Finding, Report, Validity};
 use super::words::Moment;
 use crate::history::value::{MicroF, MicroValue, natural};
 use crate::{Op, OpType, Value};
+use composed::Supply;
+
+/// What a read returns.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Reads {
+    #[default]
+    Values,
+    /// Many elements, each written by its own call.
+    Elements,
+    Sums,
+    Strings,
+}
+
+/// A read of a value that the writes so far cannot give.
+#[derive(Debug)]
+struct Early {
+    at: Moment,
+    process: i64,
+    value: Value,
+}
+
+impl Early {
+    fn of(op: &Op, value: &Value) -> Early {
+        Early {
+            at: Moment::of(op),
+            process: op.process.client().unwrap_or_default(),
+            value: value.clone(),
+        }
+    }
+
+    /// The finding, if the write that explains the read began at a later time.
+    fn finding(&self, write: &Op, what: &str) -> Option<Finding> {
+        let Early { at, process, value } = self;
+        let began = Moment::of(write);
+        (at.time < write.time).then(|| {
+            let writer = &write.process;
+            let summary = format!(
+                "process {process} read {value} {at}, but process {writer} began {what} only {began}"
+            );
+            Finding::new("future-read", summary, &[began, *at], json!({})).with_title("Read from the future")
+        })
+    }
+}
+
+/// A sum or a string, with its first read that is still unexplained.
+#[derive(Debug)]
+struct Composed {
+    supply: Supply,
+    early: Option<Early>,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Foresight {
-    /// Whether a read returns many elements, each written by its own call.
-    are_collections: bool,
+    reads: Reads,
+    /// By the hash of the key.
+    composed: FxHashMap<u64, Composed>,
     /// A value besides nil and zero that needs no write.
     init: Option<Value>,
     /// A hash of each key and value that a client has begun to write.
     written: FxHashSet<u64>,
-    /// The first read of each key and value that had no write yet, with its process.
-    early: FxHashMap<u64, (Moment, i64)>,
+    /// The first read of each key and value that had no write yet.
+    early: FxHashMap<u64, Early>,
     found: Option<Finding>,
 }
 
@@ -40,9 +93,9 @@ fn hash(value: &Value) -> u64 {
 }
 
 impl Foresight {
-    pub fn new(are_collections: bool, init: Option<Value>) -> Foresight {
+    pub fn new(reads: Reads, init: Option<Value>) -> Foresight {
         Foresight {
-            are_collections,
+            reads,
             init,
             ..Foresight::default()
         }
@@ -57,6 +110,7 @@ impl Foresight {
         }
         let object = op.key.as_ref().map_or(0, |key| mix(hash(key)));
         match (&*op.f, &op.value) {
+            _ if matches!(self.reads, Reads::Sums | Reads::Strings) => self.compose(op, object),
             (_, Value::Packed(steps)) => {
                 for step in steps.as_slice() {
                     let value = match step.value {
@@ -93,15 +147,38 @@ impl Foresight {
         }
     }
 
+    fn compose(&mut self, op: &Op, key: u64) {
+        let supply = if self.reads == Reads::Sums { Supply::of_sums } else { Supply::of_strings };
+        let Composed { supply, early } = self.composed.entry(key).or_insert_with(|| Composed {
+            supply: supply(self.init.as_ref().unwrap_or(&Value::Nil)),
+            early: None,
+        });
+        let only_reads = matches!(&*op.f, "read" | "get");
+        if op.kind == OpType::Invoke && !only_reads {
+            supply.add(op);
+            let explained = early.take_if(|read| supply.may_give(&read.value));
+            self.found =
+                explained.and_then(|read| read.finding(op, "a write that this value needs"));
+        } else if op.kind == OpType::Ok
+            && (only_reads || op.f.contains("get"))
+            && !supply.may_give(&op.value)
+        {
+            early.get_or_insert_with(|| Early::of(op, &op.value));
+        }
+    }
+
     fn step(&mut self, op: &Op, f: &str, key: u64, value: &Value) {
         match (f, value.as_items()) {
-            ("r" | "read", Some(items)) if self.are_collections => {
+            ("r" | "read", Some(items)) if self.reads == Reads::Elements => {
                 items
                     .iter()
                     .for_each(|item| self.access(op, true, key, item));
             }
-            ("r" | "read", _) => self.access(op, true, key, value),
-            ("w" | "write" | "append" | "add" | "broadcast", _) => {
+            ("get-and-set", _) => self.access(op, op.kind == OpType::Ok, key, value),
+            ("r" | "read" | "dequeue" | "pop" | "delete-min", _) => {
+                self.access(op, true, key, value)
+            }
+            ("w" | "write" | "append" | "add" | "broadcast" | "enqueue" | "push" | "insert", _) => {
                 self.access(op, false, key, value)
             }
             _ => {}
@@ -111,28 +188,21 @@ impl Foresight {
     fn access(&mut self, op: &Op, is_read: bool, key: u64, value: &Value) {
         let is_blank =
             matches!(value, Value::Nil | Value::Int(0)) || self.init.as_ref() == Some(value);
-        if is_read != (op.kind == OpType::Ok) || is_blank && !self.are_collections {
+        if is_read != (op.kind == OpType::Ok) || is_blank && self.reads != Reads::Elements {
             return;
         }
         let id = mix(mix(key).wrapping_add(hash(value)));
-        let process = op.process.client().unwrap_or_default();
         if is_read {
             if !self.written.contains(&id) {
-                self.early.entry(id).or_insert((Moment::of(op), process));
+                self.early.entry(id).or_insert_with(|| Early::of(op, value));
             }
         } else if self.written.insert(id)
-            && let Some((read, reader)) = self
-                .early
-                .remove(&id)
-                .filter(|(read, _)| read.time < op.time)
+            && let Some(read) = self.early.remove(&id)
         {
-            let write = Moment::of(op);
-            let summary = format!(
-                "process {reader} read {value} {read}, but process {process} began to write that \
-                 value only {write}"
-            );
-            let finding = Finding::new("future-read", summary, &[write, read], json!({}));
-            self.found = Some(finding.with_title("Read from the future"));
+            self.found = self
+                .found
+                .take()
+                .or_else(|| read.finding(op, "to write that value"));
         }
     }
 

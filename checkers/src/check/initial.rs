@@ -1,10 +1,10 @@
 //! The initial values of registers.
 
-use std::collections::HashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Params, keys};
 use crate::history::Value;
-use crate::{Op, OpType};
+use crate::{Op, OpType, Process};
 
 /// The initial value of a register, as configured before the history is read.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,37 +42,132 @@ impl InitialValue {
     }
 }
 
-/// Infers each register's initial value from the first read of a value that no client had yet tried
-/// to write. Returns `(key, value)` pairs. The key is nil if there is only one register.
-pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
-    let mut written: HashSet<String> = HashSet::new();
-    let mut known: HashSet<String> = HashSet::new();
-    let mut first = Vec::new();
-    let mut separator = is_keyed.then(keys::Separator::default);
-    for op in ops {
-        let separated = separator.as_mut().and_then(|keys| keys.separated(op).ok());
-        let op = separated.as_ref().unwrap_or(op);
-        let key = keys::of(op);
-        let name = |value: &Value| format!("{} {}", key.identity(), value.identity());
-        let [old, new] = match op.value.as_items() {
-            Some([old, new]) if op.f == "cas" => [old, new],
-            _ => [&op.value; 2],
-        };
-        match (op.f.as_ref(), op.kind) {
-            ("write" | "cas", OpType::Invoke) => {
-                written.insert(name(new));
-            }
-            ("read" | "cas", OpType::Ok)
-                if !old.is_nil()
-                    && !written.contains(&name(old))
-                    && known.insert(key.identity()) =>
-            {
-                first.push((key.clone(), old.clone()));
-            }
-            _ => {}
+/// A call on a register. One that failed has found and written nothing.
+struct Call {
+    /// The positions of its events. A call with an unknown outcome has no end.
+    start: usize,
+    end: Option<usize>,
+    found: Option<Value>,
+    written: Option<Value>,
+}
+
+/// The calls on one register.
+pub(super) struct Register {
+    pub key: Value,
+    calls: Vec<Call>,
+}
+
+impl Call {
+    fn begun(op: &Op, start: usize) -> Call {
+        let pair = op.value.as_items().filter(|_| op.f == "cas");
+        let written = pair.and_then(<[Value]>::last).unwrap_or(&op.value);
+        Call {
+            start,
+            end: None,
+            found: pair.and_then(<[Value]>::first).cloned(),
+            written: (op.f != "read").then(|| written.clone()),
         }
     }
-    first
+
+    fn complete(&mut self, op: &Op, position: usize) {
+        if op.kind == OpType::Fail || op.f == "cas" && op.value == Value::Bool(false) {
+            self.found = None;
+            self.written = None;
+        } else if op.kind == OpType::Ok {
+            self.end = Some(position);
+            if matches!(&*op.f, "read" | "get-and-set") {
+                self.found = Some(op.value.clone());
+            }
+        }
+    }
+}
+
+impl Register {
+    pub fn all(ops: &[Op], is_keyed: bool) -> Vec<Register> {
+        struct Place {
+            register: usize,
+            call: usize,
+        }
+        let mut registers: Vec<Register> = Vec::new();
+        let mut by_key: FxHashMap<String, usize> = FxHashMap::default();
+        let mut open: FxHashMap<Process, Place> = FxHashMap::default();
+        let mut separator = is_keyed.then(keys::Separator::default);
+        for (position, op) in ops
+            .iter()
+            .filter(|op| op.process.client().is_some())
+            .enumerate()
+        {
+            let separated = separator.as_mut().and_then(|keys| keys.separated(op).ok());
+            let op = separated.as_ref().unwrap_or(op);
+            let pending = open.remove(&op.process).filter(|_| op.kind.is_completion());
+            let place = pending.unwrap_or_else(|| {
+                let key = keys::of(op);
+                let register = *by_key.entry(key.identity()).or_insert_with(|| {
+                    registers.push(Register {
+                        key: key.clone(),
+                        calls: Vec::new(),
+                    });
+                    registers.len() - 1
+                });
+                let calls = &mut registers[register].calls;
+                calls.push(Call::begun(op, position));
+                Place {
+                    register,
+                    call: calls.len() - 1,
+                }
+            });
+            match op.kind {
+                OpType::Invoke => drop(open.insert(op.process.clone(), place)),
+                _ => registers[place.register].calls[place.call].complete(op, position),
+            }
+        }
+        registers
+    }
+
+    /// The values that calls found before any write of them had begun.
+    fn unexplained(&self) -> impl Iterator<Item = &Value> {
+        let mut first_writes: FxHashMap<String, usize> = FxHashMap::default();
+        for call in self.calls.iter().rev() {
+            first_writes.extend(call.written.as_ref().map(|it| (it.identity(), call.start)));
+        }
+        self.calls.iter().filter_map(move |call| {
+            let found = call.found.as_ref()?;
+            let end = call.end?;
+            first_writes
+                .get(&found.identity())
+                .is_none_or(|start| *start > end)
+                .then_some(found)
+        })
+    }
+
+    fn first_found(&self) -> Option<&Value> {
+        self.unexplained().find(|found| !found.is_nil())
+    }
+
+    /// The initial values that could make the register linearizable. None if nil does as well.
+    pub fn possible_starts(&self) -> Vec<&Value> {
+        if self.unexplained().next().is_some() {
+            return Vec::from_iter(self.first_found());
+        }
+        let writes = self.calls.iter().filter(|call| call.written.is_some());
+        let replaced = writes
+            .filter_map(|call| call.end)
+            .min()
+            .unwrap_or(usize::MAX);
+        let early = self.calls.iter().take_while(|call| call.start < replaced);
+        let mut known = FxHashSet::default();
+        let found = early.filter_map(|call| call.found.as_ref());
+        let found = Vec::from_iter(found.filter(|found| known.insert(found.identity())));
+        if found == [&Value::Nil] { Vec::new() } else { found }
+    }
+}
+
+/// Infers each register's initial value from the first read of a value that no client had begun to
+/// write, except in vain. Returns `(key, value)` pairs. The key is nil if there is only one register.
+pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
+    let registers = Register::all(ops, is_keyed);
+    let found = |it: &Register| Some((it.key.clone(), it.first_found()?.clone()));
+    registers.iter().filter_map(found).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //!
 //! Commas, semicolons, tabs or bars separate the cells. A title may precede the header. Empty rows,
 //! rules, repeated headers and psql's row count are no records. A cell is a number, a boolean or
-//! null if it reads as one, and may hold a list or an object in JSON or EDN.
+//! null if it reads as one, and may hold a list or an object in JSON or EDN. A number in any
+//! but its shortest spelling stays text.
 
 use std::io::{self, BufRead};
 
@@ -207,11 +208,24 @@ impl Header {
                 // Where commas do not separate cells, they may be decimal points.
                 let point =
                     (self.separator != b',' && cell.contains(',')).then(|| cell.replace(',', "."));
-                json::exact_number(point.as_deref().unwrap_or(cell))
-                    .unwrap_or_else(|| Value::str(cell))
+                let text = point.as_deref().unwrap_or(cell);
+                match json::exact_number(text) {
+                    Some(number) if is_spelled(&number, text) => number,
+                    Some(_) => Value::str(text),
+                    None => Value::str(cell),
+                }
             }
             Some(_) => Value::str(cell),
         }
+    }
+}
+
+/// Whether the text is the one spelling of the number that keeps `1.1` and `1.10` apart.
+fn is_spelled(number: &Value, text: &str) -> bool {
+    match number {
+        Value::Float(float) => float.to_string() == text,
+        Value::BigNumber(digits) => **digits == *text,
+        _ => text != "-0" && !text.contains(['.', 'e', 'E']),
     }
 }
 

@@ -74,6 +74,16 @@ fn is_operation(text: &str) -> bool {
     words.next().is_some_and(is_process) && words.next().is_some_and(|word| TYPES.contains(&word))
 }
 
+/// Whether a line is meant as an event, even a damaged one, rather than as more of an error.
+fn is_like_event(line: &str) -> bool {
+    let words: Vec<&str> = line.split_whitespace().take(4).collect();
+    match words[..] {
+        [process, kind, ..] if process.parse::<i64>().is_ok() && kind.starts_with(':') => true,
+        [_, _, _, _] => is_operation(line) || line.matches('\t').count() >= 3,
+        _ => false,
+    }
+}
+
 /// The offset of the operation's fields in a log line, or `None` if the line has no operation.
 fn logged(line: &str) -> Option<usize> {
     let mut loggers = LOGGERS.iter();
@@ -122,7 +132,8 @@ impl Grammar for Lines {
         }
         let (line, ended) = super::line_at(text, 0, context)?;
         let used = line.len();
-        let Some(at) = (self.fields_at)(line) else {
+        let goes_on = !self.has_other_entries && self.may_go_on && ended && !is_like_event(line);
+        let Some(at) = (self.fields_at)(line).filter(|_| !goes_on) else {
             if !self.has_other_entries && !self.may_go_on {
                 return Err(ParseError::bad(
                     0,

@@ -17,6 +17,7 @@ mod outcomes;
 mod refusal;
 mod roles;
 mod sequence;
+mod shapes;
 mod table;
 mod versions;
 mod wrapper;
@@ -41,13 +42,15 @@ use leftovers::Gaps;
 use refusal::Settled;
 use roles::Roles;
 use sequence::{Event, Sequence};
-use table::{Row, Table};
+use table::{Part, Row, Table};
 
 /// Collects the records of a file.
 pub(super) struct Records {
     table: Table,
     /// The first record, as long as it is the only one. It may be an object around the history.
     first: Option<(Vec<(Value, Value)>, u64)>,
+    /// Whether some records are rows of a table, whose cells have no types.
+    pub has_cells: bool,
 }
 
 impl Records {
@@ -55,12 +58,32 @@ impl Records {
         Records {
             table: Table::new(map),
             first: None,
+            has_cells: false,
         }
     }
 
+    /// Begins the next of several files.
+    pub fn begin_part(&mut self, name: &str) {
+        self.table.parts.push(Part {
+            name: name.to_owned(),
+            first: self.table.len(),
+        });
+    }
+
+    /// Ends a file.
+    pub fn end_part(&mut self, guesses: &mut Guesses) -> Settled<()> {
+        if let Some((only, line)) = self.first.take() {
+            for members in wrapper::records(only, &self.table.map, guesses)? {
+                self.add(members, line)?;
+            }
+        }
+        Ok(())
+    }
+
     pub fn push(&mut self, members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
+        let first_row = self.table.parts.last().map_or(0, |part| part.first);
         match self.first.take() {
-            None if self.table.len() == 0 => self.first = Some((members, line)),
+            None if self.table.len() == first_row => self.first = Some((members, line)),
             first => {
                 for (members, line) in first.into_iter().chain([(members, line)]) {
                     self.add(members, line)?;
@@ -70,7 +93,8 @@ impl Records {
         Ok(())
     }
 
-    fn add(&mut self, members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
+    fn add(&mut self, mut members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
+        shapes::reshape(&mut members, &self.table.map);
         self.table.push(members, line);
         let (found, advice) = match () {
             () if self.table.len() > CALLS_MAX => (
@@ -84,6 +108,7 @@ impl Records {
             () => return Ok(()),
         };
         Err(Refusal {
+            part: None,
             line,
             found,
             expected: "fewer, because a file in another layout is held in memory".to_owned(),
@@ -97,10 +122,8 @@ impl Records {
         options: ReadOptions,
         guesses: &mut Guesses,
     ) -> Settled<Option<Layout>> {
-        if let Some((only, line)) = self.first.take() {
-            for members in wrapper::records(only, &self.table.map, guesses)? {
-                self.add(members, line)?;
-            }
+        if self.has_cells {
+            self.table.find_whole_numbers();
         }
         let table = self.table;
         (table.len() > 0)
@@ -122,6 +145,15 @@ pub(super) struct Layout {
 impl Layout {
     fn infer(mut table: Table, options: ReadOptions, guesses: &mut Guesses) -> Settled<Layout> {
         let mut roles = Roles::infer(&table)?;
+        if !table.parts.is_empty() && roles.are_events && !roles.has(Role::Time) {
+            let words = ["an event without a time", "one, to merge the files"];
+            let times = roles
+                .left(&table)
+                .into_iter()
+                .filter(|(_, it)| it.holds_times());
+            let choices = times.map(|(_, column)| Map::of_field(Role::Time, &column.path));
+            return Err(Refusal::of(&table, 0, words, choices));
+        }
         if options.skip_bad_lines {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
@@ -172,6 +204,15 @@ impl Layout {
                 format!("a file with {count} records that are no operations, as on line {line}");
             guesses.notes.push(note);
         }
+    }
+
+    pub fn are_events(&self) -> bool {
+        self.roles.are_events
+    }
+
+    /// The name in the file of a client that was numbered as it appeared.
+    pub fn client_name(&self, client: i64) -> Option<&str> {
+        self.calls.name_of(client)
     }
 
     fn data(&self) -> Data<'_> {
@@ -256,10 +297,6 @@ impl Layout {
             true => self.clock.exact(fields, event.at as Row, Role::Time),
             false => Some(event.at),
         };
-        let errors = self.roles.all(Role::Error).iter();
-        let mut errors = errors.filter_map(|at| self.table.cell(row, *at));
-        let error =
-            errors.find(|error| is_end && kind != OpType::Ok && !lexicon::is_no_error(error));
         let op = Op {
             time: time.map(times::nanoseconds),
             kind,
@@ -267,10 +304,21 @@ impl Layout {
             f: function.name.clone(),
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
-            error: error.cloned(),
+            error: matches!(kind, OpType::Fail | OpType::Info)
+                .then(|| self.error(row))
+                .flatten(),
             ..Op::default()
         };
         Ok((row, op))
+    }
+
+    /// The error of a record, or else the message beside its status.
+    fn error(&self, row: Row) -> Option<Value> {
+        let ignored = self.roles.all(Role::Ignore).iter();
+        let messages = ignored.filter(|at| lexicon::is_message(&self.table.columns[**at].name));
+        let fields = self.roles.all(Role::Error).iter().chain(messages);
+        let mut errors = fields.filter_map(|at| self.table.cell(row, *at));
+        errors.find(|error| !lexicon::is_no_error(error)).cloned()
     }
 
     fn other(&self, row: Row) -> Op {

@@ -21,7 +21,7 @@ pub(crate) fn plain(name: &str) -> SmolStr {
 }
 
 /// Splits a name into its words, in lower case.
-fn words(name: &str) -> Vec<String> {
+pub(super) fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut before = ' ';
     for c in name.chars() {
@@ -425,22 +425,45 @@ impl Usage {
             ),
             (Usage::Tries, "acquire lock trylock txn"),
             (Usage::Asks, "contains"),
-            (Usage::Other, "echo send"),
+            (
+                Usage::Other,
+                "echo send getandset getset getandput swap getandappend appendandget",
+            ),
         ];
         static KNOWN: LazyLock<FxHashMap<&str, Usage>> = LazyLock::new(|| indexed(&FUNCTIONS));
         KNOWN.get(f).or_else(|| KNOWN.get(&*plain(f))).copied()
     }
 }
 
+/// Whether a function changes a value, and answers with what it was or became.
+pub(super) fn is_answering_write(f: &str) -> bool {
+    lists(
+        "getandset getset getandput swap getandappend appendandget",
+        &plain(f),
+    )
+}
+
+/// Whether a field with this name holds the text of a status.
+pub(super) fn is_message(name: &str) -> bool {
+    lists("message msg reason detail", &plain(name))
+}
+
+/// Whether this is a word for a client.
+pub(super) fn is_client(word: &str) -> bool {
+    lists(
+        "client worker thread process session goroutine actor",
+        &plain(word),
+    )
+}
+
 /// Extracts the number from a client name such as `client-3` or `worker 3`.
 pub(super) fn numbered(name: &str) -> Option<i64> {
-    const CLIENTS: &str = "client worker thread process session goroutine actor";
     // Languages that have only floats may write client 3 as `3.0`.
     let name = name.strip_suffix(".0").unwrap_or(name);
     let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
     let word = &name[..name.len() - digits.len()];
     let number = digits.parse().ok()?;
-    (word.is_empty() || lists(CLIENTS, &plain(word))).then_some(number)
+    (word.is_empty() || is_client(word)).then_some(number)
 }
 
 /// Maps a client's name or number to a process ID.
@@ -457,44 +480,4 @@ pub(crate) fn process(value: &Value) -> Option<i64> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_ignore_case_and_separators() {
-        for name in ["ClientId", "client_id", "clientId", "CLIENT-ID"] {
-            assert_eq!(plain(name), "clientid");
-        }
-        assert_eq!(Meaning::of("INVOKE"), Some(Meaning::Invoke));
-        assert_eq!(numbered("client-3"), Some(3));
-        assert_eq!(numbered("3.0"), Some(3));
-        assert_eq!(numbered("n3"), None);
-        assert_eq!(process(&Value::str("w")), process(&Value::keyword("w")));
-        assert_ne!(process(&Value::str("w")), process(&Value::str("x")));
-    }
-
-    #[test]
-    fn tables_are_in_the_order_of_their_types() {
-        assert!(Role::all().enumerate().all(|(n, role)| role as usize == n));
-        let mut meanings = Meaning::NAMES.into_iter().enumerate();
-        assert!(meanings.all(|(n, (meaning, _))| meaning as usize == n));
-    }
-
-    #[test]
-    fn names_are_understood_by_their_parts() {
-        for name in ["invoke_ns", "StartedAt", "t_start", "callTimeMs"] {
-            assert!(Role::Start.fits(name) && !Role::End.fits(name), "{name}");
-        }
-        for name in ["latency_ms", "HostName", "request_id", "stack-trace"] {
-            assert!(is_incidental(name), "{name}");
-        }
-        for name in ["id", "account_id", "version", "ms"] {
-            assert!(!is_incidental(name), "{name}");
-        }
-        assert_eq!(Meaning::of("leader not found"), None);
-        assert_eq!(Meaning::of("keyspace a not found"), None);
-        for error in ["rpc: key not found", "key x does not exist"] {
-            assert_eq!(Meaning::of(error), Some(Meaning::Absent), "{error}");
-        }
-    }
-}
+mod tests;

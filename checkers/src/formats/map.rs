@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
+use super::hints::ErrorText;
 use super::lexicon::{Meaning, Role, Usage};
 use super::times;
 use crate::history::{Op, OpType, Value};
@@ -126,7 +127,7 @@ impl Map {
         self.is_whole
     }
 
-    pub(super) fn of_void(f: &str) -> Map {
+    pub(crate) fn of_void(f: &str) -> Map {
         Map {
             void: vec![f.to_owned()],
             ..Map::default()
@@ -179,6 +180,30 @@ impl Map {
         entry.map(|entry| entry.meaning.as_str())
     }
 
+    /// What the last matching entry of the form `error:*WORDS*` says.
+    fn meaning_of_part(&self, error: &Value) -> Option<&str> {
+        self.words.iter().rev().find_map(|entry| {
+            let phrase = entry.word.strip_prefix(ANY)?.strip_suffix(ANY)?;
+            (entry.field == "error" && ErrorText::of(error).has(phrase)).then_some(&*entry.meaning)
+        })
+    }
+
+    /// Whether an entry says what this error means, under any name of its field.
+    pub(crate) fn explains(&self, error: &Value) -> bool {
+        let is_error = |field: &str| {
+            let mut fields = self.fields.iter();
+            field.rsplit('.').take(1).any(|name| Role::Error.fits(name))
+                || fields.any(|(role, known)| *role == Role::Error && known == field)
+        };
+        let mut entries = self.words.iter();
+        entries.any(|it| [ANY, &word_of(error)].contains(&&*it.word) && is_error(&it.field))
+            || self.meaning_of_part(error).is_some()
+    }
+
+    pub(crate) fn is_void(&self, f: &str) -> bool {
+        self.void.iter().any(|void| void.eq_ignore_ascii_case(f))
+    }
+
     /// Renames a client's function as the `f:` entries say.
     pub(super) fn rename(&self, op: &mut Op) {
         if let Some(name) = self
@@ -198,7 +223,11 @@ impl Map {
                 Value::Nil | Value::List(_) | Value::Set(_) | Value::Packed(_) => None,
                 result => self.meaning("result", &word_of(result)),
             },
-            (OpType::Fail | OpType::Info, Some(error)) => self.meaning("error", &word_of(error)),
+            (OpType::Fail | OpType::Info, Some(error)) => {
+                let exact = self.meaning("error", &word_of(error));
+                let fits = |it: &&str| *it != "absent" || Usage::of(&op.f) == Some(Usage::Reads);
+                exact.or_else(|| self.meaning_of_part(error).filter(fits))
+            }
             _ => None,
         };
         Meaning::from_name(name?)

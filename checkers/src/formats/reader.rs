@@ -1,11 +1,13 @@
 //! The reader that all formats share.
 
+mod joined;
 mod mapped;
 mod opening;
 
 use std::io;
 use std::iter::FusedIterator;
 
+pub use joined::{Part, open_joined};
 pub use opening::{open, open_mapped};
 
 use crate::history::Op;

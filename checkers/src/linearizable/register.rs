@@ -3,6 +3,7 @@
 //! A read carries the value it returned, and a write carries the new value. A compare-and-set
 //! carries `[old new]`. A read of nil counts as a read of the initial value, unless a client wrote
 //! nil. If no initial value is given, zero is treated like nil.
+//! A `get-and-set` is a write that answers the previous value.
 //!
 //! In Knossos histories, nil means that a read's result was lost, so the read matches any value.
 //! [`Params::nil_read_is_unknown`] selects that behaviour.
@@ -92,6 +93,8 @@ impl Model for Register {
 pub(crate) struct Registers {
     failed_cas_informs: bool,
     nil_read_is_unknown: bool,
+    /// Whether a write answered the previous value, which makes it a [`RegisterOp::Cas`] too.
+    has_swaps: bool,
     values: Interner,
     init: ValueId,
     /// Reading one of these values counts as reading the initial value. A value is removed from
@@ -110,6 +113,7 @@ impl Registers {
         Registers {
             failed_cas_informs: params.failed_cas_informs,
             nil_read_is_unknown: params.nil_read_is_unknown,
+            has_swaps: false,
             values,
             init,
             blank,
@@ -129,7 +133,7 @@ impl Vocabulary for Registers {
     fn invoked(&mut self, op: &Op) -> Result<RegisterOp, OpError> {
         let call = match op.f.as_ref() {
             "read" => RegisterOp::Read(NIL),
-            "write" => RegisterOp::Write(self.values.intern(&op.value)),
+            "write" | "get-and-set" => RegisterOp::Write(self.values.intern(&op.value)),
             _ => {
                 let Some([old, new]) = op.value.as_items() else {
                     return Err(OpError::of_value(
@@ -152,6 +156,14 @@ impl Vocabulary for Registers {
         Ok(match call {
             RegisterOp::Read(_) if op.value.is_nil() && self.nil_read_is_unknown => None,
             RegisterOp::Read(_) => Some(RegisterOp::Read(self.values.intern(&op.value))),
+            RegisterOp::Write(new) if op.f == "get-and-set" => {
+                self.has_swaps = true;
+                let old = match self.values.intern(&op.value) {
+                    NIL if self.blank.contains(&NIL) => self.init,
+                    old => old,
+                };
+                Some(RegisterOp::Cas { old, new: *new })
+            }
             other => Some(*other),
         })
     }
@@ -192,6 +204,9 @@ impl Vocabulary for Registers {
         match *op {
             RegisterOp::Read(id) => format!("read of {}", value(id)),
             RegisterOp::Write(id) => format!("write of {}", value(id)),
+            RegisterOp::Cas { old, new } if self.has_swaps => {
+                format!("change from {} to {}", value(old), value(new))
+            }
             RegisterOp::Cas { old, new } => format!("cas from {} to {}", value(old), value(new)),
             RegisterOp::Differs(id) => format!("failed cas from {}", value(id)),
         }

@@ -4,10 +4,11 @@
 use super::alternative::{Alternative, Choice};
 use super::answers::is_absence;
 use super::claims::Judged;
+use super::errors::Errors;
 use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
-use crate::formats::lexicon::{Meaning, Usage};
+use crate::formats::lexicon::{Meaning, Usage, plain};
 use crate::formats::map::word_of;
 use crate::{Op, OpType, Value};
 
@@ -43,6 +44,8 @@ pub(super) struct Clues {
     /// Whether a write answered false, and whether one answered true.
     write_answers: [bool; 2],
     absence: Option<String>,
+    errors: Errors,
+    has_read_nil: bool,
     has_read_zero: bool,
     has_written_zero: bool,
     /// Whether a read returned zero before any client had begun to write it.
@@ -56,8 +59,8 @@ impl Clues {
     #[inline(always)]
     pub fn see(&mut self, op: &Op) {
         if matches!(op.kind, OpType::Fail | OpType::Info) {
-            if self.absence.is_none() {
-                self.absence = is_absence(op).map(|word| word.into_owned());
+            if let Some(error) = &op.error {
+                self.error(op, error);
             }
             return;
         }
@@ -66,6 +69,9 @@ impl Clues {
             self.has_bare_write |= Usage::of(&op.f) == Some(Usage::Writes);
         }
         match payload(&op.value) {
+            Value::Nil if !self.has_read_nil => {
+                self.has_read_nil = op.kind == OpType::Ok && matches!(&*op.f, "read" | "get");
+            }
             Value::Int(0) => self.zero(op.kind == OpType::Invoke, matches!(&*op.f, "read" | "get")),
             value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
                 self.word(op, value);
@@ -78,8 +84,22 @@ impl Clues {
         }
     }
 
+    fn error(&mut self, op: &Op, error: &Value) {
+        match is_absence(op) {
+            Some(word) => {
+                self.absence.get_or_insert_with(|| word.into_owned());
+            }
+            None => self.errors.see(op, error),
+        }
+    }
+
     pub fn lack_arguments(&self) -> bool {
         self.has_bare_write && !self.has_argument
+    }
+
+    /// Notes a step of a transaction that has no value.
+    pub fn nil(&mut self, op: &Op, is_read: bool) {
+        self.has_read_nil |= is_read && op.kind == OpType::Ok;
     }
 
     /// Notes a zero in a call or in a step of a transaction.
@@ -103,7 +123,7 @@ impl Clues {
             if !is_asked && !self.has_written_words && Usage::of(&op.f) == Some(Usage::Reads) {
                 self.word_read.get_or_insert_with(|| value.clone());
             }
-            if !word.is_empty() && Meaning::of(word).is_none() {
+            if !is_placeholder(word) && Meaning::of(word).is_none() {
                 return;
             }
         }
@@ -153,7 +173,11 @@ impl Clues {
         }
         if may_find_nothing(model) {
             self.conclude_results(understood, map);
+            understood.alternatives.extend(self.errors.as_absences(map));
         }
+        understood
+            .alternatives
+            .extend(self.errors.as_lost_answers(map));
         if !has_init && (is_register || model.name == "rw-register") {
             self.conclude_zero(understood);
         }
@@ -203,14 +227,35 @@ impl Clues {
         const ZERO: &str = "registers that start at 0, because reads return 0 and no client wrote \
                             it; use --init nil to override";
         let is_taken = !self.has_written_zero && understood.model.name != "kv";
+        // A write of zero explains no read of another key, and none at all if it failed.
+        let has_found_nothing = self.has_read_nil || self.absence.is_some();
+        let may_be_zero = self.has_early_zero || self.has_read_zero && !has_found_nothing;
         if self.has_read_zero && is_taken {
             understood.notes.push(ZERO.to_owned());
-        } else if self.has_early_zero {
+        } else if may_be_zero {
             let [this, other] = [Value::Nil, Value::Int(0)].map(Choice::Init);
             let alternative = Alternative::milder("whether the initial value is 0", this, other);
             understood.alternatives.push(alternative);
         }
     }
+}
+
+/// Whether a word is one that tables and logs put where there is no value, such as `-` or `n/a`.
+fn is_placeholder(word: &str) -> bool {
+    const WORDS: [&str; 11] = [
+        "",
+        "na",
+        "nan",
+        "undefined",
+        "unset",
+        "nothing",
+        "novalue",
+        "miss",
+        "void",
+        "init",
+        "initial",
+    ];
+    WORDS.contains(&&*plain(word))
 }
 
 /// Whether the model's reads and removals answer nil when there is nothing.

@@ -11,8 +11,11 @@ use std::hash::BuildHasher;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use super::clues::Clues;
+use super::detect::Sample;
+use super::models::{ModelKind, model_named};
 use super::order::Order;
 use super::understand::{Asked, Understood, understand};
+use super::{replaced, words};
 use crate::formats::Map;
 use crate::history::value::{MicroF, MicroValue};
 use crate::{Op, OpType, Process, Value};
@@ -147,16 +150,20 @@ impl Survey {
                         MicroValue::Int(_) => 1,
                         MicroValue::List(..) => 2,
                     };
-                    if step.value == MicroValue::Int(0) {
-                        self.clues.zero(is_asked, step.f == MicroF::Read);
+                    match step.value {
+                        MicroValue::Int(0) => self.clues.zero(is_asked, step.f == MicroF::Read),
+                        MicroValue::Nil => self.clues.nil(op, step.f == MicroF::Read),
+                        _ => {}
                     }
                     is_new |= self.add(event | 1 << 17 | (step.f as u64) << 2 | kind);
                 }
             }
             Value::List(steps) if steps.first().is_some_and(|step| step_of(step).is_some()) => {
                 for (f, value) in steps.iter().filter_map(step_of) {
-                    if *value == Value::Int(0) {
-                        self.clues.zero(is_asked, f == "r");
+                    match value {
+                        Value::Int(0) => self.clues.zero(is_asked, f == "r"),
+                        Value::Nil => self.clues.nil(op, f == "r"),
+                        _ => {}
                     }
                     is_new |= self.add((event | 1 << 16 | kinds_of(value)) ^ hash(f) << 32);
                 }
@@ -179,6 +186,29 @@ impl Survey {
         self.clues.lack_arguments()
     }
 
+    /// Whether the events need the reader of layouts: their values are elsewhere, the steps of their
+    /// transactions are objects, or only one event of a call has its key.
+    pub fn needs_layout(&self) -> bool {
+        let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
+        let calls = Sample::of(&self.sample).ops;
+        let has_keys = |kind| {
+            let events = calls.iter().filter(|op| op.kind == kind);
+            events.map(|op| op.key.is_some()).max()
+        };
+        let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
+        self.lacks_arguments()
+            || calls.iter().any(|op| op.f == "txn" && has_objects(op))
+            || keys.is_some_and(|(asked, answered)| asked != answered)
+    }
+
+    /// The model of registers, if it has a word for each function. It takes more options than `kv`.
+    pub fn as_registers(&self) -> Option<&'static ModelKind> {
+        let mut functions = Sample::of(&self.sample).functions;
+        let notes = words::notes(&self.sample);
+        functions.retain(|f| notes.iter().all(|note| note != f));
+        model_named("cas-register").filter(|model| words::in_words_of(model, &functions).is_some())
+    }
+
     /// Infers how to interpret the events so far. `map` and `has_init` say what else the user has
     /// settled. Fails if no model fits.
     pub fn understand(
@@ -189,6 +219,7 @@ impl Survey {
     ) -> Result<Understood, String> {
         let mut understood = understand(&self.sample, asked)?;
         self.clues.conclude(&mut understood, map, has_init);
+        replaced::conclude(&self.sample, &mut understood, map);
         Ok(understood)
     }
 }

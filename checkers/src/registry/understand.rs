@@ -79,20 +79,24 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let is_command = |op: &Op| Prefix::of(&op.f).is_some_and(Prefix::is_of_load);
     let model = asked.model.or(ops.iter().any(is_command).then_some(&SUITE));
     let asked = Asked { model, ..asked };
-    let read = |ops: &[Op], asked: Asked| match asked.model {
-        Some(model) if model.functions.is_empty() => Ok(as_written(model, ops, asked)),
-        _ => read(ops, asked),
-    };
-    if !words::name_clients(ops) {
-        return read(ops, asked);
-    }
-    let named = Words {
-        named_clients: true,
+    let mut first = Words {
+        named_clients: words::name_clients(ops),
         ..Words::default()
     };
-    let ops: Vec<Op> = ops.iter().map(|op| named.said(op).into_owned()).collect();
-    let mut understood = read(&ops, asked)?;
-    understood.words.named_clients = true;
+    let mut ops: Vec<Op> = ops.iter().map(|op| first.said(op).into_owned()).collect();
+    first.notes = words::notes(&ops);
+    ops.retain(|op| !first.is_note(op));
+    let mut understood = match asked.model {
+        Some(model) if model.functions.is_empty() => as_written(model, &ops, asked),
+        _ => read(&ops, asked)?,
+    };
+    if !first.notes.is_empty() {
+        let functions = first.notes.join(", ").escape_debug().to_string();
+        let note = format!("a history with notes, which no client invoked ({functions:.200})");
+        understood.notes.push(note);
+    }
+    understood.words.named_clients = first.named_clients;
+    understood.words.notes = first.notes;
     Ok(understood)
 }
 

@@ -1,6 +1,7 @@
 //! Translates other tools' conventions: function aliases, numeric strings and time units.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use super::answers::Answers;
 use super::counter_transactions;
@@ -25,6 +26,8 @@ pub struct Words {
     /// Clients have names, not numbers.
     pub(super) named_clients: bool,
     pub(super) answers: Answers,
+    /// The functions of events that clients wrote as notes.
+    pub(super) notes: Vec<String>,
 }
 
 /// The model function that an alias maps to.
@@ -57,7 +60,16 @@ impl Words {
 
     /// Changes only what a completion was taken to mean, and leaves the history's own words.
     pub fn reinterpret(&self, op: &mut Op) {
+        if self.is_note(op) {
+            op.process = NOTE;
+        }
         self.answers.say(op);
+    }
+
+    pub(super) fn is_note(&self, op: &Op) -> bool {
+        op.kind == OpType::Info
+            && op.process.client().is_some()
+            && self.notes.iter().any(|f| *f == op.f)
     }
 
     /// Translates an operation.
@@ -69,6 +81,7 @@ impl Words {
             || self.numbers_in_text
             || self.together
             || self.named_clients
+            || self.is_note(op)
             || self.locks != Locks::default();
         if self.clock.is_none() && !(is_clients && (changes_calls || self.answers.concern(op))) {
             return Cow::Borrowed(op);
@@ -82,7 +95,7 @@ impl Words {
         if !is_clients {
             return Cow::Owned(op);
         }
-        self.answers.say(&mut op);
+        self.reinterpret(&mut op);
         if let Some((_, ours)) = self.functions.iter().find(|(theirs, _)| *theirs == *op.f) {
             op.f = Cow::Borrowed(ours.name);
             if ours.is_negative && op.kind == OpType::Invoke {
@@ -99,6 +112,22 @@ impl Words {
         }
         Cow::Owned(op)
     }
+}
+
+/// The process of a note. Like the nemesis, it is no client.
+const NOTE: Process = Process::Named(Cow::Borrowed(HISTORY));
+
+/// The functions of notes: `info` events of a function that is unknown, and that nobody invokes.
+pub(super) fn notes(ops: &[Op]) -> Vec<String> {
+    let (infos, others): (Vec<&Op>, Vec<&Op>) = ops
+        .iter()
+        .filter(|op| op.process.client().is_some())
+        .partition(|op| op.kind == OpType::Info);
+    let has_calls = others.iter().any(|op| op.kind == OpType::Invoke);
+    let is_note = |f: &&str| lexicon::Usage::of(f).is_none() && others.iter().all(|op| op.f != *f);
+    let functions: BTreeSet<&str> = infos.iter().map(|op| &*op.f).collect();
+    let notes = functions.into_iter().filter(|f| has_calls && is_note(f));
+    notes.map(str::to_owned).collect()
 }
 
 /// Assigns a number to a named client. Returns `None` for numbered clients and the nemesis.
@@ -140,6 +169,7 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
         &[
             ("read", &["get", "r", "load", "fetch", "lookup"]),
             ("write", &["set", "put", "w", "store", "update"]),
+            ("get-and-set", &["getset", "getandput", "swap"]),
             (
                 "cas",
                 &["compareandset", "compareandswap", "compareexchange"],
@@ -199,6 +229,7 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
             ("get", &["read", "r", "load", "fetch", "lookup"]),
             ("put", &["write", "set", "w", "store", "update", "insert"]),
             ("delete", &["del", "remove", "unset"]),
+            ("get-and-set", &["getset", "getandput", "swap"]),
             (
                 "cas",
                 &["compareandset", "compareandswap", "compareexchange"],

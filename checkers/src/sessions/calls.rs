@@ -16,10 +16,13 @@ pub(crate) trait Recording {
     /// Parses an event. Parses read results only if `is_ok` is set. Fails on a malformed event.
     fn lower(&mut self, op: &Op, is_ok: bool) -> Result<Self::Done, OpError>;
 
-    /// Whether the invocation fully describes the call, so the completion's value can be ignored.
+    /// Whether the invocation says what the call does, so the completion need not repeat it.
     fn is_known_from_invocation(&self, _op: &Op, _done: &Self::Done) -> bool {
         false
     }
+
+    /// Adds what a successful completion says about a call that is known from its invocation.
+    fn answer(&mut self, _op: &Op, _done: &mut Self::Done) {}
 
     fn unit(&mut self, process: i64, span: Span, outcome: Outcome, done: Self::Done);
 }
@@ -63,7 +66,10 @@ impl<R: Recording> Calls<R> {
             .get(&call.number)
             .is_some_and(|open| !is_ok || self.recording.is_known_from_invocation(op, &open.done));
         let lowered = if is_known { None } else { Some(self.recording.lower(op, is_ok)?) };
-        let open = self.open.remove(&call.number);
+        let mut open = self.open.remove(&call.number);
+        if let Some(open) = open.as_mut().filter(|_| is_ok && is_known) {
+            self.recording.answer(op, &mut open.done);
+        }
         let invoked = open.as_ref().map_or(op.index, |open| open.invoked);
         let span = Span {
             invoked,

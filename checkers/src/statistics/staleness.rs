@@ -157,7 +157,7 @@ impl Recorder {
     pub fn invoke(&mut self, op: &Op, process: i64) {
         let begin = self.moment(op);
         let value = match op.f.as_ref() {
-            "write" => Some(&op.value),
+            "write" | "get-and-set" => Some(&op.value),
             "cas" => op.value.as_items().and_then(|items| items.get(1)),
             _ => None,
         };

@@ -14,6 +14,18 @@ use super::{AnalysisError, Line};
 /// Is called with every operation that the checker accepts.
 pub(super) type Watch<'w> = &'w mut dyn FnMut(&Op, Paired);
 
+/// What registers hold at first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Start {
+    Known,
+    /// The first value that no write explains. `is_keyed` means that values are `[key value]`.
+    FirstFound {
+        is_keyed: bool,
+    },
+    /// Whatever makes them linearizable.
+    Anything,
+}
+
 pub(super) struct Intake<'a> {
     pub checker: Check,
     /// Translates operations from the history's conventions to the model's conventions.
@@ -55,21 +67,20 @@ impl<'a> Intake<'a> {
 
     /// Feeds the operations in `ahead`, then the rest of `reader`, which `survey` also sees.
     ///
-    /// If `is_first_keyed` is `Some`, the whole history is read first to infer the initial values
-    /// of registers. `Some(true)` means that values are `[key value]` pairs.
+    /// Unless the `start` is known, the whole history is read first.
     pub fn take_all(
         &mut self,
         (reader, mut ahead): (&mut OpReader, Vec<Line>),
-        is_first_keyed: Option<bool>,
+        start: Start,
         mut survey: Option<&mut Survey>,
         mut watch: Option<Watch>,
     ) -> Result<(), AnalysisError> {
-        if let Some(is_keyed) = is_first_keyed {
+        if start != Start::Known {
             while let Some(op) = reader.next().transpose()? {
                 survey.iter_mut().for_each(|survey| survey.see(&op));
                 ahead.push((reader.line(), op));
             }
-            self.hold_first_found(&ahead, is_keyed);
+            self.hold(&ahead, start);
         } else if self.checker.takes_packed() {
             reader.pack_transactions();
         }
@@ -118,9 +129,12 @@ impl<'a> Intake<'a> {
     }
 
     /// Infers the initial values of registers and passes them to the checker.
-    fn hold_first_found(&mut self, ops: &[Line], is_keyed: bool) {
+    fn hold(&mut self, ops: &[Line], start: Start) {
         let ops = ops.iter().map(|(_, op)| self.words.said(op).into_owned());
         let ops: Vec<Op> = ops.collect();
+        let Start::FirstFound { is_keyed } = start else {
+            return self.checker.hold_anything(&ops);
+        };
         for (key, value) in first_found(&ops, is_keyed) {
             self.checker.hold(key, value);
         }

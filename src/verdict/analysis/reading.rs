@@ -8,14 +8,14 @@ use std::sync::{Arc, OnceLock};
 
 use faultbench_checkers::check::{Params, Separator};
 use faultbench_checkers::consistency::Model;
-use faultbench_checkers::formats::{self, Map, OpReader};
+use faultbench_checkers::formats::{Map, OpReader};
 use faultbench_checkers::registry::{
-    self, Alternative, Asked, Choice, Judged, Survey, TimeUnit, Understood,
+    self, Alternative, Asked, Choice, Survey, TimeUnit, Understood,
 };
 use faultbench_checkers::statistics::Collector;
 use faultbench_checkers::{Op, Value};
 
-use super::intake::{Intake, Watch};
+use super::intake::{Intake, Start, Watch};
 use super::source::Source;
 use super::{AnalysisError, Line, Request};
 
@@ -69,12 +69,7 @@ impl Choices {
     }
 
     fn open(&self, source: &Source, request: &Request) -> Result<OpReader, AnalysisError> {
-        Ok(formats::open_mapped(
-            source.open()?,
-            source.name,
-            request.read,
-            &self.map,
-        )?)
+        source.reader(request.read, &self.map)
     }
 
     /// Interprets the events that the survey has seen.
@@ -91,8 +86,15 @@ impl Choices {
             .initial()
             .filter(|_| self.init.is_none() && !request.is_init_unknown);
         let has_init = self.init.is_some() || stated.is_some() || request.is_init_unknown;
-        let mut understood =
-            survey.understand(asked, &self.map, has_init || reader.format().sessions_only)?;
+        let has_init = has_init || reader.format().sessions_only;
+        let mut understood = survey.understand(asked, &self.map, has_init)?;
+        if asked.model.is_none()
+            && understood.model.name == "kv"
+            && request.params_for(&understood, reader.format()).is_err()
+        {
+            asked.model = survey.as_registers();
+            understood = survey.understand(asked, &self.map, has_init)?;
+        }
         if let Some(init) = stated {
             let params = Params {
                 init: Some(init.clone()),
@@ -125,13 +127,13 @@ pub(super) fn settle<'a>(
         let mut reader = choices.open(source, request)?;
         let mut survey = Survey::default();
         let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
-        let lacks_values = survey.lacks_arguments()
+        let needs_layout = survey.needs_layout()
             && reader.has_named_fields()
             && choices
                 .asked
                 .model
                 .is_none_or(|model| !model.functions.is_empty());
-        let is_foreign = reader.needs_whole_file() || lacks_values;
+        let is_foreign = reader.needs_whole_file() || needs_layout;
         if is_foreign && reader.layout().is_none() && !choices.map.is_whole() {
             choices.map.add(&Map::whole());
             continue;
@@ -147,7 +149,7 @@ pub(super) fn settle<'a>(
         let mut understood = understood.map_err(|problem| source.problem(problem))?;
         understood
             .notes
-            .splice(0..0, notes(&reader, of_order.is_some()));
+            .splice(0..0, notes(source, &reader, of_order.is_some()));
         let of_order = of_order.or_else(|| (!has_order).then(|| survey.order.alternatives(false)));
         understood
             .alternatives
@@ -176,8 +178,9 @@ pub(super) fn settle<'a>(
     }
 }
 
-fn notes(reader: &OpReader, is_sorted: bool) -> Vec<String> {
-    let mut notes = reader.notes().to_vec();
+fn notes(source: &Source, reader: &OpReader, is_sorted: bool) -> Vec<String> {
+    let mut notes = Vec::from_iter(source.note());
+    notes.extend_from_slice(reader.notes());
     notes.extend(is_sorted.then(|| SORTED.to_owned()));
     if let ignored @ [_, ..] = reader.ignored().as_slice() {
         let fields = ignored.join(", ").escape_debug().to_string();
@@ -311,15 +314,7 @@ fn feed<'a>(
         .iter()
         .any(|claim| !claim.keeps_real_time() && *claim != Model::Linearizable);
     if ignores_time && !params.sessions_only && !params.lenient && !request.is_init_unknown {
-        match model.judged {
-            Judged::Registers | Judged::RegisterTransactions => {
-                check.forbid_foresight(false, params.init.clone())
-            }
-            Judged::Sets | Judged::GrowingSets | Judged::Logs | Judged::Lists => {
-                check.forbid_foresight(true, None)
-            }
-            _ => {}
-        }
+        model.forbid_foresight(&mut check, params.init.clone());
     }
     if understood.has_begins_alone {
         // Some clients log a second invocation in place of the completion. Drop the duplicate.
@@ -331,8 +326,14 @@ fn feed<'a>(
     let mut intake = Intake::new(check, understood.words.clone(), statistics);
     intake.forgiving = request.read.skip_bad_lines;
     intake.source = source.name;
-    let is_first_keyed = request.is_init_unknown.then_some(understood.is_keyed);
-    intake.take_all((reader, ahead), is_first_keyed, survey, watch)?;
+    let start = match request.is_init_unknown {
+        false => Start::Known,
+        true if ignores_time => Start::FirstFound {
+            is_keyed: understood.is_keyed,
+        },
+        true => Start::Anything,
+    };
+    intake.take_all((reader, ahead), start, survey, watch)?;
     Ok(Fed {
         intake,
         params,

@@ -5,6 +5,8 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::rc::Rc;
 
+use faultbench_checkers::formats::{self, Map, OpReader, Part, ReadOptions};
+
 use super::AnalysisError;
 
 pub type Input = Box<dyn BufRead>;
@@ -14,6 +16,8 @@ pub struct Source<'a> {
     /// The history's name in messages.
     pub name: &'a str,
     open: Box<dyn Fn() -> Result<Input, AnalysisError> + 'a>,
+    /// The files of a history that has several.
+    parts: Vec<Source<'a>>,
 }
 
 impl<'a> Source<'a> {
@@ -21,7 +25,49 @@ impl<'a> Source<'a> {
         Source {
             name,
             open: Box::new(open),
+            parts: Vec::new(),
         }
+    }
+
+    /// One history in several files, whose times come from one clock.
+    pub fn joined(name: &'a str, parts: Vec<Source<'a>>) -> Source<'a> {
+        let open = move || {
+            Err(AnalysisError::Open {
+                path: name.to_owned(),
+                error: io::Error::other("it is not a single file"),
+            })
+        };
+        Source {
+            parts,
+            ..Source::new(name, open)
+        }
+    }
+
+    pub(super) fn reader(
+        &self,
+        options: ReadOptions,
+        map: &Map,
+    ) -> Result<OpReader, AnalysisError> {
+        if self.parts.is_empty() {
+            return Ok(formats::open_mapped(self.open()?, self.name, options, map)?);
+        }
+        let part = |part: &Source| {
+            Ok(Part {
+                name: part.name.to_owned(),
+                input: part.open()?,
+            })
+        };
+        formats::open_joined(self.parts.iter().map(part), self.name, options, map)
+    }
+
+    /// Tells the user that files were joined.
+    pub(super) fn note(&self) -> Option<String> {
+        let count = self.parts.len();
+        (count > 0).then(|| {
+            format!(
+                "one history in {count} files with one clock; use --join=false to check each alone"
+            )
+        })
     }
 
     /// A source for input that passes only once. It keeps a copy of what has passed.

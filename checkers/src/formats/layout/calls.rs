@@ -7,7 +7,7 @@ use super::guesses::Guesses;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Row, Table};
-use crate::formats::lexicon::{self, Meaning, Role};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, word_of};
 use crate::history::Value;
 
@@ -73,7 +73,8 @@ impl Calls {
             may_overlap: !roles.are_events || by_id && !roles.are_standard,
             ..Calls::default()
         };
-        let are_numbers = are_numbered(table, roles);
+        let by_file = are_named_by_file(table, roles);
+        let are_numbers = !by_file && are_numbered(table, roles);
         for row in 0..table.len() {
             let name = client_name(table, roles, row);
             if name
@@ -84,11 +85,15 @@ impl Calls {
                 continue;
             }
             let f = calls.functions.of((table, roles), row, guesses)?;
-            let id = roles.cell(table, row, Role::Id);
+            let id = call_id(table, roles, row);
             if name.is_none() && f.is_none() && id.is_none() {
                 calls.strays.push(row);
                 continue;
             }
+            let name = match (table.part(row).filter(|_| by_file), name) {
+                (Some(file), Some(name)) => Some(format!("{file}/{name}")),
+                (file, name) => name.or(file.map(str::to_owned)),
+            };
             if name.is_none() && roles.are_events && !by_id && !is_lenient {
                 let words = [
                     "an operation without `process`",
@@ -104,7 +109,7 @@ impl Calls {
                 None if roles.are_events && !by_id => -1,
                 None => 0,
             };
-            let link = id.map(Value::to_string).or(name).unwrap_or_default();
+            let link = id.or(name).unwrap_or_default();
             calls.add((table, row), (client, f), types.get(row).copied(), link)?;
         }
         guesses.notes.extend(calls.note_on_names());
@@ -117,6 +122,11 @@ impl Calls {
         }
         let next = self.names.len() as i64;
         *self.names.entry(name.to_owned()).or_insert(next)
+    }
+
+    pub fn name_of(&self, client: i64) -> Option<&str> {
+        let mut names = self.names.iter();
+        names.find_map(|(name, number)| (*number == client).then_some(name.as_str()))
     }
 
     fn note_on_names(&self) -> Option<String> {
@@ -148,6 +158,7 @@ impl Calls {
                 self.open.insert(link, self.all.len());
                 (here, None, Meaning::Info)
             }
+            Some(Some(Meaning::Info)) if self.is_note(f, &link) => (None, here, Meaning::Info),
             Some(Some(outcome)) => {
                 let Some(call) = self.open.remove(&link).map(|at| &mut self.all[at]) else {
                     return self.push((table, row), f, (None, here, client, outcome));
@@ -162,6 +173,13 @@ impl Calls {
             }
         };
         self.push((table, row), f, (asked, answered, client, outcome))
+    }
+
+    /// Whether an `info` event has an unknown function, and not that of the pending call.
+    fn is_note(&self, f: Option<u32>, link: &str) -> bool {
+        let pending = self.open.get(link).map(|at| self.all[*at].f);
+        let is_unknown = |f: u32| self.functions.all[f as usize].usage == Usage::Other;
+        !self.may_overlap && f != pending && f.is_some_and(is_unknown)
     }
 
     fn push(
@@ -191,6 +209,22 @@ fn client_name(table: &Table, roles: &Roles, row: Row) -> Option<String> {
     let parts = parts.filter_map(|at| table.cell(row, *at));
     let parts = parts.map(|part| word_of(part).into_owned());
     parts.reduce(|name, part| name + "/" + &part)
+}
+
+/// An ID counts only within its file.
+fn call_id(table: &Table, roles: &Roles, row: Row) -> Option<String> {
+    let id = roles.cell(table, row, Role::Id)?;
+    Some(format!("{}/{id}", table.part(row).unwrap_or_default()))
+}
+
+/// Whether only their files tell clients apart: they have no names, or the same in several files.
+fn are_named_by_file(table: &Table, roles: &Roles) -> bool {
+    let mut files: FxHashMap<String, Option<&str>> = FxHashMap::default();
+    let is_shared = |row| {
+        let name = client_name(table, roles, row).filter(|it| !NOT_CLIENTS.contains(&&**it));
+        name.is_some_and(|name| *files.entry(name).or_insert(table.part(row)) != table.part(row))
+    };
+    !table.parts.is_empty() && (!roles.has(Role::Process) || (0..table.len()).any(is_shared))
 }
 
 /// Whether each client's name has a number of its own.
@@ -238,17 +272,17 @@ fn types(table: &Table, roles: &Roles, guesses: &mut Guesses) -> Settled<Vec<Opt
 
 /// Whether each invocation has an ID of its own, and each completion that of an invocation.
 fn has_call_ids(table: &Table, roles: &Roles, types: &[Option<Meaning>]) -> bool {
-    let Some(column) = roles.one(Role::Id).filter(|_| roles.are_events) else {
+    if !roles.has(Role::Id) || !roles.are_events {
         return false;
-    };
+    }
     let mut is_open: FxHashMap<String, bool> = FxHashMap::default();
     let is_client =
         |row| !NOT_CLIENTS.contains(&&*client_name(table, roles, row).unwrap_or_default());
     types.iter().enumerate().all(|(row, kind)| {
-        let Some(id) = table.cell(row, column) else {
+        let Some(id) = call_id(table, roles, row) else {
             return !is_client(row) || roles.cell(table, row, Role::F).is_none();
         };
         let invokes = *kind == Some(Meaning::Invoke);
-        is_open.insert(id.to_string(), invokes) == (!invokes).then_some(true)
+        is_open.insert(id, invokes) == (!invokes).then_some(true)
     })
 }

@@ -2,6 +2,9 @@
 //! of them.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
+
+use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
 use super::functions::{Function, is_zero};
@@ -19,6 +22,9 @@ pub(super) struct Habits {
     has_result_field: bool,
     /// Whether any result is neither zero nor an empty string.
     has_results: bool,
+    /// Whether it is a write that answers with values of the store. The registry then finds out
+    /// what they mean.
+    answers_values: bool,
     /// The flags that answer its calls. Other functions may leave the same flags at false.
     flags: Vec<Col>,
 }
@@ -60,7 +66,37 @@ pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits>
             }
         }
     }
+    for f in answering_values(table, roles, calls) {
+        all[f as usize].answers_values = !roles.has(Role::Version);
+    }
     all
+}
+
+/// The writing functions that answer with what another call wrote. 0 and 1 may be counts, unless
+/// the function also answers with nothing.
+fn answering_values(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
+    let argument = |call: &Call| roles.cell(table, call.asked()?, Role::Value);
+    let answer = |call: &Call| {
+        let shared = roles.cell(table, call.answered()?, Role::Value);
+        let result = roles.cell(table, call.answered()?, Role::Result);
+        result.or(shared.filter(|_| roles.are_events))
+    };
+    let writes = calls.all.iter().filter(|call| {
+        let function = &calls.functions.all[call.f as usize];
+        let replaces = ["write", "put", "set", "w", "store", "update", "append"];
+        replaces.contains(&&*function.name) && !table.map.is_void(&function.name)
+    });
+    let acknowledged = writes.clone().filter(|call| call.outcome == Meaning::Ok);
+    let blank = acknowledged.clone().filter(|call| answer(call).is_none());
+    let blank: FxHashSet<u32> = blank.map(|call| call.f).collect();
+    let written = LazyCell::new(|| FxHashSet::from_iter(writes.filter_map(argument).map(word_of)));
+    let answering = acknowledged.filter(|call| match answer(call) {
+        None | Some(Value::Bool(_)) => false,
+        Some(Value::Int(0 | 1)) if !blank.contains(&call.f) => false,
+        Some(value) if is_zero(value) || argument(call) == Some(value) => false,
+        Some(value) => written.contains(&word_of(value)),
+    });
+    answering.map(|call| call.f).collect()
 }
 
 impl Data<'_> {
@@ -69,7 +105,7 @@ impl Data<'_> {
         let functions = self.functions.iter().zip(self.habits);
         let open = functions.filter(|(function, habits)| {
             let adds = ["add", "inc", "incr", "increment"].contains(&&*function.name);
-            adds && habits.has_results && !self.table.map.void.iter().any(|f| *f == function.name)
+            adds && habits.has_results && !self.table.map.is_void(&function.name)
         });
         open.map(|(Function { name, .. }, _)| Rival {
             question: format!("whether `{name}` returns the new total"),
@@ -193,6 +229,7 @@ impl Data<'_> {
                 let choices = [
                     Map::of_field(Role::Ignore, path),
                     Map::of_word("f", f, "cas"),
+                    Map::of_field(Role::Result, path),
                 ];
                 let words = [&*found, "it only in a compare-and-set"];
                 return Err(Refusal::of(self.table, row, words, choices));
@@ -274,6 +311,9 @@ impl Data<'_> {
             (Usage::Reads | Usage::Other, _, result) => Ok(result
                 .map(|(_, result)| result.into_owned())
                 .unwrap_or_default()),
+            (_, None | Some(true), result) if habits.answers_values => Ok(result
+                .map(|(_, result)| result.into_owned())
+                .unwrap_or_default()),
             (_, Some(flag), _) => Ok(Value::Bool(flag)),
             (_, _, Some((column, result))) if !self.is_void(call, &result, column) => {
                 let is_news = *result != *argument && !matches!(*result, Value::Bool(_));
@@ -297,7 +337,7 @@ impl Data<'_> {
         };
         let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
         is_zero(result) && !self.habits[call.f as usize].has_results && has_other_answer
-            || map.void.iter().any(|f| *f == function.name)
+            || map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()
             || !map.words.is_empty() && is_said()
     }
@@ -306,10 +346,12 @@ impl Data<'_> {
         let (f, path) = (&function.name, &self.table.columns[column].path);
         let found = format!("a `{f}` that returned {result} in `{path}`");
         let void = Map::of_void(f);
+        let previous =
+            (function.usage == Usage::Writes).then(|| Map::of_word("f", f, "get-and-set"));
         let words =
             ["ok", "fail", "info"].map(|meaning| Map::of_word(path, &word_of(result), meaning));
         let roles = [Role::Status, Role::Applied].map(|role| Map::of_field(role, path));
-        let choices = roles.into_iter().chain(words).chain([void]);
+        let choices = roles.into_iter().chain(words).chain([void]).chain(previous);
         let expected = "no result, or a status that is known";
         Refusal::of(self.table, row, [&found, expected], choices)
     }

@@ -10,7 +10,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::fields::is_transaction;
-use crate::formats::lexicon::{Meaning, Role, Usage};
+use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::names::interned;
 use crate::history::Value;
@@ -64,6 +64,12 @@ impl Functions {
             None if value.as_name().is_some() => &lower,
             None => coded((table, roles), (row, column), value, guesses)?,
         };
+        // What a write answers is settled under the name that its code was given.
+        let answering = table
+            .map
+            .meaning("f", name)
+            .filter(|f| is_answering_write(f));
+        let name = answering.unwrap_or(name);
         if name != lower {
             guesses.word(path, &word, name);
         }

@@ -121,8 +121,9 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col, spread: &Spread) -> bool
     let is_second = |role: &Role| role.fits(&column.name) && roles.has(*role);
     let is_time = |role: Role| role.is_time() && role.fits(&column.name) && column.holds_times();
     let is_unique = || {
-        let ids = (0..table.len()).filter_map(|row| table.cell(row, at));
-        let ids: rustc_hash::FxHashSet<String> = ids.map(Value::to_string).collect();
+        let ids = (0..table.len())
+            .filter_map(|row| Some(format!("{:?} {}", table.part(row), table.cell(row, at)?)));
+        let ids: rustc_hash::FxHashSet<String> = ids.collect();
         ids.len() == spread.rows
     };
     // Events are in the order of the file, unless a field holds their times.
@@ -136,8 +137,7 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col, spread: &Spread) -> bool
         || [Role::Process, Role::Node].iter().any(is_second)
         || Role::all().any(is_time)
         || Role::Id.fits(&column.name) && is_unique()
-        || ["message", "msg", "reason", "detail"].contains(&&*lexicon::plain(&column.name))
-            && roles.has(Role::Status)
+        || lexicon::is_message(&column.name) && roles.has(Role::Status)
 }
 
 fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusal {

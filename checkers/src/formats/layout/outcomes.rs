@@ -12,6 +12,7 @@ use super::guesses::Guesses;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
+use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::history::Value;
@@ -164,6 +165,11 @@ impl Clues<'_> {
             Meaning::Ok | Meaning::No if has_error => Meaning::Info,
             Meaning::No if may_decline || self.is_said_to_be_known(row) => Meaning::Fail,
             Meaning::No => Meaning::Info,
+            Meaning::Absent
+                if lexicon::is_answering_write(&self.functions[call.f as usize].name) =>
+            {
+                Meaning::Ok
+            }
             Meaning::Absent if usage == Usage::Writes => Meaning::Info,
             other => other,
         })
@@ -282,7 +288,8 @@ impl Clues<'_> {
                 .cell(self.table, row, role)
                 .is_some_and(|v| !is_zero(v))
         });
-        let is_trouble = lexicon::is_trouble(&word);
+        let may_be_absent = reads && ErrorText::of(value).absence().is_some();
+        let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
         let table = self.table;
         let refusal = || {
             let found = format!("the status `{word:.60}` in `{path}`");

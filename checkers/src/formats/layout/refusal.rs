@@ -9,6 +9,8 @@ const CHOICES_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(in crate::formats) struct Refusal {
+    /// The file of the record, if several were joined.
+    pub part: Option<String>,
     pub line: u64,
     pub found: String,
     pub expected: String,
@@ -27,6 +29,7 @@ impl Refusal {
     ) -> Refusal {
         let advice = advice(choices);
         Refusal {
+            part: table.part(row).map(str::to_owned),
             line: table.line(row),
             found: shortened(found),
             expected: expected.to_owned(),
@@ -39,7 +42,7 @@ impl Refusal {
 
     pub fn in_file(self, file: &str) -> ReadError {
         ReadError::Malformed {
-            file: file.to_owned(),
+            file: self.part.unwrap_or_else(|| file.to_owned()),
             line: self.line,
             column: 1,
             found: self.found,

@@ -2,6 +2,7 @@
 
 use super::refusal::{Refusal, Settled};
 use super::table::{Col, Column, Row, Table};
+use crate::formats::fields::is_transaction;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
 use crate::history::Value;
@@ -272,6 +273,18 @@ impl Roles {
                 _ => {}
             }
         }
+        self.fill(table, Role::Value, |column| {
+            let names = [
+                "ops",
+                "operations",
+                "steps",
+                "mops",
+                "txn",
+                "transaction",
+                "actions",
+            ];
+            (names.contains(&&*plain(&column.name)) && column.all(is_transaction)).then_some(0)
+        });
     }
 
     fn suggested(&self, table: &Table, at: Col, column: &Column) -> Option<Role> {
@@ -285,6 +298,16 @@ impl Roles {
             words.any(|word| word.as_name().and_then(Meaning::of) == Some(Meaning::Ok))
         };
         let is_explained = table.map.words.iter().any(|word| word.field == column.path);
+        // Rust writes an answer as `{"Ok": 4}` or `{"Read": 4}`.
+        let is_variant = name == "Ok" && !column.all(|value| matches!(value, Value::Bool(_)))
+            || Usage::of(name.strip_suffix("Ok").unwrap_or(name)) == Some(Usage::Reads);
+        if is_answer
+            && is_variant
+            && !self.has(Role::Result)
+            && name.starts_with(char::is_uppercase)
+        {
+            return Some(Role::Result);
+        }
         let fitting = |roles: &[Role]| roles.iter().copied().find(|role| role.fits(name));
         match fitting(&[Role::Process, Role::Key, Role::Value, Role::Old, Role::New]) {
             Some(Role::Value) if is_answer => return Some(Role::Result),
@@ -364,7 +387,7 @@ impl Roles {
     /// Whether the values are transactions, which need no function.
     fn holds_steps(&self, table: &Table) -> bool {
         let mut values = self.all(Role::Value).iter();
-        values.any(|at| table.columns[*at].all(crate::formats::fields::is_transaction))
+        values.any(|at| table.columns[*at].all(is_transaction))
     }
 
     /// The roles as a map.

@@ -73,6 +73,15 @@ pub(in crate::formats) struct Table {
     values: Vec<Value>,
     texts: FxHashMap<Text, u32>,
     pub(super) map: Map,
+    /// Empty unless several files were joined.
+    pub(super) parts: Vec<Part>,
+}
+
+/// One of several files.
+#[derive(Debug)]
+pub(super) struct Part {
+    pub name: String,
+    pub first: Row,
 }
 
 /// Whether a path in a map refers to the field at `path`.
@@ -91,6 +100,7 @@ impl Table {
             values: [Value::Nil].into_iter().chain(small).collect(),
             texts: FxHashMap::default(),
             map: map.clone(),
+            parts: Vec::new(),
         }
     }
 
@@ -114,6 +124,7 @@ impl Table {
                 is_data, has_items, ..
             } = self.columns[column];
             match value {
+                Value::Map(_) if Written::of(&value).is_some() => self.add_cell(column, value),
                 Value::Map(mut parts) if !is_data && level < LEVELS_MAX && are_fields(&parts) => {
                     if let Some(function) = self.variant(column, &mut parts) {
                         self.add_cell(column, function);
@@ -135,8 +146,13 @@ impl Table {
         let [(name, _)] = parts.as_slice() else {
             return None;
         };
-        let is_capital = name.as_name()?.starts_with(char::is_uppercase);
-        if !is_capital || !Role::F.fits(&self.columns[column].name) {
+        let field = &self.columns[column].name;
+        let is_call = ["call", "invocation", "event", "request", "req"].contains(&&*plain(field));
+        // In a file that names its functions elsewhere, an input is data.
+        let is_input = plain(field) == "input"
+            && name.as_name()?.starts_with(char::is_uppercase)
+            && !self.columns.iter().any(|other| Role::F.fits(&other.name));
+        if !Role::F.fits(field) && !is_call && !is_input {
             return None;
         }
         Usage::of(name.as_name()?)?;
@@ -209,6 +225,38 @@ impl Table {
         self.cells.push((at as u32, id));
     }
 
+    /// Reads a cell such as `4.0` as an integer, because data frames export integers so. Keeps the
+    /// text in a file whose columns tell two spellings of one number apart.
+    pub(super) fn find_whole_numbers(&mut self) {
+        if !self.values.iter().any(|value| padded(value).is_some()) {
+            return;
+        }
+        let is_data =
+            |column: &Column| !Role::all().any(|it| it.is_time() && it.fits(&column.name));
+        let are_data: Vec<bool> = self.columns.iter().map(is_data).collect();
+        let mut spellings = vec![FxHashMap::default(); self.columns.len()];
+        for (column, id) in self.cells.iter().filter(|(at, _)| are_data[*at as usize]) {
+            let value = &self.values[*id as usize];
+            if let Some(number) = value.as_int().or_else(|| padded(value))
+                && *spellings[*column as usize].entry(number).or_insert(value) != value
+            {
+                return;
+            }
+        }
+        let words = self.columns.iter_mut().flat_map(|column| &mut column.words);
+        for value in self.values.iter_mut().chain(words) {
+            if let Some(number) = padded(value) {
+                *value = Value::Int(number);
+            }
+        }
+    }
+
+    /// The file that a record comes from, if several were joined.
+    pub(super) fn part(&self, row: Row) -> Option<&str> {
+        let begun = self.parts.partition_point(|part| part.first <= row);
+        Some(&self.parts[..begun].last()?.name)
+    }
+
     /// Makes every field of a record null.
     pub(super) fn empty(&mut self, row: Row) {
         let start = row.checked_sub(1).map_or(0, |before| self.rows[before].0);
@@ -275,6 +323,15 @@ impl Table {
     pub(super) fn record(&self, row: Row) -> Value {
         self.object(row, None)
     }
+}
+
+/// The integer in a text such as `4.0`.
+fn padded(value: &Value) -> Option<i64> {
+    let whole = value.as_name()?.trim_end_matches('0').strip_suffix('.')?;
+    whole
+        .parse()
+        .ok()
+        .filter(|number: &i64| number.to_string() == whole)
 }
 
 fn is_nothing(value: &Value) -> bool {

@@ -2,12 +2,11 @@
 
 use super::guesses::Guesses;
 use super::refusal::{Refusal, Settled, advice};
+use super::shapes::{self, Members};
 use super::table::is_same;
 use crate::formats::lexicon::{Role, plain};
 use crate::formats::map::Map;
 use crate::history::Value;
-
-type Members = Vec<(Value, Value)>;
 
 /// How deeply the history may be nested in the object.
 const LEVELS_MAX: usize = 4;
@@ -36,6 +35,7 @@ pub(super) fn records(
         };
         let all = (paths.len() > 1).then(|| naming(&paths));
         return Err(Refusal {
+            part: None,
             line: 1,
             found: format!("an object with arrays of objects at [{}]", paths.join(", ")),
             expected: "to know which of them hold the operations".to_owned(),
@@ -44,7 +44,9 @@ pub(super) fn records(
     }
     let mut records = Vec::new();
     for (path, items) in arrays {
-        guesses.map.records.push(path);
+        if !guesses.map.records.contains(&path) {
+            guesses.map.records.push(path);
+        }
         records.extend(
             std::mem::take(items)
                 .into_iter()
@@ -56,8 +58,8 @@ pub(super) fn records(
     }
     let is_initial = |name: &str| ["init", "initial", "initialvalue"].contains(&&*plain(name));
     let mut members = object.into_iter();
-    guesses.initial =
-        members.find_map(|(name, value)| is_initial(name.as_name()?).then_some(value));
+    let initial = members.find_map(|(name, value)| is_initial(name.as_name()?).then_some(value));
+    guesses.initial = initial.or(guesses.initial.take());
     Ok(records)
 }
 
@@ -69,7 +71,8 @@ fn find_arrays<'v>(
 ) {
     for (name, value) in members {
         let path = format!("{above}{}", name.as_name().unwrap_or_default());
-        let holds_objects = matches!(value, Value::List(items) if are_objects(items));
+        let holds_objects = matches!(value, Value::List(items) if are_objects(items))
+            && shapes::steps(value).is_none();
         match value {
             Value::Map(inside) if levels > 0 => {
                 find_arrays(inside, &(path + "."), levels - 1, found)

@@ -11,7 +11,7 @@ use crate::formats::in_order::CALLS_MAX;
 use crate::formats::layout::{Layout, Records, Refusal};
 use crate::formats::map::{Map, Rival};
 use crate::formats::window::Window;
-use crate::history::{Op, Value};
+use crate::history::{Op, Process, Value};
 
 /// Where the next event comes from.
 pub(super) enum Stage {
@@ -46,6 +46,15 @@ impl OpReader {
     /// following methods are valid once an event has been read.
     pub fn layout(&self) -> Option<&Map> {
         matches!(self.stage, Stage::Layout(Some(_))).then_some(&self.guesses.map)
+    }
+
+    /// What the file calls a process.
+    pub(in crate::formats) fn name_of(&self, process: &Process) -> String {
+        let name = match (&self.stage, process) {
+            (Stage::Layout(Some(layout)), Process::Client(client)) => layout.client_name(*client),
+            _ => None,
+        };
+        name.map_or_else(|| process.to_string(), str::to_owned)
     }
 
     /// Whether the file's times had a known unit, and were converted to nanoseconds.
@@ -132,7 +141,9 @@ impl OpReader {
                 self.held_line.is_some()
             }
             Stage::Records | Stage::Table(_) => {
-                self.collect_records(op)?;
+                let mut records = Records::new(&self.map);
+                self.collect_records(&mut records)?;
+                self.interpret(records)?;
                 return self.read_unsorted(op);
             }
         };
@@ -140,17 +151,26 @@ impl OpReader {
         Ok(is_read)
     }
 
-    fn collect_records(&mut self, op: &mut Op) -> Result<(), ReadError> {
-        let (mut records, file) = (Records::new(&self.map), self.file.clone());
+    /// Adds all records of the file.
+    pub(super) fn collect_records(&mut self, records: &mut Records) -> Result<(), ReadError> {
+        let file = self.file.clone();
+        let op = &mut Op::default();
         let refused = |refusal: Refusal| refusal.in_file(&file);
         if let Stage::Table(header) = std::mem::replace(&mut self.stage, Stage::Layout(None)) {
-            self.collect_rows(&header, &mut records)?;
+            records.has_cells = true;
+            self.collect_rows(&header, records)?;
         }
         while self.read(op)? {
             if let Value::Map(members) = std::mem::take(&mut op.value) {
                 records.push(members, self.window.line()).map_err(refused)?;
             }
         }
+        records.end_part(&mut self.guesses).map_err(refused)
+    }
+
+    pub(super) fn interpret(&mut self, records: Records) -> Result<(), ReadError> {
+        let file = self.file.clone();
+        let refused = |refusal: Refusal| refusal.in_file(&file);
         let layout = records.finish(self.options, &mut self.guesses);
         self.stage = Stage::Layout(layout.map_err(refused)?.map(Box::new));
         for damaged in std::mem::take(&mut self.guesses.skipped) {
@@ -182,6 +202,7 @@ impl OpReader {
                     let advice = FIX_ADVICE.to_owned();
                     self.skip(
                         Refusal {
+                            part: None,
                             line,
                             found,
                             expected,

@@ -2,7 +2,8 @@
 //!
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string. A `delete` may answer whether
-//! the key existed.
+//! the key existed. `get-and-set` and `get-and-append` answer the previous value, and
+//! `append-and-get` the new one.
 //!
 //! To keep the search small, a value gets its own state only if it is a prefix of an observed
 //! string. Appends cannot turn any other value into an observed string, so all other values share
@@ -28,6 +29,16 @@ pub enum KeyValueOp {
     Append(StringId),
     /// A delete that answered that the key existed.
     Take,
+    /// A put that answered the previous value.
+    Replace {
+        old: StringId,
+        new: StringId,
+    },
+    /// An append whose answer shows the whole new value.
+    Extend {
+        part: StringId,
+        whole: StringId,
+    },
     Cas {
         old: StringId,
         new: StringId,
@@ -90,7 +101,11 @@ impl Model for KeyValue {
                 Held::Unseen => Held::Unseen,
             }),
             KeyValueOp::Take => (!self.holds(state, EMPTY)).then(|| self.held("")),
-            KeyValueOp::Cas { old, new } => {
+            KeyValueOp::Extend { part, whole } => {
+                let after = self.step(state, &KeyValueOp::Append(part));
+                after.filter(|after| self.holds(after, whole))
+            }
+            KeyValueOp::Cas { old, new } | KeyValueOp::Replace { old, new } => {
                 self.holds(state, old).then(|| self.held(self.string(new)))
             }
         }
@@ -184,8 +199,10 @@ impl Vocabulary for KeyValues {
     fn invoked(&mut self, op: &Op) -> Result<KeyValueOp, OpError> {
         Ok(match op.f.as_ref() {
             "get" => KeyValueOp::Get(EMPTY),
-            "put" => KeyValueOp::Put(self.id(&op.value)),
-            "append" => KeyValueOp::Append(self.id(&op.value)),
+            "put" | "get-and-set" => KeyValueOp::Put(self.id(&op.value)),
+            "append" | "get-and-append" | "append-and-get" => {
+                KeyValueOp::Append(self.id(&op.value))
+            }
             "delete" => KeyValueOp::Put(EMPTY),
             _ => {
                 let Some([old, new]) = op.value.as_items() else {
@@ -214,6 +231,26 @@ impl Vocabulary for KeyValues {
                 let absent = KeyValueOp::Get(self.find(EMPTY));
                 if op.value == Value::Bool(true) { KeyValueOp::Take } else { absent }
             }
+            KeyValueOp::Put(new) if op.f == "get-and-set" => {
+                let old = self.id(&op.value);
+                KeyValueOp::Replace {
+                    old: self.find(old),
+                    new: *new,
+                }
+            }
+            KeyValueOp::Append(part) if op.f != "append" => {
+                let mut whole = self.id(&op.value);
+                if op.f == "get-and-append" {
+                    let text = [whole, *part]
+                        .map(|id| &*self.strings[id as usize])
+                        .concat();
+                    whole = self.id(&Value::str(&text));
+                }
+                KeyValueOp::Extend {
+                    part: *part,
+                    whole: self.find(whole),
+                }
+            }
             other => *other,
         }))
     }
@@ -230,6 +267,12 @@ impl Vocabulary for KeyValues {
             KeyValueOp::Take => "delete that found the key".to_owned(),
             KeyValueOp::Put(id) => format!("put of {}", text(id)),
             KeyValueOp::Append(id) => format!("append of {}", text(id)),
+            KeyValueOp::Replace { old, new } => {
+                format!("put of {} that replaced {}", text(new), text(old))
+            }
+            KeyValueOp::Extend { part, whole } => {
+                format!("append of {} that made {}", text(part), text(whole))
+            }
             KeyValueOp::Cas { old, new } => format!("cas from {} to {}", text(old), text(new)),
         }
     }

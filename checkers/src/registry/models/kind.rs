@@ -1,11 +1,11 @@
 //! What is known about each model, and which options fit it.
 
-use crate::Op;
 use crate::check::per_key::PerKey;
-use crate::check::{Check, Checker, Params, keys};
+use crate::check::{Check, Checker, Params, Reads, keys};
 use crate::consistency::{self, Model as Consistency};
 use crate::formats::Rival;
 use crate::registry::claims::{self, Judged, Procedure};
+use crate::{Op, Value};
 
 /// A data model and its checker.
 #[derive(Debug)]
@@ -84,6 +84,23 @@ impl ModelKind {
             Judged::Lists | Judged::RegisterTransactions | Judged::Transactions
         );
         !has_own_keys && !["bank", "long-fork"].contains(&self.name)
+    }
+
+    /// Makes a check of this model report a read that ended before a write that it shows began.
+    pub fn forbid_foresight(&self, check: &mut Check, init: Option<Value>) {
+        let reads = match (self.judged, self.name) {
+            (Judged::Registers | Judged::RegisterTransactions, _) => Reads::Values,
+            (Judged::Sets | Judged::GrowingSets | Judged::Logs | Judged::Lists, _) => {
+                Reads::Elements
+            }
+            (Judged::Counters, _) => Reads::Sums,
+            (_, "kv") => Reads::Strings,
+            (_, "set-add") => Reads::Elements,
+            (_, "queue" | "unordered-queue" | "stack" | "priority-queue") => Reads::Values,
+            (_, "multi-register") if init.is_none() => Reads::Values,
+            _ => return,
+        };
+        check.forbid_foresight_of(reads, init);
     }
 
     /// Creates a check for the consistency models in `params`.

@@ -161,6 +161,12 @@ impl Recorder {
         self.access(key, value, true)
     }
 
+    pub(crate) fn is_nil(&self, access: Access) -> bool {
+        self.values
+            .value(self.versions[access.version as usize])
+            .is_nil()
+    }
+
     fn access(&mut self, key: &Value, value: &Value, is_write: bool) -> Access {
         let (key, value) = (self.keys.intern(key), self.values.intern(value));
         let next = self.versions.len() as u32;

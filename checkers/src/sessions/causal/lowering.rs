@@ -51,7 +51,7 @@ impl Recording for Lowering {
         match op.f.as_ref() {
             "read" if is_ok => accesses.push(recorder.read(key, &op.value)),
             "read" => {}
-            "write" => accesses.push(recorder.write(key, &op.value)),
+            "write" | "get-and-set" => accesses.push(recorder.write(key, &op.value)),
             "cas" => {
                 let Some([old, new]) = op.value.as_items() else {
                     return Err(OpError::of_value(
@@ -83,9 +83,16 @@ impl Recording for Lowering {
         Ok(accesses)
     }
 
-    /// A completed `cas` may report only a success flag, so use the invocation's arguments.
-    fn is_known_from_invocation(&self, op: &Op, _accesses: &Vec<Access>) -> bool {
-        op.f == "cas"
+    /// A `cas` or a write may answer with only a flag. Some writes name their value only then.
+    fn is_known_from_invocation(&self, op: &Op, accesses: &Vec<Access>) -> bool {
+        let has_value = || accesses.iter().all(|write| !self.recorder.is_nil(*write));
+        matches!(&*op.f, "cas" | "get-and-set") || op.f == "write" && has_value()
+    }
+
+    fn answer(&mut self, op: &Op, accesses: &mut Vec<Access>) {
+        if op.f == "get-and-set" {
+            accesses.insert(0, self.recorder.read(keys::of(op), &op.value));
+        }
     }
 
     fn unit(&mut self, process: i64, span: Span, outcome: Outcome, accesses: Vec<Access>) {

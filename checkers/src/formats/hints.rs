@@ -1,0 +1,95 @@
+//! What the free text of an error may mean. A hint never decides a verdict: it only says which other
+//! reading is worth a check.
+
+use super::lexicon::words;
+use crate::history::Value;
+
+const ABSENCES: &str = "not found,notfound,404,nil,null,none,missing,absent,no such,not exist,\
+                        t exist,not exists,nonexistent,non existent,not present,not set,unset,\
+                        undefined,empty,miss,enoent,key error,unknown key,no key,no node,no value,\
+                        no entry,no item,no object,no record,no records,no row,no rows,no data,\
+                        no document,no documents,no result,no results,not find,t find,\
+                        cannot find,to find,nothing,deleted,not in";
+/// What else may be missing.
+const SURROUNDINGS: &str = "leader,primary,quorum,route,peer,connection,session,region,keyspace,\
+                            method,pointer,such host,host not,empty reply,empty response,timeout,\
+                            timed out,deadline";
+const LOST_ANSWERS: &str = "timeout,timed out,timedout,time out,etimedout,deadline,canceled,\
+                            cancelled,interrupted,reset,econnreset,broken pipe,epipe,eof,closed,\
+                            hang up,lost,loss,disconnected,no response,no reply,unknown,\
+                            indeterminate,ambiguous,502,504";
+
+/// The first words of an error, in lower case, each between spaces.
+pub(crate) struct ErrorText(String);
+
+impl ErrorText {
+    /// What follows is a stack trace.
+    const CHARS_MAX: usize = 300;
+
+    pub fn of(error: &Value) -> ErrorText {
+        let mut text = ErrorText(" ".to_owned());
+        text.add(error);
+        text
+    }
+
+    fn add(&mut self, part: &Value) {
+        match part {
+            _ if self.0.len() >= ErrorText::CHARS_MAX => {}
+            Value::Int(code) => self.0 += &format!("{code} "),
+            Value::List(items) => items.iter().for_each(|item| self.add(item)),
+            Value::Map(members) => members.iter().for_each(|(_, value)| self.add(value)),
+            Value::Tagged(_, inside) => self.add(inside),
+            other => {
+                let text = other.as_name().unwrap_or_default().chars();
+                let text: String = text.take(ErrorText::CHARS_MAX).collect();
+                self.0
+                    .extend(words(&text).into_iter().map(|word| word + " "));
+            }
+        }
+    }
+
+    /// Whether the text has these words in a row, whatever their case and punctuation.
+    pub fn has(&self, phrase: &str) -> bool {
+        self.0.contains(&ErrorText::of(&Value::str(phrase)).0)
+    }
+
+    fn first_of(&self, phrases: &'static str) -> Option<&'static str> {
+        let mut phrases = phrases.split(',');
+        phrases.find(|phrase| self.0.contains(phrase) && self.has(phrase))
+    }
+
+    /// The words by which the error may say that a key does not exist.
+    pub fn absence(&self) -> Option<&'static str> {
+        self.first_of(ABSENCES)
+            .filter(|_| self.first_of(SURROUNDINGS).is_none())
+    }
+
+    /// The words by which the error may say that the client never learned the outcome.
+    pub fn lost_answer(&self) -> Option<&'static str> {
+        self.first_of(LOST_ANSWERS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hints_are_whole_words_about_the_key() {
+        let absence = |text| ErrorText::of(&Value::str(text)).absence();
+        for text in [
+            "memcache: cache miss",
+            "KeyError('a')",
+            "sql: no rows in result set",
+        ] {
+            assert!(absence(text).is_some(), "{text}");
+        }
+        for text in [
+            "leader not found",
+            "permission denied",
+            "dial n1: no such host",
+        ] {
+            assert_eq!(absence(text), None, "{text}");
+        }
+    }
+}
