@@ -110,9 +110,11 @@ impl Check {
     /// Fails if the event is malformed or out of sequence. The caller may skip the event and
     /// continue, but the verdict will be `unknown`.
     pub fn push(&mut self, op: &Op) -> Result<Paired, OpError> {
-        let taken = self.take(op);
-        self.left_out += u64::from(taken.is_err());
-        taken
+        let taken = match self.separator.is_some() || matches!(op.value, Value::Bool(false)) {
+            true => self.take_rewritten(op),
+            false => self.take(op),
+        };
+        taken.inspect_err(|_| self.left_out += 1)
     }
 
     /// Sets a register's initial value by recording a write before the start of the history.
@@ -157,64 +159,79 @@ impl Check {
         self.left_out += lines;
     }
 
-    fn take(&mut self, op: &Op) -> Result<Paired, OpError> {
-        match &mut self.separator {
-            Some(keys) => keys.separated(op).and_then(|op| self.take_separated(&op)),
-            None => self.take_separated(op),
+    /// Splits off the key, and turns a declined call into a failure.
+    #[inline(never)]
+    fn take_rewritten(&mut self, op: &Op) -> Result<Paired, OpError> {
+        let mut op = match &mut self.separator {
+            Some(keys) => keys.separated(op)?,
+            None => op.clone(),
+        };
+        if is_declined(&op, self.functions.is_empty()) {
+            op.kind = OpType::Fail;
+            op.value = Value::Nil;
         }
+        self.take(&op)
     }
 
-    fn take_separated(&mut self, op: &Op) -> Result<Paired, OpError> {
-        if is_declined(op, self.functions.is_empty()) {
-            return self.take_separated(&Op {
-                kind: OpType::Fail,
-                value: Value::Nil,
-                ..op.clone()
-            });
-        }
+    #[inline(always)]
+    fn take(&mut self, op: &Op) -> Result<Paired, OpError> {
         let paired = self.pairing.place(op)?;
-        let Some(call) = paired.call() else {
-            self.assertions.event(op)?;
-            self.clients.see(op);
-            self.checker.event(op);
-            self.commands.event(op);
-            self.pairing.take(op, paired);
-            return Ok(paired);
-        };
-        // If a completion has an invocation, its function name was already validated there.
-        if !matches!(paired, Paired::Completed(_))
-            && !self.functions.is_empty()
-            && !self.functions.contains(&op.f.as_ref())
-        {
-            return Err(OpError::unknown_function(op, self.functions));
+        match paired {
+            Paired::Event => self.event(op)?,
+            // The function was admitted with an earlier invocation.
+            Paired::Completed(_) => {}
+            Paired::Invoked(_) if self.pairing.remembers(&op.f) => {}
+            Paired::Invoked(_) | Paired::Alone(_) => self.admit(op)?,
         }
-        if matches!(paired, Paired::Alone(_)) {
-            self.allow_alone(op)?;
-        }
-        match &mut self.requests {
-            Some(requests) => {
-                let filled = requests.pass(call.process, op)?;
-                self.hand_over(call, filled.as_ref().unwrap_or(op))?;
-            }
-            None => self.hand_over(call, op)?,
+        let is_plain = self.requests.is_none() && self.clients.is_empty() && self.finals.is_empty();
+        match paired.call() {
+            Some(call) if is_plain && !op.is_final => self.judge(call, op)?,
+            Some(call) => self.judge_completed(call, op)?,
+            None => {}
         }
         self.pairing.take(op, paired);
         Ok(paired)
     }
 
-    /// Gives the checker an event under its client's name, and with the mark of its invocation.
-    #[inline(always)]
-    fn hand_over(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+    #[inline(never)]
+    fn event(&mut self, op: &Op) -> Result<(), OpError> {
+        self.assertions.event(op)?;
+        self.clients.see(op);
+        self.checker.event(op);
+        self.commands.event(op);
+        Ok(())
+    }
+
+    /// Checks the first event of a call.
+    #[inline(never)]
+    fn admit(&self, op: &Op) -> Result<(), OpError> {
+        if !self.functions.is_empty() && !self.functions.contains(&op.f.as_ref()) {
+            return Err(OpError::unknown_function(op, self.functions));
+        }
+        if op.kind == OpType::Invoke { Ok(()) } else { self.allow_alone(op) }
+    }
+
+    /// Judges an event under its client's name, and with the steps and the mark of its invocation.
+    #[inline(never)]
+    fn judge_completed(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        let requests = self.requests.as_mut();
+        let filled = requests.map_or(Ok(None), |requests| requests.pass(call.process, op))?;
+        let op = filled.as_ref().unwrap_or(op);
+        let is_final = !self.finals.is_empty() && self.finals.remove(&call.number) || op.is_final;
+        if is_final && op.kind == OpType::Invoke {
+            self.finals.insert(call.number);
+        }
         let process = self.clients.of(call.process);
-        if process == call.process && !op.is_final && self.finals.is_empty() {
+        if process == call.process && is_final == op.is_final {
             return self.judge(call, op);
         }
-        let mut op = self.clients.renamed(op);
-        match op.kind {
-            OpType::Invoke => self.finals.extend(op.is_final.then_some(call.number)),
-            _ => op.is_final |= self.finals.remove(&call.number),
-        }
-        self.judge(CallId { process, ..call }, &op)
+        self.judge(
+            CallId { process, ..call },
+            &Op {
+                is_final,
+                ..self.clients.renamed(op)
+            },
+        )
     }
 
     #[inline(always)]

@@ -13,6 +13,7 @@
 mod beam;
 mod by_key;
 mod calls;
+mod chunks;
 pub mod custom;
 mod events;
 mod evidence;

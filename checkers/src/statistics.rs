@@ -22,7 +22,7 @@ use crate::history::sorting::sort_few;
 
 pub use crate::statistics::availability::Availability;
 use crate::statistics::availability::{ClientTime, is_served};
-use observations::{Observer, Variety};
+use observations::{Effect, Observer, Variety};
 use outages::Outages;
 use staleness::Staleness;
 use tally::Tally;
@@ -93,6 +93,8 @@ pub struct Collector {
     timeline: Timeline,
     open: ByInt<Option<Call>>,
     functions: Names,
+    /// The effect of each function.
+    effects: Vec<Option<Effect>>,
     /// The first tally covers the time before any phase. The rest cover one phase each.
     phases: Vec<Tally>,
     faults: Vec<Tally>,
@@ -156,8 +158,10 @@ impl Collector {
 
     /// Adds the next event, from any process.
     pub fn push(&mut self, op: &Op, paired: Paired) {
-        self.first = self.first.or(op.time);
-        self.last = self.last.max(op.time);
+        if op.time.is_some() {
+            self.first = self.first.or(op.time);
+            self.last = self.last.max(op.time);
+        }
         match paired {
             Paired::Event => self.event(op),
             Paired::Invoked(call) => self.invoke(op, call.process),
@@ -166,6 +170,7 @@ impl Collector {
         }
     }
 
+    #[inline(never)]
     fn event(&mut self, op: &Op) {
         let phases = self.timeline.phases().len();
         self.timeline.push(op);
@@ -181,7 +186,7 @@ impl Collector {
     }
 
     fn invoke(&mut self, op: &Op, process: i64) {
-        let is_same = |faults: &Vec<usize>| faults == self.timeline.active();
+        let is_same = |faults: &Vec<usize>| faults.iter().eq(self.timeline.active());
         if !self.active.last().is_some_and(is_same) {
             self.active.push(self.timeline.active().to_vec());
         }
@@ -228,7 +233,9 @@ impl Collector {
             self.client_time.end(process, time, call.node, op.kind);
             self.spend(&call, time, served);
         }
-        let seen = self.observer.seen(op);
+        let effect =
+            slot(&mut self.effects, call.f as usize).get_or_insert_with(|| Effect::of(&op.f));
+        let seen = self.observer.seen_with(op, *effect);
         self.observations += if self.has_update { seen.observations } else { 0 };
         self.has_update |= seen.is_update;
         self.variety.note(op);
@@ -238,6 +245,7 @@ impl Collector {
     }
 
     /// Records the client time of a call that completes at `now`.
+    #[inline(never)]
     fn spend(&mut self, call: &Call, now: i64, served: bool) {
         let Some(since) = call.since else { return };
         let ns = now.saturating_sub(since).max(0).unsigned_abs();

@@ -159,13 +159,14 @@ pub(super) struct Fields<'o> {
 
 impl<'o> Fields<'o> {
     /// Clears `op`. Callers should recycle its value first to reuse the allocation.
-    #[inline]
+    #[inline(always)]
     pub fn of(op: &'o mut Op, context: Context) -> Fields<'o> {
         op.index = context.position;
         op.time = None;
-        mem::take(&mut op.value).discard();
-        if let Some(key) = op.key.take() {
-            key.discard();
+        op.value.set(|| Value::Nil);
+        if let Some(key) = &mut op.key {
+            key.set(|| Value::Nil);
+            mem::forget(op.key.take());
         }
         // These fields are usually already `None`, and checking is cheaper than assigning.
         if op.node.is_some() {
@@ -239,17 +240,18 @@ impl<'o> Fields<'o> {
             Field::Time => self.op.time = Some(int),
             Field::Index if int >= 0 => self.op.index = int as u64,
             Field::Process => self.op.process = Process::Client(int),
-            Field::Value => mem::replace(&mut self.op.value, Value::Int(int)).discard(),
-            Field::Key => {
-                if let Some(before) = self.op.key.replace(Value::Int(int)) {
-                    before.discard();
-                }
-            }
+            Field::Value => self.op.value.set(|| Value::Int(int)),
+            Field::Key => self.op.key.get_or_insert_default().set(|| Value::Int(int)),
             Field::Node => self.op.node = Some(int.to_string().into()),
             Field::F => return Err(self.wrong(field, at).foreign(Foreign::Perhaps)),
             _ => return Err(self.wrong(field, at)),
         }
         Ok(())
+    }
+
+    #[inline(always)]
+    pub fn set_list(&mut self, items: Vec<Value>) {
+        self.op.value.set(|| Value::List(items));
     }
 
     /// Stores a name in a [scalar](Field::is_scalar) field.
@@ -341,8 +343,17 @@ impl<'o> Fields<'o> {
     }
 
     /// Checks that all required fields are present. `at` is the offset of the operation's map.
-    #[inline]
+    #[inline(always)]
     pub fn finish(self, at: usize, context: Context) -> Parsed<()> {
+        if self.is_complete() && self.tuple.is_none() {
+            Ok(())
+        } else {
+            self.complete(at, context)
+        }
+    }
+
+    #[inline(never)]
+    fn complete(self, at: usize, context: Context) -> Parsed<()> {
         if let Some(tuple_at) = self.tuple {
             split_pair(self.op, tuple_at)?;
         }

@@ -54,6 +54,21 @@ impl Grammar for Lines {
         {
             return Ok(Step::Op { used });
         }
+        self.unpredicted(text, context, op)
+    }
+
+    fn extras(&self) -> Option<&Extras> {
+        Some(&self.scratch.extras)
+    }
+
+    fn skipped_line(&mut self) {
+        self.is_skipping = self.has_long;
+    }
+}
+
+impl Lines {
+    #[inline(never)]
+    fn unpredicted(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step> {
         if text.starts_with(',') || self.is_inside(text) {
             let used = text
                 .find('\n')
@@ -80,16 +95,6 @@ impl Grammar for Lines {
         }
     }
 
-    fn extras(&self) -> Option<&Extras> {
-        Some(&self.scratch.extras)
-    }
-
-    fn skipped_line(&mut self) {
-        self.is_skipping = self.has_long;
-    }
-}
-
-impl Lines {
     /// Parses an operation that spans lines. `cut` is the error from parsing only its first line.
     fn long(
         &mut self,

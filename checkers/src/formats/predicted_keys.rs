@@ -62,32 +62,82 @@ pub(super) struct Outline {
 
 const FUNCTIONS_MAX: usize = 8;
 
-/// Up to 16 bytes of text, stored as an integer for fast comparison.
+/// Up to 16 bytes of text, stored as integers for fast comparison.
 struct Short {
     length: usize,
-    word: u128,
-    /// Selects the bytes of `word` that are in use.
-    mask: u128,
+    words: [u64; 2],
+    /// Select the bytes of `words` that are in use.
+    masks: [u64; 2],
+}
+
+const SHORT_BYTES: usize = 16;
+
+/// Two words are faster to compare than one vector register.
+#[inline(always)]
+fn words(bytes: &[u8; SHORT_BYTES]) -> [u64; 2] {
+    let (halves, _) = bytes.as_chunks();
+    [u64::from_le_bytes(halves[0]), u64::from_le_bytes(halves[1])]
 }
 
 impl Short {
     fn new(text: &[u8]) -> Option<Short> {
-        let mut bytes = [0; size_of::<u128>()];
+        let mut bytes = [0; SHORT_BYTES];
         bytes.get_mut(..text.len())?.copy_from_slice(text);
-        let others = 8 * (bytes.len() - text.len()) as u32;
-        Some(Short {
+        let mut used = [0; SHORT_BYTES];
+        used[..text.len()].fill(u8::MAX);
+        (!text.is_empty()).then(|| Short {
             length: text.len(),
-            word: u128::from_le_bytes(bytes),
-            mask: u128::MAX.checked_shr(others)?,
+            words: words(&bytes),
+            masks: words(&used),
         })
     }
 
     /// Strips this prefix from `text`.
-    #[inline]
+    #[inline(always)]
     fn after<'t>(&self, text: &'t [u8]) -> Option<&'t [u8]> {
-        let word = u128::from_le_bytes(*text.first_chunk()?);
-        (word & self.mask == self.word).then(|| &text[self.length..])
+        let [low, high] = words(text.first_chunk()?);
+        if low & self.masks[0] != self.words[0] || high & self.masks[1] != self.words[1] {
+            return None;
+        }
+        text.get(self.length..)
     }
+}
+
+/// Parses a pair such as the arguments of a compare-and-set, and returns the text after it.
+#[inline(always)]
+fn pair<'t, M: Maps<'t>>(text: &'t [u8], map: &mut M, fields: &mut Fields) -> Option<&'t [u8]> {
+    let text = text.strip_prefix(b"[")?;
+    let (first, length) = short_natural(text)?;
+    let text = text[length..].strip_prefix(&[M::Notation::SEPARATOR])?;
+    let (second, length) = short_natural(text)?;
+    let text = text[length..].strip_prefix(b"]")?;
+    let mut items = map.cursor().list();
+    items.extend([first, second].iter().map(|int| Value::Int(*int)));
+    fields.set_list(items);
+    Some(text)
+}
+
+/// Parses a natural number, and returns the text after it.
+#[inline(always)]
+fn natural<'t>(text: &'t [u8], field: Field, fields: &mut Fields) -> Option<&'t [u8]> {
+    let (int, length) = short_natural(text)?;
+    fields.set_int(field, int, 0).ok()?;
+    text.get(length..)
+}
+
+/// Parses any value at the start of `rest`, and returns its length.
+#[inline(never)]
+fn any<'t, M: Maps<'t>>(
+    rest: &[u8],
+    map: &mut M,
+    field: Field,
+    fields: &mut Fields,
+) -> Option<usize> {
+    let begin = map.cursor().text.len() - rest.len();
+    map.cursor().at = begin;
+    map.member(field, fields).ok()?;
+    let length = map.cursor().at - begin;
+    (M::Notation::SPANS_LINES || memchr::memchr(b'\n', &rest[..length]).is_none()).then_some(length)
 }
 
 impl Outline {
@@ -102,7 +152,9 @@ impl Outline {
     ) -> Option<usize> {
         self.keys.first()?;
         let mut map = M::of(text, scratch);
-        map.cursor().recycle(std::mem::take(&mut op.value));
+        if matches!(op.value, Value::List(_) | Value::Set(_) | Value::Packed(_)) {
+            map.cursor().recycle(std::mem::take(&mut op.value));
+        }
         let mut fields = Fields::of(op, context);
         let mut rest = text.as_bytes();
         // Matching the next key also confirms that the previous value has ended.
@@ -123,21 +175,19 @@ impl Outline {
                 Field::Value if rest.starts_with(M::Notation::NIL) => {
                     Some(&rest[M::Notation::NIL.len()..])
                 }
-                field => short_natural(rest).and_then(|(int, length)| {
-                    let is_set = fields.set_int(*field, int, 0).is_ok();
-                    is_set.then(|| &rest[length..])
-                }),
+                Field::Value if rest.starts_with(b"[") => pair(rest, &mut map, &mut fields),
+                // With an arm for each field, `natural` need not tell them apart again.
+                Field::Value => natural(rest, Field::Value, &mut fields),
+                Field::Key => natural(rest, Field::Key, &mut fields),
+                Field::Process => natural(rest, Field::Process, &mut fields),
+                Field::Time => natural(rest, Field::Time, &mut fields),
+                Field::Index => natural(rest, Field::Index, &mut fields),
+                _ => None,
             };
             rest = match known {
                 Some(after) => after,
                 None => {
-                    let begin = text.len() - rest.len();
-                    map.cursor().at = begin;
-                    map.member(*field, &mut fields).ok()?;
-                    let (read, after) = rest.split_at(map.cursor().at - begin);
-                    if !M::Notation::SPANS_LINES && memchr::memchr(b'\n', read).is_some() {
-                        return None;
-                    }
+                    let (read, after) = rest.split_at(any(rest, &mut map, *field, &mut fields)?);
                     if *field == Field::F && self.functions.len() < FUNCTIONS_MAX {
                         let name = fields.usual_function();
                         self.functions.extend(Short::new(read).zip(name));

@@ -140,10 +140,14 @@ impl OpReader {
             return Ok(false);
         }
         let read = if self.is_direct { self.read(op) } else { self.read_mapped(op) };
-        self.finished = !matches!(read, Ok(true));
+        if let Ok(true) = read {
+            return Ok(true);
+        }
+        self.finished = true;
         read
     }
 
+    #[inline(always)]
     fn read(&mut self, op: &mut Op) -> Result<bool, ReadError> {
         loop {
             self.window.skip_blanks();
@@ -153,18 +157,13 @@ impl OpReader {
                 self.grow(None)?;
                 continue;
             }
-            let lenient = self.options.lenient;
             let context = Context {
                 position: self.position,
                 at_end,
-                lenient,
+                lenient: self.options.lenient,
                 packs: self.packs,
             };
-            match self
-                .grammar
-                .next(text, context, op)
-                .map_err(|fault| zeroed(text, fault))
-            {
+            match self.grammar.next(text, context, op) {
                 Ok(Step::Op { used }) => {
                     if used == text.len() && self.grammar.may_be_torn(text) && self.doubt_end() {
                         return Ok(false);
@@ -176,17 +175,28 @@ impl OpReader {
                 }
                 Ok(Step::Nothing { used }) => self.window.consume(used),
                 Ok(Step::End) => return Ok(false),
-                Err(fault) if fault.incomplete && !at_end => self.grow(Some(*fault))?,
-                Err(fault) if self.is_torn(&fault, at_end) => {
-                    let length = text.len();
-                    let torn = self.malformed(*fault);
-                    self.torn.get_or_insert(torn);
-                    // Keep going: some formats yield buffered operations at the end.
-                    self.window.consume(length);
-                }
-                Err(fault) => self.skip_bad_line(*fault)?,
+                Err(fault) => self.recover(fault)?,
             }
         }
+    }
+
+    /// Gets past an operation that could not be parsed, if more text or an option allows that.
+    #[cold]
+    #[inline(never)]
+    fn recover(&mut self, fault: Box<ParseError>) -> Result<(), ReadError> {
+        let at_end = self.window.ending() == Ending::End;
+        let fault = *zeroed(self.window.text(), fault);
+        if fault.incomplete && !at_end {
+            return self.grow(Some(fault));
+        }
+        if !self.is_torn(&fault, at_end) {
+            return self.skip_bad_line(fault);
+        }
+        let torn = self.malformed(fault);
+        self.torn.get_or_insert(torn);
+        // Keep going: some formats yield buffered operations at the end.
+        self.window.consume(self.window.text().len());
+        Ok(())
     }
 
     fn is_torn(&self, fault: &ParseError, at_end: bool) -> bool {
@@ -210,6 +220,7 @@ impl OpReader {
     }
 
     /// Reads more text. `unfinished` is the error from parsing the partial operation, if any.
+    #[cold]
     fn grow(&mut self, unfinished: Option<ParseError>) -> Result<(), ReadError> {
         let expected = match &unfinished {
             Some(fault) => fault.expected.clone(),

@@ -273,8 +273,14 @@ pub(super) fn leading_digits(bytes: [u8; 8]) -> (i64, usize) {
 /// `None` if the number has leading zeros or is too close to the end of the text.
 #[inline(always)]
 pub(super) fn short_natural(text: &[u8]) -> Option<(i64, usize)> {
-    let (first, length) = leading_digits(*text.first_chunk()?);
-    if length == 0 || length > 1 && text[0] == b'0' {
+    let bytes: &[u8; 8] = text.first_chunk()?;
+    if !bytes[1].is_ascii_digit() {
+        return bytes[0]
+            .is_ascii_digit()
+            .then(|| (i64::from(bytes[0] - b'0'), 1));
+    }
+    let (first, length) = leading_digits(*bytes);
+    if length == 0 || text[0] == b'0' {
         return None;
     }
     if length < 8 {

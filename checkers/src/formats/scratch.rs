@@ -66,11 +66,10 @@ impl Scratch {
     fn recycle_list(&mut self, mut members: Vec<Value>) {
         // Use `mem::forget` on integers, because dropping one costs more than parsing it.
         while let Some(last) = members.last() {
-            let is_number = matches!(last, Value::Int(_));
-            match members.pop() {
-                number if is_number => mem::forget(number),
-                Some(other) => self.recycle(other),
-                None => {}
+            if matches!(last, Value::Int(_)) {
+                mem::forget(members.pop());
+            } else if let Some(other) = members.pop() {
+                self.recycle(other);
             }
         }
         self.keep(members);

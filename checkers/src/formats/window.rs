@@ -119,10 +119,7 @@ impl Window {
     fn read(&mut self, wanted: usize) -> io::Result<()> {
         let mut bytes = mem::take(&mut self.text).into_bytes();
         bytes.append(&mut self.rest);
-        bytes.reserve(wanted);
-        let read = (&mut self.input)
-            .take(wanted as u64)
-            .read_to_end(&mut bytes);
+        let read = append(&mut self.input, &mut bytes, wanted);
         let is_end = matches!(read, Ok(length) if length < wanted);
         self.text = String::from_utf8(bytes).unwrap_or_else(|error| {
             let (valid, is_cut) = (
@@ -188,6 +185,25 @@ impl Window {
         (self.line, self.column) = (self.line + 1, 0);
         self.counted = (0, self.line);
     }
+}
+
+/// Appends up to `wanted` bytes, and returns their number. `read_to_end` would begin each chunk with
+/// small reads.
+fn append(input: &mut impl Read, bytes: &mut Vec<u8>, wanted: usize) -> io::Result<usize> {
+    let start = bytes.len();
+    let mut end = start;
+    bytes.resize(start + wanted, 0);
+    let mut read = Ok(());
+    while end < bytes.len() && read.is_ok() {
+        match input.read(&mut bytes[end..]) {
+            Ok(0) => break,
+            Ok(count) => end += count,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => read = Err(error),
+        }
+    }
+    bytes.truncate(end);
+    read.map(|()| end - start)
 }
 
 /// Returns the line and 0-based column at the end of `text`, given its starting position.

@@ -7,11 +7,15 @@ use rustc_hash::FxHashMap;
 const DENSE: i64 = 1 << 16;
 
 /// The item at index `at`. Grows the vector if it is too short.
-#[inline]
+#[inline(always)]
 pub(crate) fn slot<T: Default>(items: &mut Vec<T>, at: usize) -> &mut T {
-    if items.len() <= at {
-        items.resize_with(at + 1, T::default);
-    }
+    if at < items.len() { &mut items[at] } else { new_slot(items, at) }
+}
+
+#[cold]
+#[inline(never)]
+fn new_slot<T: Default>(items: &mut Vec<T>, at: usize) -> &mut T {
+    items.resize_with(at + 1, T::default);
     &mut items[at]
 }
 
@@ -23,31 +27,38 @@ pub(crate) struct ByInt<T> {
 }
 
 impl<T: Copy + Default> ByInt<T> {
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, int: i64) -> T {
-        let found =
-            if is_dense(int) { self.dense.get(int as usize) } else { self.sparse.get(&int) };
+        let found = self.dense.get(place(int)).or_else(|| self.get_sparse(int));
         found.copied().unwrap_or_default()
     }
 
+    #[inline(never)]
+    fn get_sparse(&self, int: i64) -> Option<&T> {
+        self.sparse.get(&int)
+    }
+
     /// Stores `value` and returns the previous value.
-    #[inline]
+    #[inline(always)]
     pub fn replace(&mut self, int: i64, value: T) -> T {
-        let known = if is_dense(int) {
-            let slot = int as usize;
-            if slot >= self.dense.len() {
-                self.dense.resize(slot + 1, T::default());
-            }
-            &mut self.dense[slot]
-        } else {
-            self.sparse.entry(int).or_default()
-        };
+        let is_known = place(int) < self.dense.len();
+        let known = if is_known { &mut self.dense[place(int)] } else { self.entry(int) };
         std::mem::replace(known, value)
+    }
+
+    #[inline(never)]
+    fn entry(&mut self, int: i64) -> &mut T {
+        match int {
+            0..DENSE => slot(&mut self.dense, place(int)),
+            _ => self.sparse.entry(int).or_default(),
+        }
     }
 }
 
-fn is_dense(int: i64) -> bool {
-    (0..DENSE).contains(&int)
+/// The index of a key in the array. That of a negative key is beyond its end.
+#[inline(always)]
+fn place(int: i64) -> usize {
+    usize::try_from(int.cast_unsigned()).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

@@ -39,17 +39,23 @@ impl Interner {
         }
     }
 
+    #[inline(always)]
     pub fn intern(&mut self, value: &Value) -> ValueId {
+        match value.as_int().map(|int| self.ints.get(int)) {
+            None | Some(NIL) => self.find_or_add(value),
+            Some(known) => known,
+        }
+    }
+
+    #[inline(never)]
+    fn find_or_add(&mut self, value: &Value) -> ValueId {
         let next = self.values.len() as ValueId;
         let id = match value {
             Value::Nil => return NIL,
-            Value::Int(n) => match self.ints.get(*n) {
-                NIL => {
-                    self.ints.replace(*n, next);
-                    next
-                }
-                known => return known,
-            },
+            Value::Int(n) => {
+                self.ints.replace(*n, next);
+                next
+            }
             other => *self.others.entry(other.identity()).or_insert(next),
         };
         if id == next {

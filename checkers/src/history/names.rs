@@ -13,31 +13,44 @@ pub(crate) type Name = Cow<'static, str>;
 pub(crate) struct Names {
     names: Vec<Box<str>>,
     ids: HashMap<Box<str>, NameId>,
-    /// Static names, which are compared by address.
-    fixed: Vec<(&'static str, NameId)>,
+    /// Static names, which are compared by address, each in its [`slot`].
+    fixed: [Option<Fixed>; SLOTS],
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Fixed {
+    name: &'static str,
+    id: NameId,
+}
+
+const SLOTS: usize = 32;
+
+/// The usual functions of one model get different slots, and so do nodes.
+#[inline(always)]
+fn slot(name: &str) -> usize {
+    let byte = |byte: Option<&u8>| usize::from(byte.copied().unwrap_or(0));
+    (byte(name.as_bytes().first()) + byte(name.as_bytes().last()) + name.len()) % SLOTS
 }
 
 impl Names {
-    #[inline]
+    #[inline(always)]
     pub fn id(&mut self, name: &Name) -> NameId {
         self.fixed_id(name).unwrap_or_else(|| self.add(name))
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn is(&self, id: NameId, name: &Name) -> bool {
         self.fixed_id(name) == Some(id) || *self.name(id) == **name
     }
 
-    #[inline]
-    fn fixed_id(&self, name: &Name) -> Option<NameId> {
-        let Cow::Borrowed(name) = name else {
-            return None;
-        };
-        let mut fixed = self.fixed.iter();
-        let known = fixed.find(|(known, _)| ptr::eq(*known, *name));
-        known.map(|(_, id)| *id)
+    /// The number of a static name, if it is at hand.
+    #[inline(always)]
+    pub fn fixed_id(&self, name: &str) -> Option<NameId> {
+        let known = self.fixed[slot(name)].filter(|known| ptr::eq(known.name, name));
+        known.map(|known| known.id)
     }
 
+    #[inline(never)]
     fn add(&mut self, name: &Name) -> NameId {
         /// Most histories have few names, so scanning the first few is cheaper than hashing.
         const NEAR: usize = 8;
@@ -50,10 +63,8 @@ impl Names {
         if id == next {
             self.names.push((**name).into());
         }
-        if let Cow::Borrowed(name) = name
-            && self.fixed.len() < NEAR
-        {
-            self.fixed.push((name, id));
+        if let Cow::Borrowed(name) = name {
+            self.fixed[slot(name)] = Some(Fixed { name, id });
         }
         id
     }

@@ -58,6 +58,7 @@ pub enum Process {
 impl Process {
     pub const NEMESIS: Process = Process::Named(Cow::Borrowed("nemesis"));
 
+    #[inline]
     pub fn client(&self) -> Option<i64> {
         match self {
             Process::Client(id) => Some(*id),

@@ -82,6 +82,8 @@ impl Warnings {
         self.processes_reused + self.times_backwards + self.indices_backwards
     }
 
+    #[cold]
+    #[inline(never)]
     fn add(&mut self, warning: HistoryWarning) {
         let count = match warning {
             HistoryWarning::ProcessReused { .. } => &mut self.processes_reused,
@@ -121,6 +123,7 @@ enum State {
 impl Pairing {
     /// Classifies the next event without [recording](Pairing::take) it. Fails if the event
     /// contradicts earlier events.
+    #[inline(always)]
     pub fn place(&self, op: &Op) -> Result<Paired, OpError> {
         let Process::Client(process) = op.process else {
             return Ok(Paired::Event);
@@ -131,38 +134,27 @@ impl Pairing {
             let call = CallId { number, process };
             return Ok(if is_invocation { Paired::Invoked(call) } else { Paired::Alone(call) });
         };
-        if is_invocation {
-            return Err(OpError::new(
-                op,
-                format!(
-                    "process {process} invokes `{}` while its operation {index} is still pending",
-                    op.f
-                ),
-                "that operation to complete first; is its completion missing?",
-            ));
-        }
-        if !self.functions.is(f, &op.f) {
-            let invoked = self.functions.name(f);
-            return Err(OpError::new(
-                op,
-                format!("process {process} completes `{}`", op.f),
-                format!(
-                    "it to complete the `{invoked}` that it invoked in operation {index}; are \
-                     operations missing between the two?"
-                ),
-            ));
+        if is_invocation || !self.functions.is(f, &op.f) {
+            return Err(out_of_turn(op, self.functions.name(f), index));
         }
         Ok(Paired::Completed(CallId { number, process }))
     }
 
+    /// True only if an invocation of this function has been recorded.
+    #[inline(always)]
+    pub(crate) fn remembers(&self, f: &str) -> bool {
+        self.functions.fixed_id(f).is_some()
+    }
+
     /// Records an event classified by [`Pairing::place`].
+    #[inline(always)]
     pub fn take(&mut self, op: &Op, paired: Paired) {
         self.take_unordered(op, paired);
         self.watch_order(op);
     }
 
     /// Like [`Pairing::take`], but does not check the order of times and indices.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn take_unordered(&mut self, op: &Op, paired: Paired) {
         if let Process::Client(process) = op.process {
             let state = match paired {
@@ -192,7 +184,7 @@ impl Pairing {
         &self.warnings
     }
 
-    #[inline]
+    #[inline(always)]
     fn watch_order(&mut self, op: &Op) {
         if let Some(before) = self.last_index.replace(op.index)
             && before >= op.index
@@ -215,6 +207,24 @@ impl Pairing {
             });
         }
     }
+}
+
+/// The error for an event that does not complete the call of `invoked` in operation `index`.
+#[cold]
+#[inline(never)]
+fn out_of_turn(op: &Op, invoked: &str, index: u64) -> OpError {
+    let Op { process, f, .. } = op;
+    if op.kind == OpType::Invoke {
+        let problem =
+            format!("process {process} invokes `{f}` while its operation {index} is still pending");
+        let expected = "that operation to complete first; is its completion missing?";
+        return OpError::new(op, problem, expected);
+    }
+    let expected = format!(
+        "it to complete the `{invoked}` that it invoked in operation {index}; are operations \
+         missing between the two?"
+    );
+    OpError::new(op, format!("process {process} completes `{f}`"), expected)
 }
 
 /// Passes each client event and its call to `take`. Stops at the first error.

@@ -78,6 +78,21 @@ impl Value {
         }
     }
 
+    /// Like an assignment, but does not call the destructor of a scalar, and builds the new value in
+    /// place. Copying a value that was just built stalls the processor.
+    #[inline(always)]
+    pub(crate) fn set(&mut self, value: impl FnOnce() -> Value) {
+        if !matches!(self, Value::Nil | Value::Bool(_) | Value::Int(_)) {
+            self.clear();
+        }
+        mem::forget(mem::replace(self, value()));
+    }
+
+    #[inline(never)]
+    fn clear(&mut self) {
+        *self = Value::Nil;
+    }
+
     /// The members of a list or set.
     pub fn as_items(&self) -> Option<&[Value]> {
         match self {

@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 use crate::check::budget::{Exhausted, Meter};
 use crate::graph::rows::Rows;
 use crate::history::sorting::sort_by_number;
-use crate::linearizable::calls::{CallLog, Calls};
+use crate::linearizable::calls::{CallLog, Calls, End};
 use crate::linearizable::evidence::Explainer;
 use crate::linearizable::model::{Interval, Model, replays};
 use crate::linearizable::numbered::{Numbered, OpId};
@@ -137,7 +137,10 @@ impl<'a, V: Vocabulary> ByKey<'a, V> {
     /// The key's operations, without those that cannot affect the verdict.
     fn of_key(&self, key: u32) -> Vec<Interval<V::Op>> {
         let calls = self.calls(key);
-        let mut ops = Vec::with_capacity(calls.len());
+        // The calls of a key lie far apart. Counting has no branches, so it fetches many at once.
+        let count =
+            |call: &u32| usize::from(self.history.calls[*call as usize].end != End::Refused);
+        let mut ops = Vec::with_capacity(calls.iter().map(count).sum());
         ops.extend(calls.iter().filter_map(|call| self.history.interval(*call)));
         self.history.vocabulary.prune(&mut ops);
         ops

@@ -5,6 +5,7 @@ use crate::check::{OpError, keys};
 use crate::graph::rows::Rows;
 use crate::history::CallId;
 use crate::history::intern::{Interner, ValueId};
+use crate::linearizable::chunks::Chunks;
 use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::moments::Moments;
 use crate::linearizable::vocabulary::Vocabulary;
@@ -39,7 +40,7 @@ pub(crate) struct Call<O> {
 
 pub(crate) struct Calls<V: Vocabulary> {
     pub vocabulary: V,
-    pub calls: Vec<Call<V::Op>>,
+    pub calls: Chunks<Call<V::Op>>,
     events: Moments,
     errors: Errors,
     pub keys: Interner,
@@ -50,7 +51,7 @@ impl<V: Vocabulary> Calls<V> {
     pub fn new(vocabulary: V) -> Calls<V> {
         Calls {
             vocabulary,
-            calls: Vec::new(),
+            calls: Chunks::default(),
             events: Moments::default(),
             errors: Errors::default(),
             keys: Interner::default(),
@@ -66,12 +67,11 @@ impl<V: Vocabulary> Calls<V> {
         if op.kind == OpType::Invoke {
             // If another checker rejected a call, its number is reused. Drop the rejected call.
             self.calls.truncate(call.number);
-            return self.begin(call, op);
         }
-        if call.number == self.calls.len() {
+        if call.number >= self.calls.len() {
             self.begin(call, op)?;
         }
-        self.end(call, op)
+        if op.kind == OpType::Invoke { Ok(()) } else { self.end(call, op) }
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
@@ -110,13 +110,14 @@ impl<V: Vocabulary> Calls<V> {
             None if op.kind == OpType::Fail => End::Refused,
             None => End::Nothing,
         };
-        if call.end == End::Refused {
+        if op.error.is_some() && call.end == End::Refused {
             self.errors.note(number, op);
         }
         Ok(())
     }
 
     /// Stores the event and returns its position.
+    #[inline(always)]
     fn note(&mut self, op: &Op) -> u32 {
         self.events.push(op);
         self.events.len() as u32
@@ -155,7 +156,7 @@ impl<V: Vocabulary> Calls<V> {
 
     /// Each key's calls, in invocation order.
     pub fn by_key(&self) -> Rows {
-        let calls = (0..).zip(&self.calls);
+        let calls = (0..).zip(self.calls.iter());
         Rows::new(self.keys.len(), calls.map(|(i, call)| (call.key, i)))
     }
 }

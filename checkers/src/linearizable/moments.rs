@@ -3,6 +3,7 @@
 
 use crate::Op;
 use crate::check::words::Moment;
+use crate::linearizable::chunks::Chunks;
 
 /// Marks a missing timestamp. Using `Option<i64>` instead would double the memory use.
 const TIME_MISSING: i64 = i64::MIN;
@@ -13,21 +14,29 @@ pub(crate) struct Moments {
     len: usize,
     /// The `(position, index)` at which each run of consecutive indices starts.
     jumps: Vec<(usize, u64)>,
-    /// Empty until an event has a timestamp.
-    times: Vec<i64>,
+    /// Ends with the last event that has a timestamp.
+    times: Chunks<i64>,
+    /// The index that would continue the last run.
+    next: Option<u64>,
 }
 
 impl Moments {
+    #[inline(always)]
     pub fn push(&mut self, op: &Op) {
-        let follows = |&(from, index): &(usize, u64)| index_at(from, index, self.len) == op.index;
-        if !self.jumps.last().is_some_and(follows) {
+        if self.next.replace(op.index.wrapping_add(1)) != Some(op.index) {
             self.jumps.push((self.len, op.index));
         }
-        if op.time.is_some() || !self.times.is_empty() {
-            self.times.resize(self.len, TIME_MISSING);
-            self.times.push(op.time.unwrap_or(TIME_MISSING));
+        if let Some(time) = op.time {
+            self.push_time(time);
         }
         self.len += 1;
+    }
+
+    fn push_time(&mut self, time: i64) {
+        while self.times.len() < self.len {
+            self.times.push(TIME_MISSING);
+        }
+        self.times.push(time);
     }
 
     pub fn len(&self) -> usize {
@@ -37,7 +46,7 @@ impl Moments {
     pub fn get(&self, at: usize) -> Option<Moment> {
         let jumps = self.jumps.partition_point(|(from, _)| *from <= at);
         let (from, index) = *self.jumps[..jumps].last()?;
-        let time = self.times.get(at).copied();
+        let time = (at < self.times.len()).then(|| self.times[at]);
         (at < self.len).then_some(Moment {
             index: index_at(from, index, at),
             time: time.filter(|time| *time != TIME_MISSING),

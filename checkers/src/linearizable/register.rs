@@ -99,17 +99,15 @@ pub(crate) struct Registers {
     init: ValueId,
     /// Reading one of these values counts as reading the initial value. A value is removed from
     /// `blank` as soon as a client tries to write that value.
-    blank: Vec<ValueId>,
+    blank: [Option<ValueId>; 2],
 }
 
 impl Registers {
     pub fn new(params: &Params) -> Registers {
         let mut values = Interner::default();
         let init = params.init.as_ref().map_or(NIL, |init| values.intern(init));
-        let blank = match params.init {
-            Some(_) => vec![NIL],
-            None => vec![NIL, values.intern(&Value::Int(0))],
-        };
+        let zero = params.init.is_none().then(|| values.intern(&Value::Int(0)));
+        let blank = [Some(NIL), zero];
         Registers {
             failed_cas_informs: params.failed_cas_informs,
             nil_read_is_unknown: params.nil_read_is_unknown,
@@ -130,6 +128,7 @@ impl Vocabulary for Registers {
         Register { init: self.init }
     }
 
+    #[inline]
     fn invoked(&mut self, op: &Op) -> Result<RegisterOp, OpError> {
         let call = match op.f.as_ref() {
             "read" => RegisterOp::Read(NIL),
@@ -148,7 +147,11 @@ impl Vocabulary for Registers {
                 }
             }
         };
-        self.blank.retain(|blank| call.written() != Some(*blank));
+        if let Some(written) = call.written() {
+            self.blank = self
+                .blank
+                .map(|blank| blank.filter(|blank| *blank != written));
+        }
         Ok(call)
     }
 
@@ -159,7 +162,7 @@ impl Vocabulary for Registers {
             RegisterOp::Write(new) if op.f == "get-and-set" => {
                 self.has_swaps = true;
                 let old = match self.values.intern(&op.value) {
-                    NIL if self.blank.contains(&NIL) => self.init,
+                    NIL if self.blank.contains(&Some(NIL)) => self.init,
                     old => old,
                 };
                 Some(RegisterOp::Cas { old, new: *new })
@@ -185,9 +188,10 @@ impl Vocabulary for Registers {
 
     /// Maps values that mean "never written" to the initial value: see
     /// [`InitialValue`](crate::check::InitialValue).
+    #[inline]
     fn settled(&self, call: &RegisterOp) -> RegisterOp {
         let settled = |value| {
-            if self.blank.contains(&value) { self.init } else { value }
+            if self.blank.contains(&Some(value)) { self.init } else { value }
         };
         match *call {
             RegisterOp::Read(value) => RegisterOp::Read(settled(value)),

@@ -68,8 +68,19 @@ impl Clues {
             self.has_argument = !op.value.is_nil();
             self.has_bare_write |= Usage::of(&op.f) == Some(Usage::Writes);
         }
+        // Most values say nothing new. Which numbers are zero is hard to predict, so do not branch.
+        let is_zero_open = !(self.has_read_zero && self.has_written_zero);
         match payload(&op.value) {
-            Value::Nil if !self.has_read_nil => {
+            Value::Nil if self.has_read_nil => {}
+            Value::Int(int) if *int >= i64::from(is_zero_open) => {}
+            value => self.value(op, value),
+        }
+    }
+
+    #[inline(never)]
+    fn value(&mut self, op: &Op, value: &Value) {
+        match value {
+            Value::Nil => {
                 self.has_read_nil = op.kind == OpType::Ok && matches!(&*op.f, "read" | "get");
             }
             Value::Int(0) => self.zero(op.kind == OpType::Invoke, matches!(&*op.f, "read" | "get")),
@@ -84,6 +95,7 @@ impl Clues {
         }
     }
 
+    #[inline(never)]
     fn error(&mut self, op: &Op, error: &Value) {
         match is_absence(op) {
             Some(word) => {

@@ -25,7 +25,7 @@ use crate::{Op, OpType, Process, Value};
 const FIRST_EVENTS: usize = 1000;
 /// The maximum number of shapes. Only a history with hundreds of functions has more.
 const SHAPES_MAX: usize = 4096;
-const RECENT: usize = 64;
+const RECENT: usize = 512;
 
 #[derive(Debug)]
 pub struct Survey {
@@ -53,24 +53,30 @@ impl Default for Survey {
 }
 
 /// A number below 16 for each kind of value that can affect the reading.
-#[inline]
+#[inline(always)]
 fn kind_of(value: &Value) -> u64 {
     match value {
-        Value::Nil => 0,
-        Value::Int(_) => 1,
+        Value::Nil | Value::Int(_) => u64::from(!value.is_nil()),
+        Value::List(items) => 8 + items.len().min(3) as u64,
+        _ => rarer_kind_of(value),
+    }
+}
+
+#[inline(never)]
+fn rarer_kind_of(value: &Value) -> u64 {
+    match value {
         Value::Bool(_) => 2,
         Value::Str(text) if text.starts_with(|c: char| c.is_ascii_digit() || c == '-') => 3,
         Value::Str(_) => 4,
         Value::Keyword(_) | Value::Symbol(_) => 5,
         Value::Set(_) => 6,
         Value::Map(_) => 7,
-        Value::List(items) => 8 + items.len().min(3) as u64,
         _ => 12,
     }
 }
 
 /// The kinds of a value, of its last item, and of that item's last item.
-#[inline]
+#[inline(always)]
 fn kinds_of(value: &Value) -> u64 {
     let Some(last) = value.as_items().and_then(<[Value]>::last) else {
         return kind_of(value);
@@ -99,6 +105,7 @@ impl Survey {
     }
 
     #[cold]
+    #[inline(never)]
     fn see_early_or_named(&mut self, op: &Op) {
         let client = op.process.client();
         let is_call = client.is_some() || op.kind != OpType::Info && op.process != Process::NEMESIS;
@@ -140,6 +147,15 @@ impl Survey {
             Cow::Owned(name) => hash(name),
         };
         let event = f << 24 | flags << 18;
+        match &op.value {
+            Value::Nil | Value::Int(_) => self.add(event | 1 << 15 | kind_of(&op.value)),
+            _ => self.has_new_value(op, event),
+        }
+    }
+
+    /// `event` is the shape of the event without its value.
+    #[inline(never)]
+    fn has_new_value(&mut self, op: &Op, event: u64) -> bool {
         let is_asked = op.kind == OpType::Invoke;
         let mut is_new = false;
         match &op.value {
@@ -173,12 +189,16 @@ impl Survey {
         is_new
     }
 
-    #[inline]
+    #[inline(always)]
     fn add(&mut self, shape: u64) -> bool {
-        let slot = (shape.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize % RECENT;
-        std::mem::replace(&mut self.recent[slot], shape) != shape
-            && self.shapes.len() < SHAPES_MAX
-            && self.shapes.insert(shape)
+        let slot = (shape.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 55) as usize % RECENT;
+        std::mem::replace(&mut self.recent[slot], shape) != shape && self.remember(shape)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn remember(&mut self, shape: u64) -> bool {
+        self.shapes.len() < SHAPES_MAX && self.shapes.insert(shape)
     }
 
     /// Whether there are writes, but no invocation has a value. The values must then be elsewhere.
@@ -224,6 +244,7 @@ impl Survey {
     }
 }
 
+#[inline(never)]
 fn hash(item: impl std::hash::Hash) -> u64 {
     FxBuildHasher.hash_one(item)
 }

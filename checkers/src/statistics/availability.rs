@@ -131,6 +131,7 @@ impl ClientTime {
     }
 }
 
+#[inline]
 pub fn is_served(op: &Op) -> bool {
     match op.kind {
         OpType::Ok => true,

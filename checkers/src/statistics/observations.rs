@@ -59,6 +59,26 @@ pub struct Seen {
     pub is_update: bool,
 }
 
+/// What the name of a function says about its calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    Updates,
+    Reads,
+    MayBeDeclined,
+    Other,
+}
+
+impl Effect {
+    pub fn of(f: &str) -> Effect {
+        match f {
+            "acquire" | "cas" => Effect::MayBeDeclined,
+            _ if UPDATES.contains(&f) => Effect::Updates,
+            _ if READS.contains(&f) => Effect::Reads,
+            _ => Effect::Other,
+        }
+    }
+}
+
 impl Observer {
     pub fn of(functions: &[&str]) -> Observer {
         Observer {
@@ -76,21 +96,28 @@ impl Observer {
     }
 
     pub fn seen(self, op: &Op) -> Seen {
+        self.seen_with(op, Effect::of(&op.f))
+    }
+
+    #[inline(always)]
+    pub(super) fn seen_with(self, op: &Op, effect: Effect) -> Seen {
         if op.kind != OpType::Ok {
-            let may_be_granted = ["acquire", "cas"].contains(&op.f.as_ref());
+            let may_be_granted = effect == Effect::MayBeDeclined;
             let is_declined = op.kind == OpType::Fail && is_served(op);
             return Seen {
                 observations: u64::from(may_be_granted && is_declined),
                 is_update: false,
             };
         }
-        if let Some((reads, writes)) = of_transaction(&op.value) {
+        if matches!(op.value, Value::List(_) | Value::Packed(_))
+            && let Some((reads, writes)) = of_transaction(&op.value)
+        {
             return Seen {
                 observations: reads,
                 is_update: writes > 0,
             };
         }
-        let is_update = UPDATES.contains(&op.f.as_ref());
+        let is_update = effect == Effect::Updates;
         Seen {
             observations: if is_update && !self.has_no_reads {
                 0
@@ -99,7 +126,7 @@ impl Observer {
                     .as_items()
                     .map_or(1, |items| elements(op, items).max(1)) as u64
             },
-            is_update: self.has_no_updates || !READS.contains(&op.f.as_ref()),
+            is_update: self.has_no_updates || effect != Effect::Reads,
         }
     }
 }

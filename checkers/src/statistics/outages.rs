@@ -92,6 +92,7 @@ impl Recorder {
     }
 
     /// Records the completion of an operation sent to `node`.
+    #[inline(never)]
     pub fn complete(
         &mut self,
         time: i64,

@@ -154,6 +154,7 @@ struct Opened {
 }
 
 impl Recorder {
+    #[inline(never)]
     pub fn invoke(&mut self, op: &Op, process: i64) {
         let begin = self.moment(op);
         let value = match op.f.as_ref() {
@@ -177,6 +178,7 @@ impl Recorder {
     }
 
     /// Records a completion. `faults` are the faults that were active at the invocation.
+    #[inline(never)]
     pub fn complete(&mut self, op: &Op, process: i64, node: Option<NameId>, faults: &[usize]) {
         let Some(opened) = self.open.replace(process, None) else {
             return;

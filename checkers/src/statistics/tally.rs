@@ -104,11 +104,8 @@ impl Tally {
     pub fn complete(&mut self, f: NameId, kind: OpType, served: bool, latency: Option<i64>) {
         let counts = self.counts(f);
         counts.served += u64::from(served);
-        match kind {
-            OpType::Ok => counts.ok += 1,
-            OpType::Fail => counts.fail += 1,
-            OpType::Info | OpType::Invoke => return,
-        }
+        counts.ok += u64::from(kind == OpType::Ok);
+        counts.fail += u64::from(kind == OpType::Fail);
         if let (OpType::Ok, Some(Ok(latency))) = (kind, latency.map(u64::try_from)) {
             record(&mut counts.latency, latency);
         }
@@ -159,6 +156,7 @@ impl Tally {
 }
 
 /// Adds a duration to the histogram, which is created on first use.
+#[inline(never)]
 pub(super) fn record(histogram: &mut Option<Histogram<u64>>, ns: u64) {
     if histogram.is_none() {
         *histogram = Histogram::new_with_max(NS_MAX, SIGNIFICANT_DIGITS).ok();

@@ -7,7 +7,7 @@ use faultbench_checkers::formats::OpReader;
 use faultbench_checkers::history::Paired;
 use faultbench_checkers::registry::{Survey, Words};
 use faultbench_checkers::statistics::Collector;
-use faultbench_checkers::{Op, OpType, Value};
+use faultbench_checkers::{Op, OpType, Process, Value};
 
 use super::{AnalysisError, Line};
 
@@ -98,28 +98,37 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
+    #[inline(always)]
     fn take(
         &mut self,
         op: &Op,
         line: impl FnOnce() -> Option<u64>,
         watch: &mut Option<Watch>,
     ) -> Result<(), AnalysisError> {
-        let translated;
-        let op = if self.are_words_ours {
-            op
+        let taken = if self.are_words_ours {
+            self.push(op, watch)
         } else {
-            translated = self.words.said(op);
-            &*translated
+            self.push_translated(op, watch)
         };
-        let paired = match self.checker.push(op) {
-            Ok(paired) => paired,
-            Err(error) => return self.leave_out(error, line()),
-        };
+        match taken {
+            Ok(()) => Ok(()),
+            Err(error) => self.leave_out(error, line()),
+        }
+    }
+
+    #[inline(never)]
+    fn push_translated(&mut self, op: &Op, watch: &mut Option<Watch>) -> Result<(), OpError> {
+        self.push(&self.words.said(op), watch)
+    }
+
+    #[inline(always)]
+    fn push(&mut self, op: &Op, watch: &mut Option<Watch>) -> Result<(), OpError> {
+        let paired = self.checker.push(op)?;
         self.statistics.push(op, paired);
         if let Some(watch) = watch {
             watch(op, paired);
         }
-        if op.process.client().is_some() {
+        if let Process::Client(_) = op.process {
             self.ok_ops += u64::from(op.kind == OpType::Ok);
             if self.ok_ops == 0 {
                 self.outcomes.note(op);
@@ -140,6 +149,8 @@ impl<'a> Intake<'a> {
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn leave_out(&mut self, error: OpError, line: Option<u64>) -> Result<(), AnalysisError> {
         let error = AnalysisError::Op {
             source_name: self.source.to_owned(),
@@ -185,6 +196,7 @@ pub(super) struct Outcomes {
 impl Outcomes {
     const ERRORS_MAX: usize = 16;
 
+    #[inline(never)]
     fn note(&mut self, op: &Op) {
         if op.kind == OpType::Invoke {
             self.begun += 1;

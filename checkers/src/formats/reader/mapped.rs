@@ -97,6 +97,7 @@ impl OpReader {
             .collect()
     }
 
+    #[inline(never)]
     pub(super) fn read_mapped(&mut self, op: &mut Op) -> Result<bool, ReadError> {
         if self.map.by_time != Some(true) {
             return self.read_unsorted(op);

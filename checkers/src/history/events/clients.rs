@@ -62,6 +62,11 @@ impl Clients {
         true
     }
 
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_process.is_empty()
+    }
+
     /// The first process of this process's client.
     #[inline]
     pub fn of(&self, process: i64) -> i64 {
