@@ -3,10 +3,12 @@
 
 mod history;
 mod layout;
+mod properties;
+mod ties;
 
 use std::io::Cursor;
 
-use faultbench::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
+use faultbench::verdict::analysis::{Analysis, Examples, Limits, Request, Source, analyse_source};
 use faultbench_checkers::check::Params;
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::formats::ReadOptions;
@@ -19,8 +21,8 @@ use layout::Layout;
 /// A file has fewer fields and words than this.
 const ROUNDS_MAX: usize = 30;
 
-fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, String> {
-    let request = Request {
+fn request(model: Option<&str>, map: &str) -> Result<Request, String> {
+    Ok(Request {
         asked: Asked {
             model: model.and_then(model_named),
             ..Asked::default()
@@ -39,9 +41,27 @@ fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, Stri
             examples: Examples::Unseen,
             ..Limits::default()
         },
-    };
-    let input = Box::new(Cursor::new(text.as_bytes().to_vec()));
-    let analysis = analyse(input, "drawn", &request).map_err(|error| error.to_string())?;
+    })
+}
+
+/// The seeds of one test, which draws one file for every `share` of the main test.
+fn seeds(share: u64) -> impl Iterator<Item = u64> {
+    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
+    let count = number("FAULTBENCH_LAYOUTS").unwrap_or(200) / share;
+    let first = number("PROPTEST_RNG_SEED").unwrap_or(0).wrapping_mul(count);
+    (0..count).map(move |n| first.wrapping_add(n))
+}
+
+fn source<'a>(name: &'a str, text: &str) -> Source<'a> {
+    Source::of_stream(name, Box::new(Cursor::new(text.to_owned())))
+}
+
+fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, String> {
+    decided(&source("drawn", text), &request(model, map)?)
+}
+
+fn decided(source: &Source, request: &Request) -> Result<Analysis, String> {
+    let analysis = analyse_source(source, request).map_err(|error| error.to_string())?;
     match &analysis.report.unknown {
         Some(reason) if analysis.report.validity == Validity::Unknown => Err(reason.clone()),
         _ => Ok(analysis),
@@ -116,14 +136,8 @@ fn try_one(seed: u64) -> Result<(Validity, bool), String> {
 
 #[test]
 fn no_layout_gets_a_wrong_verdict() {
-    let number = |name| {
-        std::env::var(name)
-            .ok()
-            .and_then(|text| text.parse::<u64>().ok())
-    };
-    let count = number("FAULTBENCH_LAYOUTS").unwrap_or(200);
-    let first = number("PROPTEST_RNG_SEED").unwrap_or(0).wrapping_mul(count);
-    let results: Vec<_> = (0..count).map(|n| try_one(first.wrapping_add(n))).collect();
+    let results: Vec<_> = seeds(1).map(try_one).collect();
+    let count = results.len() as u64;
     let failures: Vec<&str> = results
         .iter()
         .filter_map(|result| result.as_ref().err())

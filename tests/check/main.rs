@@ -1,5 +1,7 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
+mod evidence;
+mod joins;
 mod layouts;
 mod own_runs;
 mod readings;
@@ -23,6 +25,12 @@ fn check(args: &[&str], input: &str) -> (i32, String) {
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (output.status.code().unwrap(), text)
+}
+
+#[track_caller]
+fn expect(args: &[&str], history: &str, exit: i32, says: &str) {
+    let (found, text) = check(&[args, &["-"]].concat(), history);
+    assert!(found == exit && text.contains(says), "{found}: {text}");
 }
 
 /// Formats calls `(process, f, argument, result)` as events, one call after the other.

@@ -1,14 +1,8 @@
 //! The model and the reading follow from the whole history, and every answer in it is judged.
 
-use super::{check, events};
+use super::{events, expect};
 
 type Calls<'a> = &'a [(i64, &'a str, &'a str, &'a str)];
-
-#[track_caller]
-fn expect(args: &[&str], history: &str, exit: i32, says: &str) {
-    let (found, text) = check(&[args, &["-"]].concat(), history);
-    assert!(found == exit && text.contains(says), "{found}: {text}");
-}
 
 /// Enough calls of `f` to fill the part of a history that is read first, and then `last`.
 fn long(f: &str, last: Calls) -> String {

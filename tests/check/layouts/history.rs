@@ -37,6 +37,7 @@ impl Call {
     }
 }
 
+#[derive(Clone)]
 pub struct History {
     pub model: &'static str,
     pub calls: Vec<Call>,

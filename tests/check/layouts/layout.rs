@@ -1,6 +1,7 @@
 //! Draws a way to write a history down, and knows the map that describes it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -74,6 +75,7 @@ enum Statuses {
     Errors,
 }
 
+#[derive(Clone)]
 pub struct Layout {
     are_events: bool,
     statuses: Statuses,
@@ -81,6 +83,8 @@ pub struct Layout {
     words: BTreeMap<&'static str, Value>,
     /// 0: a null result, 1: a status or an error, 2: a flag.
     absence: u8,
+    /// The error of a read that finds nothing.
+    absence_error: &'static str,
     clock: u8,
     /// What a call that never returned has as its end. `None` omits the field.
     no_end: Option<Value>,
@@ -177,7 +181,10 @@ impl Layout {
             paths,
             words,
             absence: random.random_range(0..3),
-            clock: random.random_range(0..5),
+            absence_error: ["key not found", "cache miss", "no rows"]
+                .choose(random)
+                .unwrap(),
+            clock: random.random_range(0..10),
             no_end: no_ends.choose(random).unwrap().clone(),
             unused: random.random_bool(0.3).then_some(Value::Null),
             repeats: random.random_bool(0.7),
@@ -204,6 +211,14 @@ impl Layout {
             2 if ticks % 250 == 0 => json!(ticks / 250),
             2 => json!(ticks as f64 / 250.0),
             3 => json!(1_750_000_000_000.0 + ticks as f64 / 1000.0),
+            4 => json!(format!(
+                "2025-03-01 10:00:00.{ticks:06} +0100 CET m=+0.{ticks:06}"
+            )),
+            5 => json!(format!("2025-03-01 10:00:00.{ticks:06} UTC")),
+            6 => json!(format!("{:?}", Duration::from_micros(ticks as u64))),
+            // Most of these histories pass midnight.
+            7 if ticks < 5000 => json!(format!("23:59:59.{:06}", 995_000 + ticks)),
+            7 => json!(format!("00:00:00.{:06}", ticks - 5000)),
             _ => json!(format!(
                 "2025-03-01T10:00:{:02}.{:06}Z",
                 ticks / 1_000_000,
@@ -271,7 +286,9 @@ impl Layout {
             Statuses::Words | Statuses::Codes => self.say(record, "status", word, meaning),
             Statuses::Errors if meaning == "ok" => self.set(record, "error", Value::Null),
             Statuses::Errors if meaning == "absent" => {
-                self.say(record, "error", json!("key not found"), meaning)
+                self.entries
+                    .push(format!("error:{}=absent", self.absence_error));
+                self.say(record, "error", json!(self.absence_error), meaning)
             }
             Statuses::Errors => self.say(record, "error", json!("broken pipe"), meaning),
             Statuses::Flags => {
@@ -318,6 +335,21 @@ impl Layout {
         }
         records.sort_by_key(|(order, _)| *order);
         records.into_iter().map(|(_, record)| record).collect()
+    }
+
+    /// The records of each client.
+    pub fn split(&self, records: &[Record]) -> Vec<Vec<Record>> {
+        let mut by_client: BTreeMap<String, Vec<Record>> = BTreeMap::new();
+        for record in records {
+            let client = record
+                .iter()
+                .find(|(path, _)| *path == self.paths["process"]);
+            by_client
+                .entry(format!("{client:?}"))
+                .or_default()
+                .push(record.clone());
+        }
+        by_client.into_values().collect()
     }
 
     /// The entries of the true map.
