@@ -142,7 +142,7 @@ fn report(
             .then(|| Turns::among(judge, 0..calls as u32));
         sequential::conclude(judge, &turns.unwrap_or_default(), follows, &mut report)
     } else if judge.has_turns {
-        judge.conclude(&turns::decide(judge, &keys), &mut report)
+        turns::conclude(judge, &keys, &mut report)
     } else {
         judge.conclude(&judge.decide(&keys), &mut report)
     }

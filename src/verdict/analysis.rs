@@ -386,7 +386,10 @@ pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, An
     let (is_stricter, opposite) = match analysis.report.validity {
         Validity::Valid => (true, Validity::Invalid),
         Validity::Invalid => (false, Validity::Valid),
-        Validity::Unknown => return Ok(analysis),
+        Validity::Unknown => {
+            analysis.reading.advise(&mut analysis.report);
+            return Ok(analysis);
+        }
     };
     let alternatives = analysis.reading.understood.alternatives.iter();
     let mut alternatives = alternatives.filter(|other| other.is_stricter == is_stricter);

@@ -228,3 +228,23 @@ fn a_timestamp_of_chronos_may_be_in_quotes() {
         {"sid":0,"sts":{"p":"2","l":"0"},"cts":"4","ops":[{"t":"r","k":1}]}]"#;
     expect(&[], history, 1, "Own write not read");
 }
+
+#[test]
+fn a_crowd_within_one_tick_is_checked_one_client_at_a_time() {
+    let crowd = (10..26).map(|n| format!("{n},write,{n},5,5\n{n},write,{n}0,5,5\n"));
+    let history = |rest| {
+        format!(
+            "client,op,value,start,end\n{}{rest}",
+            String::from_iter(crowd.clone())
+        )
+    };
+    expect(
+        &[],
+        &history("1,read,100,6,6\n2,read,100,6,6\n"),
+        0,
+        "valid",
+    );
+    expect(&[], &history("1,read,20,6,6\n"), 1, "process 1 read 20");
+    let slow = "3,read,251,5,5\n3,write,7,5,5\n25,write,251,5,5\n1,read,100,6,6\n";
+    expect(&[], &history(slow), 0, "one client at a time");
+}

@@ -163,7 +163,8 @@ impl Register {
 }
 
 /// Infers each register's initial value from the first read of a value that no client had begun to
-/// write, except in vain. Returns `(key, value)` pairs. The key is nil if there is only one register.
+/// write, except in vain. Returns `(key, value)` pairs. The key is nil if there is only one
+/// register.
 pub fn first_found(ops: &[Op], is_keyed: bool) -> Vec<(Value, Value)> {
     let registers = Register::all(ops, is_keyed);
     let found = |it: &Register| Some((it.key.clone(), it.first_found()?.clone()));

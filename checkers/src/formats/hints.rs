@@ -1,5 +1,5 @@
-//! What the free text of an error may mean. A hint never decides a verdict: it only says which other
-//! reading is worth a check.
+//! What the free text of an error may mean. A hint never decides a verdict: it only says which
+//! other reading is worth a check.
 
 use super::lexicon::words;
 use crate::history::Value;

@@ -187,8 +187,8 @@ impl Window {
     }
 }
 
-/// Appends up to `wanted` bytes, and returns their number. `read_to_end` would begin each chunk with
-/// small reads.
+/// Appends up to `wanted` bytes, and returns their number. `read_to_end` would begin each chunk
+/// with small reads.
 fn append(input: &mut impl Read, bytes: &mut Vec<u8>, wanted: usize) -> io::Result<usize> {
     let start = bytes.len();
     let mut end = start;

@@ -41,12 +41,21 @@ impl Interner {
 
     #[inline(always)]
     pub fn intern(&mut self, value: &Value) -> ValueId {
-        match value.as_int().map(|int| self.ints.get(int)) {
-            None | Some(NIL) => self.find_or_add(value),
-            Some(known) => known,
+        match value {
+            Value::Int(int) => self.intern_int(*int),
+            other => self.find_or_add(other),
         }
     }
 
+    #[inline(always)]
+    pub fn intern_int(&mut self, int: i64) -> ValueId {
+        match self.ints.get(int) {
+            NIL => self.find_or_add(&Value::Int(int)),
+            known => known,
+        }
+    }
+
+    /// An integer must be new.
     #[inline(never)]
     fn find_or_add(&mut self, value: &Value) -> ValueId {
         let next = self.values.len() as ValueId;

@@ -78,8 +78,8 @@ impl Value {
         }
     }
 
-    /// Like an assignment, but does not call the destructor of a scalar, and builds the new value in
-    /// place. Copying a value that was just built stalls the processor.
+    /// Like an assignment, but does not call the destructor of a scalar, and builds the new value
+    /// in place. Copying a value that was just built stalls the processor.
     #[inline(always)]
     pub(crate) fn set(&mut self, value: impl FnOnce() -> Value) {
         if !matches!(self, Value::Nil | Value::Bool(_) | Value::Int(_)) {

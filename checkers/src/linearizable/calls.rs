@@ -28,19 +28,21 @@ pub(crate) enum End {
 /// One call. Its invocation and completion are stored as positions in the sequence of client
 /// events. Positions start at 1, and 0 means "before the history".
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Call<O> {
+pub(crate) struct Call<O, P = i64> {
     pub key: ValueId,
     pub op: O,
     pub start: u32,
     /// Position of the completion, or [`NEVER`] if the call did not complete.
     pub finish: u32,
-    pub process: i64,
+    pub process: P,
     pub end: End,
 }
 
 pub(crate) struct Calls<V: Vocabulary> {
     pub vocabulary: V,
-    pub calls: Chunks<Call<V::Op>>,
+    /// With its process interned, a call on a register fills half a cache line.
+    pub calls: Chunks<Call<V::Op, ValueId>>,
+    processes: Interner,
     events: Moments,
     errors: Errors,
     pub keys: Interner,
@@ -52,6 +54,7 @@ impl<V: Vocabulary> Calls<V> {
         Calls {
             vocabulary,
             calls: Chunks::default(),
+            processes: Interner::default(),
             events: Moments::default(),
             errors: Errors::default(),
             keys: Interner::default(),
@@ -83,7 +86,7 @@ impl<V: Vocabulary> Calls<V> {
             op: lowered,
             start,
             finish: NEVER,
-            process: call.process,
+            process: self.processes.intern_int(call.process),
             end: End::Open,
         });
         Ok(())
@@ -195,7 +198,11 @@ impl<V: Vocabulary> CallLog for Calls<V> {
             op: (),
             start: call.start,
             finish: call.finish,
-            process: call.process,
+            process: self
+                .processes
+                .value(call.process)
+                .as_int()
+                .unwrap_or_default(),
             end: call.end,
         }
     }

@@ -40,6 +40,7 @@ pub(crate) fn explain(
     let searched;
     let (stuck, core) = match cause {
         Cause::Stuck(CLIENT_ORDER, stuck) => (Some(stuck), None),
+        Cause::Contradiction(CLIENT_ORDER, _) => (None, None),
         Cause::Stuck(_, stuck) => {
             let before = ops[stuck.op as usize].finish;
             let core = core(object, ops, before, None, meter, allowed, try_steps);

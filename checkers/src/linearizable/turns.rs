@@ -4,19 +4,36 @@
 //! The usual methods know only intervals. A violation among the recorded intervals is real. So is a
 //! linearization of shorter ones, in which each call begins after its client's last has ended. If
 //! neither is found, a search follows both real time and each client's order.
+//!
+//! That search is as hard as one for sequential consistency. If it takes too long, intervals still
+//! express the order of any one client. Each is then checked in turn, and the report says so.
+
+mod retimed;
+
+use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
 use crate::check::budget::Meter;
+use crate::check::report::Report;
+use crate::history::plural::counted;
 use crate::linearizable::by_key::Operations;
 use crate::linearizable::calls::End;
 use crate::linearizable::explain::try_steps;
 use crate::linearizable::judge::Judge;
-use crate::linearizable::model::{Decision, Interval, NEVER};
-use crate::linearizable::numbered::OpId;
+use crate::linearizable::model::Decision;
 use crate::linearizable::outcome::{CLIENT_ORDER, Cause, SearchResult, Stuck, Verdict};
 use crate::linearizable::process_order::ProcessOrder;
-use crate::linearizable::search::Search;
+use retimed::{Event, Retimed, Stage};
+
+/// The method that keeps the order of one client at a time.
+const EACH_CLIENT: &str = "each-client";
+
+/// The steps of the first search that keeps the order of all clients at once.
+const STEPS_TOGETHER: u64 = 10_000;
+const STEPS_TOGETHER_PER_OP: u64 = 2;
+/// The steps of a search that keeps the order of one client.
+const STEPS_ALONE_PER_OP: u64 = 1000;
 
 /// The calls that begin before an earlier call of their client has ended.
 #[derive(Default)]
@@ -45,63 +62,60 @@ impl Turns {
     /// Looks for a linearization of the shortened intervals, for a short while.
     pub fn prove(&self, judge: &Judge, key: u32) -> Option<SearchResult> {
         let found = judge.objects.operations(&[key]);
-        let shortened = self.shortened(&found.ops)?;
-        let ops = shortened
-            .iter()
-            .map(|at| at.with(found.ops[at.op as usize].op));
-        let ops: Vec<Interval<OpId>> = ops.collect();
-        let mut meter = judge.meter();
-        match found.object.decide(&ops, &mut meter).ok()? {
-            Some(direct) if direct.outcome.is_err() => return None,
-            Some(_) if !judge.witness => return Some(outcome(key, Verdict::Valid(None), 0)),
-            Some(_) => {}
-            None => meter = meter.fresh(try_steps(ops.len())),
-        }
-        let mut search = Search::new(&found.object, &ops);
-        matches!(search.run(&mut meter), Ok(Decision::Linearizable)).then(|| {
-            let order = search.linearization().into_iter();
-            let order = order.map(|at| shortened[at as usize].op).collect();
-            outcome(key, Verdict::Valid(Some(order)), search.visited())
-        })
+        let shortened = Retimed::of(&found, |op, is_finish| {
+            let recorded = &found.ops[op as usize];
+            let start = self.after.get(&recorded.start).unwrap_or(&recorded.start);
+            Some(Event {
+                at: i64::from(if is_finish { recorded.finish } else { *start }),
+                stage: if is_finish { Stage::First } else { Stage::Last },
+                op,
+                is_finish,
+            })
+        })?;
+        let verdict =
+            shortened.decide(judge.witness, &judge.meter(), try_steps(found.ops.len()))?;
+        matches!(verdict, Verdict::Valid(_)).then(|| outcome(key, verdict, 0))
     }
 
-    /// The indices of the operations with their shortened intervals, sorted by start. `None` if a
-    /// client's calls do not end in the order in which they began.
-    fn shortened(&self, ops: &[Interval<OpId>]) -> Option<Vec<Interval<u32>>> {
-        #[derive(PartialEq, Eq, PartialOrd, Ord)]
-        struct Event {
-            position: u32,
-            is_start: bool,
-            op: u32,
-        }
-        let mut events = Vec::with_capacity(2 * ops.len());
-        for (op, interval) in (0..).zip(ops) {
-            let event = |position, is_start| Event {
-                position,
-                is_start,
-                op,
-            };
-            let start = self.after.get(&interval.start).unwrap_or(&interval.start);
-            events.push(event(*start, true));
-            events.extend((!interval.is_indefinite()).then(|| event(interval.finish, false)));
-        }
-        events.sort_unstable();
-        let mut shortened: Vec<Interval<u32>> = Vec::with_capacity(ops.len());
-        let mut places = vec![None; ops.len()];
-        for (position, event) in (1..).zip(events) {
-            let place = &mut places[event.op as usize];
-            if event.is_start {
-                *place = Some(shortened.len());
-                shortened.push(Interval {
-                    op: event.op,
-                    start: position,
-                    finish: NEVER,
-                });
-            } else {
-                shortened[(*place)?].finish = position;
+    /// Keeps the order of one client at a time, while all other calls with equal times overlap.
+    fn of_each_client(judge: &Judge, found: &Operations, key: u32) -> Option<SearchResult> {
+        let history = judge.objects.history();
+        let calls = Vec::from_iter(
+            found
+                .explainer()
+                .calls
+                .iter()
+                .map(|call| history.call(*call)),
+        );
+        let clients: BTreeSet<i64> = calls.iter().map(|call| call.process).collect();
+        for client in clients {
+            let retimed = Retimed::of(found, |op, is_finish| {
+                let call = &calls[op as usize];
+                let at = history
+                    .moment(if is_finish { call.finish } else { call.start })?
+                    .time?;
+                let stage = match is_finish {
+                    _ if call.process == client => Stage::Between,
+                    true => Stage::Last,
+                    false => Stage::First,
+                };
+                Some(Event {
+                    at,
+                    stage,
+                    op,
+                    is_finish,
+                })
+            })?;
+            judge.meter().check_clock().ok()?;
+            let steps = STEPS_ALONE_PER_OP * calls.len() as u64;
+            if let verdict @ Verdict::Invalid(_) = retimed.decide(false, &judge.meter(), steps)? {
+                return Some(outcome(key, verdict, 0));
             }
         }
-        Some(shortened)
+        Some(SearchResult {
+            method: EACH_CLIENT,
+            ..outcome(key, Verdict::Valid(None), 0)
+        })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -118,8 +132,8 @@ fn outcome(key: u32, verdict: Verdict, visited: usize) -> SearchResult {
     }
 }
 
-/// Like [`Judge::decide`], but keeps the order of each client's calls on a key.
-pub(crate) fn decide(judge: &Judge, keys: &[u32]) -> Vec<SearchResult> {
+/// Checks linearizability, and keeps the order of each client's calls on a key.
+pub(crate) fn conclude(judge: &Judge, keys: &[u32], report: &mut Report) {
     let turns = |key: u32| Turns::among(judge, judge.objects.calls(key).iter().copied());
     let (plain, tied): (Vec<u32>, Vec<u32>) = keys.iter().partition(|key| turns(**key).is_empty());
     let quick = judge.on_all_threads(&tied, |key| {
@@ -129,11 +143,24 @@ pub(crate) fn decide(judge: &Judge, keys: &[u32]) -> Vec<SearchResult> {
     let mut outcomes = judge.decide(&plain);
     let open = quick.iter().filter_map(|outcome| outcome.as_ref().err());
     outcomes.extend(judge.on_all_threads(&Vec::from_iter(open), |key| {
-        search(&judge.objects.operations(&[**key]), **key, judge.meter())
+        let found = judge.objects.operations(&[**key]);
+        Turns::of_each_client(judge, &found, **key)
+            .unwrap_or_else(|| search(&found, **key, judge.meter()))
     }));
     outcomes.extend(quick.into_iter().flatten());
     outcomes.sort_unstable_by_key(|outcome| outcome.key);
-    outcomes
+    judge.conclude(&outcomes, report);
+    let partly = outcomes
+        .iter()
+        .filter(|it| it.method == EACH_CLIENT)
+        .count();
+    report.warnings.extend((partly > 0).then(|| {
+        format!(
+            "so many calls on {} have equal times that their order was checked for one client at a \
+             time; record finer times to check it for all at once",
+            counted(partly, "key")
+        )
+    }));
 }
 
 fn decide_quickly(judge: &Judge, key: u32) -> Option<SearchResult> {
@@ -143,7 +170,8 @@ fn decide_quickly(judge: &Judge, key: u32) -> Option<SearchResult> {
         return Some(recorded);
     }
     let found = judge.objects.operations(&[key]);
-    let searched = search(&found, key, judge.meter().fresh(try_steps(found.ops.len())));
+    let steps = STEPS_TOGETHER + STEPS_TOGETHER_PER_OP * found.ops.len() as u64;
+    let searched = search(&found, key, judge.meter().fresh(steps));
     Some(searched).filter(|searched| !matches!(searched.verdict, Verdict::Unknown(_)))
 }
 

@@ -20,6 +20,8 @@ use crate::{Op, OpType, Process, Value};
 #[derive(Debug, Default)]
 struct Tally {
     appends: bool,
+    /// Whether any function appends, so that a value may only begin with what was written.
+    may_be_longer: bool,
     blanks: usize,
     /// Answers that repeat the argument, and any others that have a value.
     echoes: usize,
@@ -35,14 +37,19 @@ struct Tally {
 impl Tally {
     fn add(&mut self, answer: &Value, argument: Option<&Value>, written: &[Value]) {
         let text = word_of(answer);
-        let is_source = |value: &Value| match answer {
-            Value::Str(_) => !value.is_nil() && text.starts_with(&*word_of(value)),
+        let is_source = |value: &Value| match (answer, word_of(value)) {
+            (Value::Str(_), part) if self.may_be_longer => {
+                !part.is_empty() && text.starts_with(&*part)
+            }
+            (Value::Str(_), whole) => text == whole,
             _ => !self.appends && value == answer,
         };
         let is_written = written.iter().any(is_source);
         if text.is_empty() {
             self.blanks += 1;
-        } else if argument == Some(answer) {
+        } else if argument.is_some_and(|own| {
+            own == answer || own.to_string() == text || own.as_name() == Some(&text)
+        }) {
             self.echoes += 1;
         } else if !matches!(answer, Value::Bool(_))
             && answer.as_name().and_then(Meaning::of).is_none()
@@ -65,7 +72,10 @@ impl Tally {
     }
 
     fn is_likely(&self) -> bool {
-        2 * self.written > self.news + self.echoes && (self.blanks > 0 || self.numbers == 0)
+        // Many answers of 0 and 1 are counts.
+        (self.telling > 0 || self.news <= 2)
+            && 2 * self.written > self.news + self.echoes
+            && (self.blanks > 0 || self.numbers == 0)
     }
 
     fn is_possible(&self) -> bool {
@@ -79,6 +89,7 @@ fn tallies<'o>(ops: &'o [Op], understood: &Understood) -> BTreeMap<&'o str, Tall
     let mut separator = understood.is_keyed.then(Separator::default);
     let mut open: FxHashMap<Process, Op> = FxHashMap::default();
     let mut written: FxHashMap<String, Vec<Value>> = FxHashMap::default();
+    let mut has_appends = false;
     for theirs in ops {
         let op = understood.words.said(theirs).into_owned();
         let separated = separator.as_mut().and_then(|keys| keys.separated(&op).ok());
@@ -87,6 +98,7 @@ fn tallies<'o>(ops: &'o [Op], understood: &Understood) -> BTreeMap<&'o str, Tall
             continue;
         }
         if op.kind == OpType::Invoke {
+            has_appends |= op.f == "append";
             let new = op
                 .value
                 .as_items()
@@ -98,6 +110,7 @@ fn tallies<'o>(ops: &'o [Op], understood: &Understood) -> BTreeMap<&'o str, Tall
         } else if op.kind == OpType::Ok && matches!(&*op.f, "write" | "put" | "append" | "delete") {
             let tally = tallies.entry(&theirs.f).or_default();
             tally.appends = op.f == "append";
+            tally.may_be_longer = has_appends;
             let asked = open.remove(&op.process);
             // A late event is sampled without its invocation, which it may only repeat.
             if asked.is_some() || tally.blanks > 0 && tally.echoes == 0 {

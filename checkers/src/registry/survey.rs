@@ -206,8 +206,8 @@ impl Survey {
         self.clues.lack_arguments()
     }
 
-    /// Whether the events need the reader of layouts: their values are elsewhere, the steps of their
-    /// transactions are objects, or only one event of a call has its key.
+    /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
+    /// their transactions are objects, or only one event of a call has its key.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;

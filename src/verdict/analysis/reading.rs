@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
+use faultbench_checkers::check::report::Report;
 use faultbench_checkers::check::{Params, Separator};
 use faultbench_checkers::consistency::Model;
 use faultbench_checkers::formats::{Map, OpReader};
@@ -133,7 +134,7 @@ pub(super) fn settle<'a>(
                 .asked
                 .model
                 .is_none_or(|model| !model.functions.is_empty());
-        let is_foreign = reader.needs_whole_file() || needs_layout;
+        let is_foreign = reader.needs_whole_file() && reader.has_named_fields() || needs_layout;
         if is_foreign && reader.layout().is_none() && !choices.map.is_whole() {
             choices.map.add(&Map::whole());
             continue;
@@ -263,6 +264,24 @@ pub(super) fn as_recorded<'a>(
 }
 
 impl Reading {
+    /// If a history shows nothing, names the readings in which it may show more.
+    pub(super) fn advise(&self, report: &mut Report) {
+        let Some(reason) = report.unknown.as_mut().filter(|_| report.shows_nothing) else {
+            return;
+        };
+        let stricter = self
+            .understood
+            .alternatives
+            .iter()
+            .filter(|it| it.is_stricter);
+        for Alternative {
+            question, other, ..
+        } in stricter
+        {
+            *reason += &format!(". The file does not say {question}; it could be {other}");
+        }
+    }
+
     /// Reads the history again, and feeds it to a new checker.
     pub(super) fn feed<'a>(
         &self,

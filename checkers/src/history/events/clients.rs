@@ -2,8 +2,9 @@
 //!
 //! A process has one call at a time, and ends with an unknown outcome. A client goes on after a
 //! timeout, and on a coarse clock its calls may have to overlap those of others in ways that one
-//! process cannot express. Such a client uses several processes, and a `same-client` event ties each
-//! to its first. The client made its calls one after the other, in the order of their invocations.
+//! process cannot express. Such a client uses several processes, and a `same-client` event ties
+//! each to its first. The client made its calls one after the other, in the order of their
+//! invocations.
 
 use rustc_hash::FxHashMap;
 

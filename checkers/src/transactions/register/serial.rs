@@ -17,6 +17,7 @@ use std::cmp::Reverse;
 
 use super::Register;
 use crate::check::budget::Meter;
+use crate::history::by_int::ByInt;
 use crate::transactions::history::{History, Outcome, TxnId};
 use store::{KeyVersions, NOBODY, Store};
 
@@ -60,6 +61,16 @@ struct Run<'h> {
 
 /// Looks for an order that explains all reads. On success, returns the number of reads-from edges.
 pub(super) fn explained_reads(history: &History<Register>, meter: &mut Meter) -> Option<usize> {
+    // Real time alone does not keep a client's order if its transactions overlap.
+    let mut ends: ByInt<u32> = ByInt::default();
+    for row in &history.txns {
+        if row.invoked && ends.get(row.process) > row.begin {
+            return None;
+        }
+        if row.outcome == Outcome::Ok {
+            ends.replace(row.process, row.end);
+        }
+    }
     let mut run = Run::new(history)?;
     let held = run.store.bytes();
     while let Some(&txn) = run.committed.get(run.ended) {
