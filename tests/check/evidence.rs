@@ -201,6 +201,17 @@ fn enums_and_times_are_read_as_serde_writes_them() {
         |answer| call(1, r#"{"Write":6}"#, r#"{"Ok":null}"#) + &call(2, r#""Read""#, answer);
     expect(&[], &history(r#"{"Ok":6}"#), 0, "valid");
     expect(&[], &history(r#"{"Ok":7}"#), 1, "Value never written");
+    let puts = call(1, r#"{"Put":["a",6]}"#, r#""Ok""#) + &call(2, r#"{"Put":["b",7]}"#, r#""Ok""#);
+    let get = call(3, r#"{"Get":{"key":"a"}}"#, r#"{"Value":6}"#);
+    expect(&[], &(puts + &get), 0, "valid");
+}
+
+#[test]
+fn a_lock_may_be_held_for_less_than_a_tick() {
+    let history = "client,op,start,end\n1,acquire,1,2\n1,release,2,2\n2,acquire,2,2\n2,release,2,3\n\
+                   3,acquire,4,5\n";
+    expect(&["--model", "owner-mutex"], history, 0, "valid");
+    expect(&["--model", "lock-safety"], history, 0, "valid");
 }
 
 #[test]

@@ -52,6 +52,8 @@ const NOT_LARGER: &str = "token-not-larger";
 struct Lock {
     /// The current holds, keyed by process.
     holders: BTreeMap<i64, Hold>,
+    /// The number of each process's last call of `release`.
+    released: FxHashMap<i64, usize>,
     was_granted: bool,
     largest: Option<Token>,
     /// Maps each token to the latest acquire that returned it.
@@ -80,7 +82,8 @@ struct Token {
 }
 
 impl LockSafety {
-    fn acquired(&mut self, op: &Op, process: i64, before: Option<Token>) -> Result<(), OpError> {
+    fn acquired(&mut self, op: &Op, call: CallId, before: Option<Token>) -> Result<(), OpError> {
+        let process = call.process;
         let key = keys::of(op);
         let number = match op.value {
             Value::Int(number) => Some(number),
@@ -97,9 +100,14 @@ impl LockSafety {
         };
         let lock = self.locks.entry(self.keys.intern(key)).or_default();
         self.was_contended |= std::mem::replace(&mut lock.was_granted, true);
+        // On a coarse clock, the client's release may be recorded before this answer.
+        let is_over = lock.released.get(&process) > Some(&call.number);
         let Some(number) = number else {
             let other = lock.other_holder(process);
-            lock.holders.entry(process).or_insert(hold);
+            let other = other.filter(|other| !is_over || other.at.time < op.time);
+            if !is_over {
+                lock.holders.entry(process).or_insert(hold);
+            }
             if let Some(other) = other {
                 let what = format!(
                     "process {process} acquired {} while process {} still held it",
@@ -112,7 +120,7 @@ impl LockSafety {
             return Ok(());
         };
         self.fenced += 1;
-        let held_it = lock.holders.insert(process, hold).is_some();
+        let held_it = is_over || lock.holders.insert(process, hold).is_some();
         let token = Token { number, by: hold };
         if lock.largest.is_none_or(|largest| largest.number < number) {
             lock.largest = Some(token);
@@ -187,6 +195,7 @@ impl Checker for LockSafety {
                     .extend(lock.largest.map(|largest| (call.number, largest)));
                 return Ok(());
             }
+            lock.released.insert(call.process, call.number);
             // The release may take effect at any time after its invocation.
             if let Some(hold) = lock.holders.remove(&call.process)
                 && let Some(release) = self.releases.get_mut(&hold.at.index)
@@ -204,7 +213,7 @@ impl Checker for LockSafety {
         }
         if op.f == "acquire" && op.kind == OpType::Ok {
             let before = self.before.get(&call.number).copied();
-            self.acquired(op, call.process, before)?;
+            self.acquired(op, call, before)?;
         }
         self.before.remove(&call.number);
         Ok(())

@@ -115,7 +115,7 @@ fn lowered(recording: &Recording, params: &Params) -> Calls<Registers> {
 }
 
 /// Whether a legal order exists. Successful calls are required, and indefinite calls are optional.
-fn any_order(calls: &[Call<RegisterOp>], state: u32, done: u32) -> bool {
+fn any_order(calls: &[Call<RegisterOp, u32>], state: u32, done: u32) -> bool {
     let register = Register { init: state };
     let waits = |i: usize| done & (1 << i) == 0 && calls[i].end == End::Ok;
     let mut pending = (0..calls.len()).filter(|i| waits(*i)).peekable();
@@ -145,7 +145,7 @@ fn intervals(calls: &Calls<Registers>) -> Vec<Interval<RegisterOp>> {
 fn agree(recording: &Recording, params: &Params, distinct: bool) -> Result<bool, TestCaseError> {
     let calls = lowered(recording, params);
     let model = calls.vocabulary.model();
-    let settled = |call: &Call<RegisterOp>| Call {
+    let settled = |call: &Call<RegisterOp, u32>| Call {
         op: calls.vocabulary.settled(&call.op),
         ..*call
     };

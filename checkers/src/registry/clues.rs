@@ -185,6 +185,9 @@ impl Clues {
         }
         if may_find_nothing(model) {
             self.conclude_results(understood, map);
+        }
+        if may_find_nothing(model) || matches!(model.judged, Judged::Counters | Judged::GrowingSets)
+        {
             understood.alternatives.extend(self.errors.as_absences(map));
         }
         understood

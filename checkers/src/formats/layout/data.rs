@@ -126,6 +126,11 @@ impl Data<'_> {
             let Some(value) = self.table.whole(row, *column) else {
                 continue;
             };
+            // An enum is a word in some records, and holds the value in others.
+            let is_part = |at: &Col| self.table.columns[*at].parent == Some(*column);
+            if matches!(value, Cow::Owned(_)) && self.roles.all(role).iter().any(is_part) {
+                continue;
+            }
             match &found {
                 Some(_) if is_zero(&value) || self.roles.are_standard => {}
                 Some((first, other)) if !is_zero(other) && *other != value => {

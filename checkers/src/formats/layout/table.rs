@@ -157,7 +157,13 @@ impl Table {
         }
         Usage::of(name.as_name()?)?;
         let (name, inside) = parts.pop()?;
+        let has_key = ["get", "put"].contains(&&*plain(name.as_name().unwrap_or_default()));
         *parts = match inside {
+            Value::List(pair) if has_key && pair.len() == 2 => ["key", "value"]
+                .map(Value::str)
+                .into_iter()
+                .zip(pair)
+                .collect(),
             Value::Map(members) => members,
             value => vec![(Value::str("value"), value)],
         };

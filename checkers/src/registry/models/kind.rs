@@ -57,6 +57,7 @@ impl ModelKind {
             |it: &Consistency| it.keeps_real_time() || *it == Consistency::Linearizable;
         let follows_clients = self.judged.is_object()
             || self.functions.is_empty()
+            || self.name == "lock-safety"
             || matches!(self.judged, Judged::Lists | Judged::RegisterTransactions)
             || !claims.is_empty() && !claims.iter().any(needs_time);
         !(rival.is_of_ties() && follows_clients)

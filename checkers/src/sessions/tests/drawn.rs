@@ -61,8 +61,7 @@ pub(super) fn drawn() -> impl Strategy<Value = Vec<Drawn>> {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
-    /// A process starts a new session after an indefinite call.
-    session: (i64, u32),
+    /// A client keeps its process after a read that timed out, but not after such a write.
     process: i64,
     key: i64,
     read: Option<Option<i64>>,
@@ -80,16 +79,16 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             values[call.key as usize].push(at as i64 + 1);
         }
     }
-    // Per client: when it is free, its session number, and how often it got a new process id.
-    let mut lanes = [(0, 0, 0); PROCESSES as usize];
+    // Per client: when it is free, and how often it got a new process id.
+    let mut lanes = [(0, 0); PROCESSES as usize];
     let mut calls = Vec::new();
     for (at, call) in (0..).zip(drawn) {
-        let (free, session, gone) = &mut lanes[call.process as usize];
+        let (free, gone) = &mut lanes[call.process as usize];
         let process = call.process + PROCESSES * *gone;
         let begin = (*free).max(100 * at) + 1;
         let finish = begin + 100 * call.length + 50;
         *free = finish;
-        let is_definite = matches!(call.end, OpType::Ok | OpType::Fail);
+        let may_write_late = call.end == OpType::Info && !matches!(call.does, Does::Read(_));
         let own = at as i64 + 1;
         let pick = |choice: usize| {
             let others: Vec<i64> = values[call.key as usize]
@@ -101,7 +100,6 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             others.get(choice % (others.len() + 1)).copied()
         };
         calls.push(Call {
-            session: (process, *session),
             process,
             key: call.key,
             read: match call.does {
@@ -113,8 +111,7 @@ pub(super) fn timeline(drawn: &[Drawn]) -> Vec<Call> {
             begin: begin * 10 + call.process as u64,
             finish: finish * 10 + call.process as u64,
         });
-        *session += u32::from(!is_definite);
-        *gone += i64::from(call.end == OpType::Invoke);
+        *gone += i64::from(may_write_late || call.end == OpType::Invoke);
     }
     calls
 }
@@ -170,12 +167,6 @@ pub(super) fn meant(calls: &[Call]) -> Meant {
     };
     let mut units: Vec<&Call> = calls.iter().filter(happened).collect();
     units.sort_by_key(|call| call.begin);
-    let mut sessions: Vec<(i64, u32)> = Vec::new();
-    for call in &units {
-        if !sessions.contains(&call.session) {
-            sessions.push(call.session);
-        }
-    }
     let mut recorder = Recorder::new(&Value::Nil);
     let mut is_impossible = false;
     for call in &units {
@@ -189,14 +180,12 @@ pub(super) fn meant(calls: &[Call]) -> Meant {
         if let Some(write) = call.write {
             accesses.push(recorder.write(&key, &Value::Int(write)));
         }
-        let session = sessions.iter().position(|session| *session == call.session);
         let span = Span {
             invoked: call.begin,
             completed: call.finish,
             time: None,
         };
-        let session = session.expect("every session is listed") as i64;
-        recorder.unit(session, span, Outcome::Committed, &accesses);
+        recorder.unit(call.process, span, Outcome::Committed, &accesses);
     }
     let history = recorder.finish();
     let times = (0..history.units() as UnitId).map(|unit| {
