@@ -14,9 +14,12 @@ use std::sync::{Arc, OnceLock};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::check::budget::{Exhausted, Meter};
 use crate::check::{OpError, Params};
-use crate::linearizable::model::Model;
-use crate::linearizable::vocabulary::Vocabulary;
+use crate::linearizable::model::{Decision, Interval, Model, replays};
+use crate::linearizable::register::zones::Zones;
+use crate::linearizable::register::{Register, RegisterOp};
+use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::{Op, Value};
 
 pub type StringId = u32;
@@ -183,6 +186,24 @@ impl KeyValues {
     }
 }
 
+/// Finds a linearization if the operations are those of a register with unique values.
+fn order_as_register(ops: &[Interval<KeyValueOp>], init: StringId) -> Option<Vec<u32>> {
+    let of_register = |op: &Interval<KeyValueOp>| {
+        Some(op.with(match op.op {
+            KeyValueOp::Get(value) => RegisterOp::Read(value),
+            KeyValueOp::Put(value) => RegisterOp::Write(value),
+            KeyValueOp::Cas { old, new } | KeyValueOp::Replace { old, new } => {
+                RegisterOp::Cas { old, new }
+            }
+            KeyValueOp::Append(_) | KeyValueOp::Extend { .. } | KeyValueOp::Take => return None,
+        }))
+    };
+    let ops: Vec<_> = ops.iter().map(of_register).collect::<Option<_>>()?;
+    let mut zones = Zones::new(&ops, init)?;
+    let order = (zones.decide() == Decision::Linearizable).then(|| zones.linearization());
+    order.filter(|order| replays(&Register { init }, &ops, order))
+}
+
 impl Vocabulary for KeyValues {
     type Op = KeyValueOp;
     type Model = KeyValue;
@@ -257,6 +278,20 @@ impl Vocabulary for KeyValues {
 
     fn unanswered(&self, call: &KeyValueOp) -> Option<KeyValueOp> {
         (!matches!(call, KeyValueOp::Get(_))).then_some(*call)
+    }
+
+    /// A key without appends is a register. Leaves it to the search to explain a violation.
+    fn decide(
+        &self,
+        ops: &[Interval<KeyValueOp>],
+        order: bool,
+        meter: &mut Meter<'_>,
+    ) -> Result<Option<Direct>, Exhausted> {
+        meter.step(Zones::BYTES_PER_OP * ops.len() as u64)?;
+        Ok(order_as_register(ops, self.init).map(|found| Direct {
+            method: "zones",
+            outcome: Ok(order.then_some(found)),
+        }))
     }
 
     fn describe(&self, op: &KeyValueOp) -> String {
