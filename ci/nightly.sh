@@ -52,6 +52,17 @@ check_tests() {
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run -- --include-ignored
+
+    step "a store on S3"
+    if install_from_conda minio minio-server; then
+        install_packages python3-venv
+        python3 -m venv target/lance
+        target/lance/bin/pip install --quiet --disable-pip-version-check pylance==8.0.0
+        PATH=$PWD/target/lance/bin:$PWD/target/minio/bin:$PATH \
+            cargo test --workspace --locked --features databases --test run -- --include-ignored a_store_on_s3
+    else
+        echo "SKIPPED: MinIO is not available from conda-forge"
+    fi
 }
 
 # The later checks use the optimized static binary that users get.

@@ -69,7 +69,7 @@ pub trait Backend: Sync {
         false
     }
 
-    /// Whether faults can wait for the file operations and log lines of nodes.
+    /// Whether faults can wait for the file operations, requests and log lines of nodes.
     fn has_events(&self) -> bool {
         false
     }
@@ -262,7 +262,9 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
             backend.name()
         )));
     }
-    let mut families = plan.faults.iter().map(|planned| planned.fault.family());
+    // The built-in fault of that name has a trigger, which was checked above.
+    let families = plan.faults.iter().map(|planned| planned.fault.family());
+    let mut families = families.filter(|it| *it != crate::faults::YIELDING);
     let refusal = families.find_map(|family| backend.refusal(family));
     refusal.map_or(Ok(()), |why| Err(RunError::Refused(why)))
 }

@@ -22,6 +22,7 @@ mod lose_disk;
 pub mod loss;
 pub mod membership;
 mod memory;
+mod one_request;
 mod packets;
 mod partition;
 pub mod past;
@@ -30,6 +31,7 @@ pub mod places;
 mod plain;
 mod power;
 pub mod request;
+pub mod request_fault;
 mod restart;
 mod rolling_restart;
 pub mod selector;
@@ -57,6 +59,7 @@ pub use kill::FAMILY as KILL;
 use link_fault::Effect;
 pub use lose_disk::FAMILY as LOSE_DISK;
 pub use membership::{GROW, REPLACE, SHRINK};
+pub use one_request::FAMILY as REQUEST;
 pub use packets::DELAY;
 pub use partition::FAMILY as PARTITION;
 pub use pause::FAMILY as PAUSE;
@@ -99,6 +102,7 @@ pub const FAMILIES: &[&Family] = &[
     &packets::MTU,
     &packets::RESET,
     &packets::HOLD,
+    &REQUEST,
 ];
 
 /// A kind of fault, as named in `--nemesis`.
@@ -115,6 +119,10 @@ pub struct Family {
     /// The node choices that the planner cycles through by default. See [`choice::CHOICES`].
     pub usual: &'static [&'static str],
 }
+
+/// A target file may have a fault of its own with this name, which then takes precedence.
+/// Such files are older than the built-in fault.
+pub const YIELDING: &str = REQUEST.name;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
@@ -193,6 +201,11 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
 
     /// The crash states that it asks for.
     fn crash_states(&self) -> Option<crash_states::CrashStates> {
+        None
+    }
+
+    /// What it does to the request that its trigger holds, in place of [`Action::inject`].
+    fn on_request(&self) -> Option<request_fault::RequestFault> {
         None
     }
 

@@ -11,6 +11,7 @@
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
 pub mod abilities;
+mod activities;
 mod bpf;
 pub mod claim;
 pub mod clock;

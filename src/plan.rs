@@ -7,6 +7,7 @@ pub mod edit;
 pub mod file;
 mod generator;
 pub mod images;
+mod needs;
 mod op;
 pub mod origin;
 pub mod portable;
@@ -30,11 +31,10 @@ use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::plan::*;
+use crate::faults::Scope;
 use crate::faults::in_place::Members;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
-use crate::faults::trigger::{Event, FileEvent, Operation};
-use crate::faults::{Needs, Scope};
 use crate::seed::Seed;
 use crate::text::names;
 use crate::text::names::counted;
@@ -338,44 +338,14 @@ impl Plan {
         let ops = Vec::new();
         let mut plan = Plan {
             setting,
-            faults,
+            faults: faults
+                .into_iter()
+                .map(PlannedFault::with_usual_trigger)
+                .collect(),
             ops,
         };
         plan.setting.whole_disk = plan.needs().disks && !plan.setting.simulated;
         plan.validate().map(|()| plan)
-    }
-
-    /// The virtual devices that the faults and their triggers need, or that the plan keeps.
-    pub fn needs(&self) -> Needs {
-        let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
-        needs.disks |= self.watches_files();
-        needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
-        if let Some(kept) = self.setting.virtual_time.as_ref().map(|it| it.devices) {
-            needs.clocks |= kept.clocks;
-            needs.disks |= kept.disks;
-            needs.strict_names |= kept.strict_names;
-            needs.reads |= kept.reads;
-        }
-        needs
-    }
-
-    /// Whether a fault is on a link between the clients and a node.
-    pub fn faults_clients(&self) -> bool {
-        let mut named = self.faults.iter().flat_map(PlannedFault::nodes);
-        named.any(|node| node == NodeId::CLIENTS)
-    }
-
-    /// Whether a fault waits for a file operation.
-    pub fn watches_files(&self) -> bool {
-        self.file_events().next().is_some()
-    }
-
-    fn file_events(&self) -> impl Iterator<Item = &FileEvent> {
-        let triggers = self.faults.iter().flat_map(|planned| &planned.when);
-        triggers.filter_map(|trigger| match &trigger.event {
-            Event::File(event) => Some(event),
-            Event::Log(_) | Event::Leader => None,
-        })
     }
 
     /// A plan without faults, in which each call is made as soon as a client is free.

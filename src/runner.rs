@@ -43,7 +43,7 @@ pub use crate::compat::runner::*;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
-use crate::faults::trigger::{FileCount, LOAD};
+use crate::faults::trigger::{FileCount, LOAD, RequestCount};
 use crate::plan::{Plan, PlanError};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -204,6 +204,7 @@ pub struct RunFacts {
     pub faults: Vec<FaultRecord>,
     /// The nodes' file operations until the end of the load, if a trigger watches files.
     pub file_operations: Vec<FileCount>,
+    pub requests: Vec<RequestCount>,
     /// The hooks that failed at the end of a fault.
     pub ends_failed: Vec<String>,
     /// The error from healing the faults, if any.
@@ -312,6 +313,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     if let Some(events) = events.filter(|_| loaded.watches_files) {
         facts.file_operations = events.file_counts();
     }
+    facts.requests = events.map_or(Vec::new(), |it| it.request_counts());
     while let Some(ended) = periodic.try_join_next() {
         facts.checks_broken.extend(ended.ok().flatten());
     }

@@ -87,8 +87,8 @@ pub struct Target {
     pub run: String,
     /// Set only for built-in targets, and for target files that use a built-in target's client.
     driver: Option<Box<dyn Driver>>,
-    /// Set if the node is the driver of a library.
-    pub(crate) library: Option<library::Library>,
+    /// One for each node that is the driver of a library. These nodes come first.
+    pub(crate) libraries: Vec<library::Library>,
     /// The time limit for a newly started node to begin serving requests.
     pub recovery_deadline: Duration,
     pub workload: String,
@@ -246,7 +246,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     // with an earlier run's keys, because the guest's disks start empty.
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
-        library: description.is_library().then(Default::default),
+        libraries: library::all(&description, &setting.topology()),
         description,
         run: format!("r{:012x}", run >> 16),
         driver,
@@ -340,7 +340,7 @@ impl Target {
         if let Some(client) = self.sql_client(&location) {
             return Ok(Box::new(client));
         }
-        if let Some(library) = &self.library {
+        if let Some(library) = self.libraries.get(location.node.0) {
             return Ok(Box::new(library.clone()));
         }
         // Clients have no directory of their own.

@@ -242,7 +242,7 @@ impl Cluster {
             user: self.user(node, process)?,
         };
         let cannot = |error| format!("cannot start {}: {error}", self.name(node, process));
-        let started = match &self.target.library {
+        let started = match self.target.libraries.get(node.0) {
             None => spawn.start_maybe_in(inside.as_ref()).map_err(cannot)?,
             Some(library) => {
                 let (started, input, output) = spawn.start_piped().map_err(cannot)?;

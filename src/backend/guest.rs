@@ -134,9 +134,11 @@ impl Kernel {
     /// Finds the kernel, and records its hash and the nodes' devices in the plan.
     fn for_run(plan: &mut Plan) -> Result<Kernel, String> {
         static HASH: OnceLock<Result<String, String>> = OnceLock::new();
+        let relayed = plan.relayed();
         let (devices, setting) = (plan.needs(), &mut plan.setting);
         let virtual_time = setting.virtual_time.get_or_insert_default();
         virtual_time.devices = devices;
+        virtual_time.relayed = relayed;
         let path = kernel()?;
         let hash = HASH.get_or_init(|| sha256(&path)).clone()?;
         Ok(Kernel {

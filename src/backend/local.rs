@@ -142,6 +142,9 @@ pub(super) fn record(
     let target = targets::build(&plan.setting)?;
     let images = Images::in_store(store, &target, &plan.setting)?;
     let fabric = network(&target, &plan.setting, dir, options)?;
+    fabric
+        .relay(&plan.relayed())
+        .map_err(|error| format!("cannot watch requests: {error}"))?;
     let network = fabric.backend().backend.to_string();
     let needs = plan.needs();
     let runtime = runtime_in_hub(&fabric)?;

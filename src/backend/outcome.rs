@@ -111,6 +111,7 @@ impl FinishedRun {
             warnings,
             faults: self.facts.faults,
             file_operations: self.facts.file_operations,
+            requests: self.facts.requests,
             disk_reactions: self.facts.disks.kinds_of_reaction(),
             file_classes: self.facts.disks.kept,
             crash_states: self.facts.crash_states,

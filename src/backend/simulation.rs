@@ -33,6 +33,7 @@ pub const CANNOT: &[&str] = &[
     "disk",
     "grow",
     "memory",
+    "request",
     "shrink",
     "tamper",
     "upgrade",

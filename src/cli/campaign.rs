@@ -157,6 +157,8 @@ enum Only {
     CrashPoints,
     /// A recovery from each state that a power cut could leave, for a library or a lone node
     CrashStates,
+    /// An error, a lost answer or a delay for each kind of request between nodes
+    Requests,
 }
 
 impl Offer for CampaignArgs {
@@ -350,6 +352,7 @@ impl CampaignArgs {
             Only::Swarm => Strategy::Swarm,
             Only::CrashPoints => Strategy::CrashPoints,
             Only::CrashStates => Strategy::CrashStates,
+            Only::Requests => Strategy::Requests,
         };
         Ok(Selection {
             given: more.over(self.run.spec()?),

@@ -19,6 +19,7 @@ use crate::topology::node::NodeId;
 
 /// A directed link, which carries packets from one node to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Link {
     pub from: NodeId,
     pub to: NodeId,

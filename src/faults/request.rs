@@ -22,7 +22,7 @@ use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::places::{Aim, Places};
 use super::plain::Plain;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength};
+use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength, YIELDING};
 use crate::text::names::{self, same};
 use crate::topology::Topology;
 
@@ -353,7 +353,7 @@ fn with_strength(word: &str) -> (&str, Option<&str>) {
 fn named_request(name: &str, custom: &[Request]) -> Result<Request, String> {
     let built_in = FAMILIES.iter().copied().map(Request::of);
     let known: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
-    let found = known.iter().find(|request| same(name, request.family()));
+    let found = known.iter().rfind(|request| same(name, request.family()));
     let missing = || names::missing("nemesis", name, known.iter().map(Request::family));
     found.cloned().ok_or_else(missing)
 }
@@ -411,7 +411,13 @@ pub mod action {
         deserializer: D,
     ) -> Result<Arc<dyn Action>, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let request = Request::stored(&text).map_err(serde::de::Error::custom)?;
+        // An action of the built-in fault of this name always has a mode.
+        let request = if text == YIELDING {
+            Request::custom(&text, None, None)
+        } else {
+            Request::stored(&text)
+        };
+        let request = request.map_err(serde::de::Error::custom)?;
         request
             .only_action()
             .ok_or_else(|| serde::de::Error::custom(format!("{text:?} needs a strength after `=`")))

@@ -17,8 +17,9 @@ use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::Imposed;
 use crate::faults::loss::Discarded;
+use crate::faults::request_fault::HeldRequest;
 use crate::faults::skew::Skew;
-use crate::faults::trigger::{Armed, FileCount, FileEvent};
+use crate::faults::trigger::{Armed, FileCount, FileEvent, RequestCount, RequestEvent};
 use crate::text::names::{Name, counted};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -276,7 +277,7 @@ pub trait CustomFaults: Sync {
     fn is_maintenance(&self, fault: &str) -> bool;
 }
 
-/// Watches the file operations and logs of nodes. Events are counted for each node by itself.
+/// Watches the file operations and logs of each node, and the requests between nodes.
 pub trait Events: Sync {
     /// Waits for the `nth` such event, and holds its operation. Requires a virtual disk.
     fn on_file(&self, nodes: &[NodeId], event: &FileEvent, nth: u32) -> Result<Armed<'_>, String>;
@@ -284,7 +285,18 @@ pub trait Events: Sync {
     /// Waits for the `nth` new log line that contains the pattern.
     fn on_log(&self, nodes: &[NodeId], pattern: &str, nth: u32) -> Armed<'_>;
 
-    /// Counts the nodes' file operations under this [activity](FileCount::during) from now on.
+    /// Waits for the `nth` such event on all of the links together, and holds its request.
+    fn on_request(
+        &self,
+        links: Vec<Link>,
+        event: &RequestEvent,
+        nth: u32,
+    ) -> Result<BoxFuture<'_, HeldRequest>, String>;
+
+    /// The requests so far, on the links that the plan's triggers watch.
+    fn request_counts(&self) -> Vec<RequestCount>;
+
+    /// Counts the nodes' events under this [activity](FileCount::during) from now on.
     fn begin_activity(&self, nodes: &[NodeId], activity: Name);
 
     /// Ends the activity, either now or when the nodes have had time to recover.

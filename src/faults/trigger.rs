@@ -1,8 +1,10 @@
 //! Triggers: a fault that waits for an event in the cluster instead of a time.
 //!
 //! ```text
-//! before sync:*.wal     after rename:snap/db     log:'became leader'     leader
+//! before sync:*.wal     after PUT:*.manifest     log:'became leader'     leader
 //! ```
+
+mod request;
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,9 +12,12 @@ use std::str::FromStr;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use super::link::Link;
+use super::request_fault::HeldRequest;
 use crate::text::names::{self, same};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
+pub use request::{Protocol, RequestLine, RequestPattern};
 
 /// A longer hold is a stalled disk, which `disk:slow` and `pause` cover.
 pub const HOLD_MS_MAX: u64 = 10_000;
@@ -25,9 +30,9 @@ pub struct Trigger {
     /// The nodes to watch. If empty, the nodes that the fault names, or else all nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub of: Vec<NodeId>,
-    /// Which of a node's matching events to wait for, from 1.
+    /// Which of a node's matching events to wait for, from 1. Requests count over all links.
     pub nth: u32,
-    /// The delay between the event and the fault. A file operation is held for that time.
+    /// The delay between the event and the fault. A file operation or request is held meanwhile.
     pub hold_ms: u64,
     pub for_ms: u64,
     /// The trigger is armed while the cluster starts, and not during the load.
@@ -43,6 +48,15 @@ pub enum Event {
     Log(String),
     /// A node becomes the leader.
     Leader,
+    Request(RequestEvent),
+}
+
+/// A request on its way to the receiver, or the beginning of its answer.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestEvent {
+    /// An HTTP request has an `after` only if its status is below 400.
+    pub side: Side,
+    pub pattern: RequestPattern,
 }
 
 /// The start or the end of an operation on a file in a node's data directory.
@@ -111,13 +125,52 @@ pub struct FileCount {
     pub count: u32,
 }
 
+/// How often one class of requests went over a link.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct RequestCount {
+    /// The sender's activity, as for file operations.
+    pub during: String,
+    pub from: NodeId,
+    pub to: NodeId,
+    /// As a trigger names it.
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub event: Event,
+    pub protocol: Protocol,
+    /// The highest count in one stretch of this activity.
+    pub count: u32,
+}
+
+impl RequestCount {
+    pub fn link(&self) -> Link {
+        Link {
+            from: self.from,
+            to: self.to,
+        }
+    }
+}
+
+/// What waits at an event. Dropping it lets that continue.
+pub enum Held {
+    FileOperation(Box<dyn Send>),
+    Request(HeldRequest),
+}
+
+impl Event {
+    pub fn request(&self) -> Option<&RequestEvent> {
+        match self {
+            Event::Request(event) => Some(event),
+            _ => None,
+        }
+    }
+}
+
 /// An event that a trigger was waiting for.
 pub struct Fired {
     pub node: NodeId,
     /// For example, `before sync of wal/7.wal`.
     pub event: String,
-    /// Dropping this lets a held file operation continue.
-    pub held: Option<Box<dyn Send>>,
+    pub held: Option<Held>,
 }
 
 /// Resolves at the event. Dropping it disarms the trigger.
@@ -195,8 +248,13 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pattern = match self {
             Event::Leader => return f.write_str("leader"),
-            Event::Log(pattern) => write!(f, "log:").map(|()| pattern),
-            Event::File(it) => write!(f, "{} {}:", it.side, it.operation).map(|()| &it.pattern),
+            Event::Log(pattern) => write!(f, "log:").map(|()| pattern.clone()),
+            Event::File(it) => {
+                write!(f, "{} {}:", it.side, it.operation).map(|()| it.pattern.clone())
+            }
+            Event::Request(it) => {
+                write!(f, "{} {}:", it.side, it.pattern.name()).map(|()| it.pattern.argument())
+            }
         }?;
         let needs_quotes = pattern.contains(|c: char| c.is_whitespace() || "'\";,".contains(c));
         let quote = match (needs_quotes, pattern.contains('\'')) {
@@ -228,11 +286,16 @@ impl FromStr for Event {
             .iter()
             .map(|(_, name)| *name)
             .chain(["log", "leader"]);
-        let name =
-            names::find(name, known.clone()).ok_or_else(|| names::missing("event", name, known))?;
+        let Some(name) = names::find(name, known.clone()) else {
+            let missing = || names::missing("event", name, known.chain(request::NAMES));
+            return Ok(Event::Request(RequestEvent {
+                side: side.unwrap_or(Side::Before),
+                pattern: RequestPattern::parse(name, &pattern).ok_or_else(missing)??,
+            }));
+        };
         match operation {
             None if side == Some(Side::Before) => Err(format!(
-                "only a file operation can be caught `before`; remove it from {text:?}"
+                "only a file operation or a request can be caught `before`; remove it from {text:?}"
             )),
             None if name == "leader" && pattern.is_empty() => Ok(Event::Leader),
             None if name == "leader" => {

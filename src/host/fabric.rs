@@ -8,12 +8,15 @@
 //! Node `n1` is 10.77.0.1, `n2` is 10.77.0.2, and the hub is 10.77.0.254. No route leaves this /24,
 //! except to a node with a static address.
 //!
+//! If a fault waits for a request on a link, its TCP connections go through the `relay`.
+//!
 //! There are two alternatives to the switch. `kernel` forwards packets in the kernel for higher
 //! throughput. `loopback` supports a subset of faults on hosts without namespaces.
 
 mod backend;
 mod capture;
 mod control;
+mod detour;
 mod forward;
 mod kernel;
 mod lane;
@@ -23,6 +26,7 @@ mod netlink;
 mod netns;
 mod packet;
 mod packet_socket;
+mod relay;
 mod tun;
 mod veth;
 mod wire;
@@ -31,7 +35,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
@@ -46,6 +50,7 @@ use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LinkCounters;
 use crate::faults::link::impositions::{ActiveConditions, Imposed};
+use crate::faults::trigger::LOAD;
 use crate::host::refused::Refused;
 use crate::topology::node::NodeId;
 use capture::Capture;
@@ -55,6 +60,7 @@ use kernel::Kernel;
 use link::Links;
 use loopback::Loopback;
 use netns::Namespace;
+use relay::Relay;
 use wire::Wiring;
 
 /// The maximum number of nodes. One forwarding thread and a /24 subnet easily handle this many.
@@ -90,6 +96,7 @@ pub struct Fabric {
     links: Arc<Links>,
     control: Arc<Control>,
     choice: FabricChoice,
+    relay: OnceLock<Relay>,
 }
 
 /// The state of the backend in use.
@@ -188,6 +195,7 @@ impl Fabric {
             links,
             control,
             choice,
+            relay: OnceLock::new(),
         })
     }
 
@@ -370,6 +378,8 @@ impl Fabric {
 
     /// Starts a capture that was waiting for the load.
     pub fn load_begins(&self) {
+        self.requests()
+            .inspect(|it| it.begin_activity(&[NodeId::CLIENTS], LOAD));
         self.control.begin_load();
     }
 
@@ -438,6 +448,10 @@ impl Drop for Fabric {
             && let Some(forwarder) = forwarder.take()
         {
             let _ = forwarder.join();
+        }
+        drop(self.control.take_detour());
+        if let Some(relay) = self.relay.take() {
+            relay.join();
         }
     }
 }

@@ -63,12 +63,36 @@ impl PlannedFault {
         Some(renamed)
     }
 
+    /// A fault on a request that names none takes the next one.
+    pub(super) fn with_usual_trigger(mut self) -> PlannedFault {
+        let lasts_ms = self.end_ms - self.start_ms;
+        let usual = self
+            .fault
+            .action
+            .on_request()
+            .map(|it| Trigger::new(it.usual_event(), lasts_ms));
+        self.when = self.when.or(usual);
+        self
+    }
+
+    fn check_request(&self) -> Result<(), &'static str> {
+        match self.fault.action.on_request() {
+            None => Ok(()),
+            Some(_) if self.fault.on.is_role() => {
+                Err("it needs nodes or roles by name, as in app>db")
+            }
+            Some(fault) => fault.check(self.when.as_ref().map(|it| &it.event)),
+        }
+    }
+
     pub fn is_at_start_up(&self) -> bool {
         self.when.as_ref().is_some_and(|it| it.at_start_up)
     }
 
     /// Fails if the fault and its trigger do not go together.
     pub(super) fn check(&self, leaderless: bool) -> Result<(), String> {
+        let named = |problem: &str| format!("fault {} ({self}): {problem}", self.id);
+        self.check_request().map_err(named)?;
         let problem = match &self.when {
             None if *self.fault.on.inner() == NodeSelector::Same => {
                 "`same` needs an event, as in --schedule \"kill on same when leader\"".to_owned()
@@ -88,7 +112,7 @@ impl PlannedFault {
                 Err(problem) => problem,
             },
         };
-        Err(format!("fault {} ({self}): {problem}", self.id))
+        Err(named(&problem))
     }
 }
 

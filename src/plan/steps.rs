@@ -58,6 +58,7 @@ impl Plan {
                 .unwrap_or(setting.seed),
             virtual_time: Some(VirtualTime {
                 devices: self.needs(),
+                relayed: self.relayed(),
                 ..VirtualTime::default()
             }),
             nemesis: Vec::new(),

@@ -1,8 +1,11 @@
 //! The settings of a run in virtual time.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::faults::Needs;
+use crate::faults::link::Link;
 
 /// Fault families that have no effect in virtual time, where computation takes no time.
 pub const UNSUPPORTED: &[&str] = &["cpu"];
@@ -23,6 +26,9 @@ pub struct VirtualTime {
     /// needs them any more, because the history would otherwise differ from its beginning.
     #[serde(default, skip_serializing_if = "Needs::are_none")]
     pub devices: Needs,
+    /// The links whose requests were watched. They are kept for the same reason.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub relayed: BTreeSet<Link>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,
 }

@@ -264,9 +264,14 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         ("faults", listed(all.faults.clone())),
         ("events", listed(events.into_iter().chain(counts))),
     ];
-    if !points.all.is_empty() {
-        lines.push(("crash points", points_tried(points)));
-    }
+    lines.push((
+        "crash points",
+        points_tried(&points.of(Strategy::CrashPoints), "crashes"),
+    ));
+    lines.push((
+        "requests",
+        points_tried(&points.of(Strategy::Requests), "faults"),
+    ));
     let states = &campaign.crash_states;
     if states.recordings > 0 {
         lines.push((
@@ -297,10 +302,13 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
 }
 
 /// Says how many of `points` had their fault, in this campaign and in earlier ones.
-fn points_tried(points: &CrashPoints) -> String {
+fn points_tried(points: &CrashPoints, noun: &str) -> String {
+    if points.all.is_empty() {
+        return String::new();
+    }
     let crashes = points.crashes();
     let mut text = format!(
-        "tried: {} of {}, with {crashes} crashes in all",
+        "tried: {} of {}, with {crashes} {noun} in all",
         points.tried(),
         points.all.len()
     );
@@ -347,6 +355,27 @@ fn note_singles(campaign: &Campaign, notes: &mut Vec<String>) -> usize {
     left
 }
 
+/// Says which strategies have found nothing to strike at.
+fn without_points(campaign: &Campaign) -> impl Iterator<Item = String> {
+    let notes = [
+        (
+            Strategy::CrashPoints,
+            "No crash points: no node was seen to change a file in its data directory.",
+        ),
+        (
+            Strategy::Requests,
+            "No faults on requests: no node was seen to call another over TCP.",
+        ),
+    ];
+    notes.into_iter().filter_map(|(strategy, note)| {
+        let has_run = campaign
+            .combinations
+            .iter()
+            .any(|it| it.strategy == strategy && !it.runs.is_empty());
+        (has_run && campaign.crash_points.of(strategy).all.is_empty()).then(|| note.to_owned())
+    })
+}
+
 /// Says what the campaign did not test, and whether a longer one would.
 fn notes(campaign: &Campaign) -> Vec<String> {
     let mut notes = Vec::new();
@@ -388,14 +417,7 @@ fn notes(campaign: &Campaign) -> Vec<String> {
         "The last runs brought hardly any new log messages; more runs would mostly vary the timing."
             .to_owned()
     });
-    let mut drawn = campaign.combinations.iter();
-    if points.all.is_empty()
-        && drawn.any(|it| it.strategy == Strategy::CrashPoints && !it.runs.is_empty())
-    {
-        notes.push(
-            "No crash points: no node was seen to change a file in its data directory.".to_owned(),
-        );
-    }
+    notes.extend(without_points(campaign));
     notes.extend(
         campaign
             .crash_states

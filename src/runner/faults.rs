@@ -7,7 +7,6 @@
 //!
 //! A quiet period ends the active faults, and holds back those that are due.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,12 +22,12 @@ use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
-use crate::faults::selector::{SelectedNodes, minority_side};
+use crate::faults::selector::{NodeSelector, SelectedNodes, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
-use crate::faults::trigger::{Armed, Event, Fired, Trigger};
+use crate::faults::trigger::{Armed, Fired, Held, Trigger};
 use crate::faults::{Fault, Outage};
 use crate::plan::schedule::PlannedFault;
-use crate::text::names::{Name, joined};
+use crate::text::names::Name;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -118,7 +117,6 @@ impl FaultRecord {
 }
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-const CLASSES_SHOWN_MAX: usize = 8;
 const QUIET: &str = "a program asked for a quiet period";
 
 /// The planned end of a fault.
@@ -186,7 +184,7 @@ pub(super) async fn run_fault(
         None => inject_by(context, testbed, planned, &end, past).await,
         Some(trigger) => {
             let over = end.reached(&context.stop);
-            match trigger.arm(&**testbed, &planned.fault.nodes()) {
+            match trigger.arm(&**testbed, &planned.fault) {
                 Ok(armed) => {
                     let armed = unless_quiet(context, testbed, planned, trigger, armed);
                     inject_at_event(testbed, planned, trigger, armed, over, past).await
@@ -222,7 +220,7 @@ fn unless_quiet<'a>(
         while let Some(end) = context.system.inbox().and_then(Inbox::quiet_until) {
             drop(fired);
             tokio::time::sleep_until(end).await;
-            fired = match trigger.arm(&**testbed, &planned.fault.nodes()) {
+            fired = match trigger.arm(&**testbed, &planned.fault) {
                 Ok(armed) => armed.await,
                 Err(_) => std::future::pending().await,
             };
@@ -264,7 +262,10 @@ async fn keep_until(
         Outage::Links => record.minority_side.clone(),
     };
     past.lock().note_begin(&away);
-    if let Ok(events) = testbed.events() {
+    // A node carries on with its activity when one request fails.
+    if let Ok(events) = testbed.events()
+        && planned.fault.action.on_request().is_none()
+    {
         events.begin_activity(&selected.nodes, record.family);
     }
     let begin = note(context, record, "begin");
@@ -380,36 +381,34 @@ pub(super) async fn inject_at_event(
     let Fired { node, event, held } = tokio::select! {
         biased;
         fired = armed => fired,
-        () = over => return Err(never_came(&**testbed, trigger)),
+        () = over => return Err(trigger.never_came(&**testbed, &planned.fault)),
     };
     if trigger.hold_ms > 0 {
         sleep(Duration::from_millis(trigger.hold_ms)).await;
     }
-    let mut active = inject(testbed, planned, Some(node), past).await?;
-    drop(held);
-    let place = if active.selected.nodes == [node] {
+    let names_nodes = matches!(held, Some(Held::Request(_)));
+    let mut active = match (held, planned.fault.action.on_request()) {
+        (Some(Held::Request(held)), Some(fault)) => {
+            let selected = NodeSelector::Links(vec![held.link])
+                .resolve(&**testbed)
+                .await?;
+            let injected = fault.strike(held)?;
+            Active {
+                what: injected.what(),
+                selected,
+                injected,
+            }
+        }
+        // What is held goes on once the fault is in place.
+        (_held, _) => inject(testbed, planned, Some(node), past).await?,
+    };
+    let place = if names_nodes || active.selected.nodes == [node] {
         String::new()
     } else {
         format!(" on {}", testbed.name(node))
     };
     active.what += &format!(", {event}{place}");
     Ok(active)
-}
-
-/// Says that a trigger did not fire, and which files it could have named.
-fn never_came(testbed: &dyn Testbed, trigger: &Trigger) -> String {
-    let (Event::File(event), Ok(events)) = (&trigger.event, testbed.events()) else {
-        return "the event did not happen in time".to_owned();
-    };
-    let counts = events.file_counts().into_iter();
-    let counts = counts.filter(|count| count.operation == event.operation);
-    let classes = BTreeSet::from_iter(counts.map(|count| count.files));
-    let classes = Vec::from_iter(classes.iter().take(CLASSES_SHOWN_MAX).map(String::as_str));
-    format!(
-        "the event did not happen in time; so far, `{}` was seen for {}",
-        event.operation,
-        joined(&classes).unwrap_or("no file".to_owned())
-    )
 }
 
 /// Reports a fault event in the history, log and progress output. Returns the event's time.

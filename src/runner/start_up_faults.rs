@@ -54,7 +54,7 @@ async fn run(
 ) -> FaultRecord {
     let hit = async {
         let trigger = planned.when.as_ref().ok_or("it has no trigger")?;
-        let armed = trigger.arm(&*testbed, &planned.fault.nodes())?;
+        let armed = trigger.arm(&*testbed, &planned.fault)?;
         drop(is_armed);
         let (over, past) = (has_started.requested(), Mutex::default());
         let active = inject_at_event(&testbed, &planned, trigger, armed, over, &past).await?;

@@ -66,6 +66,14 @@ pub enum Strategy {
     CrashStates,
     /// A finding of an earlier campaign.
     Replay,
+    /// Crash points whose events are requests.
+    Requests,
+}
+
+impl Strategy {
+    pub fn has_points(self) -> bool {
+        matches!(self, Strategy::CrashPoints | Strategy::Requests)
+    }
 }
 
 /// One combination, with its runs so far.
@@ -251,13 +259,16 @@ impl Campaign {
                 .any(|it| it.workload == name || it.fault == name)
         };
         let asked = self.asked.iter().map(String::as_str);
-        let points = &self.crash_points;
+        // Alone, these strategies promise to try each point.
+        let is_exhaustive = self.only.iter().all(|it| it.has_points());
+        let missing = |strategy, all, some| {
+            let points = self.crash_points.of(strategy);
+            let some = (is_exhaustive && points.lacks_promised(&self.tolerance)).then_some(some);
+            if points.tried() == 0 { Some(all) } else { some }
+        };
         let strategies = self.only.iter().filter_map(|strategy| match strategy {
-            Strategy::CrashPoints if points.tried() == 0 => Some("crash points"),
-            // Alone, this strategy promises to try each point.
-            Strategy::CrashPoints => (self.only.len() == 1
-                && points.lacks_promised(&self.tolerance))
-            .then_some("some crash points"),
+            Strategy::CrashPoints => missing(*strategy, "crash points", "some crash points"),
+            Strategy::Requests => missing(*strategy, "requests", "some requests"),
             Strategy::CrashStates => {
                 (self.crash_states.states.tried == 0).then_some("crash states")
             }

@@ -2,6 +2,7 @@
 //!
 //! `docs/reference/target-files.md` documents every field for users.
 
+mod bucket;
 mod caveat;
 mod client;
 mod composed;

@@ -1,5 +1,5 @@
 //! Calls a library through its driver: a program that is the node, and that speaks the protocol of
-//! client programs on its standard streams. All clients share it, and take turns.
+//! client programs on its standard streams. The clients of a node share it, and take turns.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,10 +10,12 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
+use super::description::Description;
 use super::location::Pipes;
 use super::outcomes::unavailable;
 use super::stdio::Running;
 use crate::runner::client::Client;
+use crate::topology::Topology;
 
 #[derive(Clone, Default)]
 pub struct Library {
@@ -45,6 +47,12 @@ enum Request {
 
 const ERRORS_PER_CLOSE: u64 = 2;
 const DOWN: &str = "the driver is not running";
+
+/// One for each node that is a driver.
+pub(super) fn all(target: &Description, topology: &Topology) -> Vec<Library> {
+    let drivers = topology.servers().filter(|_| target.is_library());
+    drivers.map(|_| Library::default()).collect()
+}
 
 impl Library {
     /// Sends further requests to a new process, which keeps its files in `data`.

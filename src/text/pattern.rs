@@ -46,9 +46,13 @@ pub fn file_class(path: &str) -> String {
             class.push(c);
         }
     };
+    let mut is_in_id = false;
     for piece in path.split_inclusive(|c: char| !c.is_ascii_alphanumeric()) {
         let word = piece.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
-        let varies = is_generated(word);
+        // A group of a UUID may have no digit.
+        let is_group = is_in_id && word.len() == 4 && word.bytes().all(|c| c.is_ascii_hexdigit());
+        let varies = is_generated(word) || is_group;
+        is_in_id = varies && piece.ends_with('-');
         for (at, c) in piece.char_indices() {
             // A class must fit into a schedule without quotes.
             let is_plain = c.is_ascii_alphabetic() || "/.-_$+=@".contains(c);
@@ -151,6 +155,7 @@ mod tests {
                 "groups/S-R3F-kPq9XbTw/msgs/1.blk",
                 "./groups/S-R*F-*/msgs/*.blk",
             ),
+            ("1b9d6bcd-bbfd-4b2d.feed", "./*-*-*.feed"),
             ("snap/db", "./snap/db"),
         ] {
             assert_eq!(file_class(path), class);

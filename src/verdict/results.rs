@@ -14,7 +14,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::crash_states::StatesTried;
-use crate::faults::trigger::FileCount;
+use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
 use crate::runner::faults::FaultRecord;
@@ -70,6 +70,9 @@ pub struct Results {
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub file_operations: Vec<FileCount>,
+    /// The requests on the links on which a fault waited for one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<RequestCount>,
     /// The files that the nodes had written and kept at the end. Empty unless a fault waited for an
     /// operation on `*`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

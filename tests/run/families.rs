@@ -58,6 +58,7 @@ fn fault(family: &Family) -> String {
         "cpu" => "cpu=1% on n2".to_owned(),
         "power" => "power:clean on n2".to_owned(),
         "disk" => "disk:slow=1ms on n2".to_owned(),
+        "request" => "request:reset on clients>n2".to_owned(),
         "grow" => name.to_owned(),
         _ => format!("{name} on n2"),
     }

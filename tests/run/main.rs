@@ -53,6 +53,7 @@ mod real;
 mod regressions;
 #[cfg(target_os = "linux")]
 mod released;
+mod requests;
 #[cfg(target_os = "linux")]
 mod roles;
 #[cfg(target_os = "linux")]
@@ -106,6 +107,7 @@ fn main() -> std::process::ExitCode {
         families::TESTS,
         manual::TESTS,
         regressions::TESTS,
+        requests::TESTS,
         triggers::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,

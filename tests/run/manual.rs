@@ -21,13 +21,17 @@ const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
 const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
 const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
 const ENGINES: &str = include_str!("../../docs/guide/storage-engines.md");
+const REQUESTS: &str = include_str!("../../docs/guide/requests.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
+const S3: &str = "## A store on S3";
 
 pub const TESTS: &[Test] = tests![
     matching_rejects_wrong_words_figures_and_order,
     [slow]
     tutorial => with_fixtures(TUTORIAL),
     web_stack,
+    lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
+    a_store_on_s3,
     debugging,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
     storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
@@ -94,6 +98,22 @@ fn web_stack() -> Outcome {
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
     run(&lab, steps(WEB_STACK))
+}
+
+/// Takes five minutes, so only the nightly checks install what it needs.
+fn a_store_on_s3() -> Outcome {
+    lab(&["minio", "python3"])?;
+    let script = "import lance; assert lance.__version__ == '8.0.0'";
+    if !Command::new("python3")
+        .args(["-c", script])
+        .output()
+        .unwrap()
+        .status
+        .success()
+    {
+        return skip("python3 lacks pylance 8.0.0");
+    }
+    with_fixtures(REQUESTS.split_once(S3).unwrap().1)
 }
 
 /// Takes a minute, so only the nightly checks run it.

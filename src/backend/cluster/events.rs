@@ -1,4 +1,4 @@
-//! Watches the file operations and logs of a cluster's nodes for triggers.
+//! Watches the file operations, requests and logs of a cluster's nodes for triggers.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -6,11 +6,15 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
-use futures_util::future::select_all;
+use futures_util::future::{BoxFuture, select_all};
 
 use super::Cluster;
+use crate::faults::link::Link;
+use crate::faults::request_fault::HeldRequest;
 use crate::faults::testbed::Events;
-use crate::faults::trigger::{Armed, FileCount, FileEvent, Fired};
+use crate::faults::trigger::{
+    Armed, FileCount, FileEvent, Fired, Held, RequestCount, RequestEvent,
+};
 use crate::text::names::Name;
 use crate::text::pattern::occurs_in;
 use crate::topology::node::NodeId;
@@ -30,7 +34,7 @@ impl Events for Cluster {
             let fire = move |path: Result<String, _>| Fired {
                 node,
                 event: format!("{side} {operation} of {}", path.unwrap_or_default()),
-                held: Some(Box::new(guard)),
+                held: Some(Held::FileOperation(Box::new(guard))),
             };
             Some(tripped.map(fire).boxed())
         };
@@ -51,15 +55,38 @@ impl Events for Cluster {
         }))
     }
 
+    fn on_request(
+        &self,
+        links: Vec<Link>,
+        event: &RequestEvent,
+        nth: u32,
+    ) -> Result<BoxFuture<'_, HeldRequest>, String> {
+        let requests = self
+            .fabric
+            .requests()
+            .ok_or("faults on requests need `--fabric user`, or --virtual")?;
+        Ok(requests.arm(links, event.clone(), nth).boxed())
+    }
+
+    fn request_counts(&self) -> Vec<RequestCount> {
+        self.fabric.requests().map_or(Vec::new(), |it| it.counts())
+    }
+
     fn begin_activity(&self, nodes: &[NodeId], activity: Name) {
         let all = nodes.iter().filter_map(|node| self.disks.tripwires(*node));
         all.for_each(|tripwires| tripwires.begin_activity(activity));
+        self.fabric
+            .requests()
+            .inspect(|it| it.begin_activity(nodes, activity));
     }
 
     fn end_activity(&self, nodes: &[NodeId], activity: Name, must_recover: bool) {
         let recovery = RECOVERY_MIN.max(*self.started_in.lock()) * u32::from(must_recover);
         let all = nodes.iter().filter_map(|node| self.disks.tripwires(*node));
         all.for_each(|tripwires| tripwires.end_activity(activity, Instant::now() + recovery));
+        self.fabric
+            .requests()
+            .inspect(|it| it.end_activity(nodes, activity, Instant::now() + recovery));
     }
 
     fn file_counts(&self) -> Vec<FileCount> {

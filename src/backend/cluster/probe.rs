@@ -27,7 +27,7 @@ impl Cluster {
     ) -> Result<(), NotReady> {
         let probe = match &self.target.description.processes(node)[process].ready {
             Some(probe) => probe,
-            None if self.target.library.is_some() => &Probe::None,
+            None if node.0 < self.target.libraries.len() => &Probe::None,
             None => return self.listens(node),
         };
         let limit = self.health_times(node).and_then(|it| it.timeout);
@@ -54,7 +54,7 @@ impl Cluster {
     }
 
     async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
-        if let Some(library) = &self.target.library {
+        if let Some(library) = self.target.libraries.get(node.0) {
             match library.open().await {
                 Outcome::Fail(failure) => return Err(NotReady::yet(failure.reason().to_owned())),
                 Outcome::Info(why) => return Err(NotReady::yet(why)),

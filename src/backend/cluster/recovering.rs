@@ -94,7 +94,7 @@ impl Cluster {
     }
 
     pub(in crate::backend) fn library(&self) -> Option<&Library> {
-        self.target.library.as_ref()
+        self.target.libraries.first()
     }
 
     pub(in crate::backend) fn has_crashed(&self) -> bool {

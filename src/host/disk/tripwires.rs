@@ -10,13 +10,10 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::faults::trigger::{FileCount, FileEvent, LOAD, Operation, START_UP, Side};
+use crate::faults::trigger::{FileCount, FileEvent, Operation, Side};
+use crate::host::activities::Activities;
 use crate::text::names::Name;
 use crate::text::pattern::{file_class, matches_path};
-
-/// The most kinds of file operation that are counted in one activity. A store that names its files
-/// after keys has any number of them.
-const CLASSES_MAX: usize = 256;
 
 /// The rest of an operation.
 type Rest = Box<dyn FnOnce(Release) + Send>;
@@ -39,29 +36,10 @@ struct State {
     is_running: bool,
     wires: BTreeMap<u64, Wire>,
     armed: u64,
-    stretch: Stretch,
-    /// The highest counts of the earlier stretches, by activity.
-    counts: BTreeMap<Name, Counts>,
+    activities: Activities<(Operation, String)>,
 }
 
 type Counts = BTreeMap<(Operation, String), u32>;
-
-/// A stretch of time with one activity.
-struct Stretch {
-    activity: Name,
-    until: Option<Instant>,
-    counts: Counts,
-}
-
-impl Default for Stretch {
-    fn default() -> Stretch {
-        Stretch {
-            activity: START_UP,
-            until: None,
-            counts: Counts::new(),
-        }
-    }
-}
 
 struct Wire {
     event: FileEvent,
@@ -115,7 +93,7 @@ impl Tripwires {
         let mut state = self.0.lock();
         if let Some(path) = paths.first().filter(|_| state.is_running) {
             if side == Side::After {
-                state.count(operation, path);
+                state.activities.count((operation, file_class(path)));
             }
             for wire in state.wires.values_mut() {
                 let event = &wire.event;
@@ -163,20 +141,16 @@ impl Tripwires {
     }
 
     pub fn begin_activity(&self, activity: Name) {
-        self.0.lock().begin(activity);
+        self.0.lock().activities.begin(activity);
     }
 
     /// Does nothing if another activity has begun since.
     pub fn end_activity(&self, activity: Name, at: Instant) {
-        let stretch = &mut self.0.lock().stretch;
-        if stretch.activity == activity {
-            stretch.until = Some(at);
-        }
+        self.0.lock().activities.end(activity, at);
     }
 
     pub fn counts(&self) -> Vec<FileCount> {
         let mut state = self.0.lock();
-        state.keep_highest();
         let of = |(during, counts): (&Name, &Counts)| {
             Vec::from_iter(counts.iter().map(|((operation, files), count)| FileCount {
                 role: None,
@@ -186,42 +160,7 @@ impl Tripwires {
                 count: *count,
             }))
         };
-        state.counts.iter().flat_map(of).collect()
-    }
-}
-
-impl State {
-    fn count(&mut self, operation: Operation, path: &str) {
-        if self
-            .stretch
-            .until
-            .is_some_and(|until| until <= Instant::now())
-        {
-            self.begin(LOAD);
-        }
-        let (counts, key) = (&mut self.stretch.counts, (operation, file_class(path)));
-        if counts.len() < CLASSES_MAX || counts.contains_key(&key) {
-            let count = counts.entry(key).or_default();
-            *count = count.saturating_add(1);
-        }
-    }
-
-    fn keep_highest(&mut self) {
-        let highest = self.counts.entry(self.stretch.activity).or_default();
-        for (key, count) in &self.stretch.counts {
-            if highest.len() < CLASSES_MAX || highest.contains_key(key) {
-                let known = highest.entry(key.clone()).or_default();
-                *known = (*known).max(*count);
-            }
-        }
-    }
-
-    fn begin(&mut self, activity: Name) {
-        self.keep_highest();
-        self.stretch = Stretch {
-            activity,
-            ..Stretch::default()
-        };
+        state.activities.highest().iter().flat_map(of).collect()
     }
 }
 

@@ -69,11 +69,12 @@ impl Backend {
                     "corrupt",
                     "tamper",
                     "reset",
+                    "request",
                 ],
                 why: "netfilter rules can only drop packets; use `--fabric user`",
             },
             Backend::Loopback => Lacks {
-                conditions: &["loss", "duplicate", "reorder", "corrupt", "mtu"],
+                conditions: &["loss", "duplicate", "reorder", "corrupt", "mtu", "request"],
                 why: "it carries TCP streams, not packets; use `--fabric user` (needs namespaces)",
             },
         }

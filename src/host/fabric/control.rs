@@ -6,6 +6,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::capture::Capture;
+use super::detour::Detour;
 use crate::faults::link::impositions::ActiveConditions;
 use crate::host::refused::Refused;
 use crate::host::uml::calls::Shortcuts;
@@ -17,6 +18,7 @@ pub(super) struct Control {
     impositions: Mutex<ActiveConditions>,
     /// A new capture for the thread to pick up.
     capture: Mutex<Option<Capture>>,
+    detour: Mutex<Option<Detour>>,
     has_load_begun: AtomicBool,
     stopped: AtomicBool,
     /// Wakes the thread when it is idle.
@@ -34,6 +36,7 @@ impl Control {
             version: AtomicU64::new(0),
             impositions: Mutex::new(ActiveConditions::new(nodes)),
             capture: Mutex::new(None),
+            detour: Mutex::new(None),
             has_load_begun: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake,
@@ -65,6 +68,15 @@ impl Control {
 
     pub(super) fn take_capture(&self) -> Option<Capture> {
         self.capture.lock().take()
+    }
+
+    pub(super) fn start_detour(&self, detour: Detour) {
+        *self.detour.lock() = Some(detour);
+        self.change(|_| ());
+    }
+
+    pub(super) fn take_detour(&self) -> Option<Detour> {
+        self.detour.lock().take()
     }
 
     pub(super) fn begin_load(&self) {

@@ -15,6 +15,7 @@ use nix::unistd::{read, write};
 
 use super::capture::{Capture, Direction};
 use super::control::Control;
+use super::detour::{Detour, Way};
 use super::lane::{Lane, Sent};
 use super::link::Links;
 use super::wire::Wire;
@@ -47,6 +48,7 @@ pub(super) struct Switch {
     /// differs from the lane's `visit` field.
     agenda: BinaryHeap<Reverse<(Instant, usize)>>,
     capture: Option<Capture>,
+    detour: Option<Detour>,
     epoll: Epoll,
     /// Fires when the next packet is due. A timerfd is more precise than an epoll timeout.
     timer: TimerFd,
@@ -93,6 +95,7 @@ impl Switch {
             seed,
             agenda: BinaryHeap::new(),
             capture: None,
+            detour: None,
             epoll,
             timer,
             timer_at: None,
@@ -159,7 +162,7 @@ impl Switch {
     fn take_turn(&mut self, from: usize, frame: &mut [u8]) -> Turn {
         for _ in 0..TURN_FRAMES {
             let frame = match read(&self.wires[from].fd, frame) {
-                Ok(bytes) => &frame[..bytes],
+                Ok(bytes) => &mut frame[..bytes],
                 Err(Errno::EINTR) => continue,
                 // ENETDOWN is not final: the node may bring its interface up again.
                 Err(Errno::EAGAIN | Errno::ENETDOWN) => return Turn::Over,
@@ -167,8 +170,18 @@ impl Switch {
             };
             self.apply_updates();
             let packet = frame
-                .get(self.wires[from].header_bytes..)
+                .get_mut(self.wires[from].header_bytes..)
                 .unwrap_or_default();
+            let from = match self.detour.as_ref().map(|it| it.depart(from, packet)) {
+                None => from,
+                Some(Way::From(port)) => port,
+                Some(Way::To(port)) => {
+                    // TCP makes up for a loss.
+                    let _ = write(&self.wires[port].fd, frame);
+                    continue;
+                }
+                Some(Way::Nowhere) => continue,
+            };
             match self.links.destination(from, packet) {
                 Ok(to) => {
                     self.record(from, Direction::Sent, packet);
@@ -218,6 +231,14 @@ impl Switch {
         let (_, to) = self.links.ends(link);
         let Wire { fd, header_bytes } = &self.wires[to];
         let packet = &frame[*header_bytes..];
+        let hub = &self.wires[self.links.nodes()];
+        if self
+            .detour
+            .as_mut()
+            .is_some_and(|it| it.arrive(link, frame, hub))
+        {
+            return self.record(to, Direction::Received, packet);
+        }
         let written = loop {
             match write(fd, frame) {
                 Err(Errno::EINTR) => {}
@@ -270,6 +291,7 @@ impl Switch {
             return;
         }
         self.version = version;
+        self.detour = self.detour.take().or_else(|| self.control.take_detour());
         if let Some(capture) = self.control.take_capture() {
             self.write_capture(Capture::flush);
             self.capture = Some(capture);
@@ -299,8 +321,10 @@ impl Switch {
         if self.control.version() == self.version {
             let healthy = (0..self.lanes.len()).filter(|link| self.lanes[*link].is_none());
             let ends = healthy.map(|link| self.links.ends(link));
-            ends.filter(|(from, to)| from != to)
-                .for_each(|(from, to)| shortcuts.open(from, to));
+            ends.filter(|(from, to)| {
+                from != to && self.detour.as_ref().is_none_or(|it| !it.uses(*from, *to))
+            })
+            .for_each(|(from, to)| shortcuts.open(from, to));
         }
     }
 

@@ -66,7 +66,7 @@ impl Namespace {
 }
 
 /// The loopback interface has index 1 in every namespace.
-const LOOPBACK_INDEX: i32 = 1;
+pub(super) const LOOPBACK_INDEX: i32 = 1;
 
 /// Disables IPv6 on new interfaces in this thread's namespace, so that they send no router
 /// solicitations. The existing loopback interface keeps `::1`.

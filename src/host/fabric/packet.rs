@@ -1,4 +1,6 @@
-//! Modifies IPv4 packets in flight: flips bits and replaces segments with TCP resets.
+//! Modifies IPv4 packets in flight: flips bits, changes addresses, and makes TCP resets.
+
+use std::net::SocketAddrV4;
 
 use crate::faults::link::dice::Roll;
 
@@ -84,6 +86,71 @@ fn flip(bytes: &mut [u8], bit: Roll) -> bool {
     true
 }
 
+/// The ends of a TCP segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Ends {
+    pub from: SocketAddrV4,
+    pub to: SocketAddrV4,
+}
+
+impl Ends {
+    pub fn of(packet: &[u8]) -> Option<Ends> {
+        let header = Segment::of(packet).filter(|it| it.protocol == TCP)?.header;
+        let end = |ip: usize, port: usize| {
+            SocketAddrV4::new(
+                chunk(packet, ip).into(),
+                u16::from_be_bytes([packet[port], packet[port + 1]]),
+            )
+        };
+        Some(Ends {
+            from: end(12, header),
+            to: end(16, header + 2),
+        })
+    }
+
+    pub fn reversed(self) -> Ends {
+        Ends {
+            from: self.to,
+            to: self.from,
+        }
+    }
+
+    /// Readdresses a TCP segment. Its checksums are adjusted (RFC 1624), so damage still shows.
+    pub fn write(self, packet: &mut [u8]) {
+        let Some(segment) = Segment::of(packet) else {
+            return;
+        };
+        let mut replace = |at: usize, new: &[u8], checksums: &[usize]| {
+            let without_old = sum(&checksum(&packet[at..at + new.len()], 0));
+            packet[at..at + new.len()].copy_from_slice(new);
+            for &at in checksums {
+                let adjusted = checksum(new, without_old + sum(&[!packet[at], !packet[at + 1]]));
+                packet[at..at + 2].copy_from_slice(&adjusted);
+            }
+        };
+        let ends = [self.from, self.to];
+        replace(
+            12,
+            ends.map(|it| it.ip().octets()).as_flattened(),
+            &[10, segment.checksum()],
+        );
+        replace(
+            segment.header,
+            ends.map(|it| it.port().to_be_bytes()).as_flattened(),
+            &[segment.checksum()],
+        );
+    }
+}
+
+/// Whether this is the undamaged first segment of a TCP connection.
+pub(super) fn is_opening(packet: &[u8]) -> bool {
+    let is_syn =
+        |it: &Segment| it.protocol == TCP && packet[it.header + 13] & (SYN | ACK | RST) == SYN;
+    Segment::of(packet)
+        .filter(is_syn)
+        .is_some_and(|it| transport_checksum(packet, &it) == [0, 0])
+}
+
 /// The RST packets that abort a connection at both ends.
 pub(super) struct Resets {
     pub to_receiver: [u8; RESET_BYTES],
@@ -140,13 +207,17 @@ fn reset(addresses: [[u8; 4]; 2], ports: [[u8; 2]; 2], number: [u8; 4]) -> [u8; 
     packet
 }
 
-/// Computes the transport checksum, pseudo header included.
+/// Includes the pseudo header. It is zero for a segment with a correct checksum.
+fn transport_checksum(packet: &[u8], segment: &Segment) -> [u8; 2] {
+    let transport = &packet[segment.header..];
+    let pseudo = sum(&packet[12..20]) + u64::from(segment.protocol) + transport.len() as u64;
+    checksum(transport, pseudo)
+}
+
 fn set_checksum(packet: &mut [u8], segment: &Segment) {
     let at = segment.checksum();
     packet[at..at + 2].fill(0);
-    let transport = &packet[segment.header..];
-    let pseudo = sum(&packet[12..20]) + u64::from(segment.protocol) + transport.len() as u64;
-    let mut checksum = checksum(transport, pseudo);
+    let mut checksum = transport_checksum(packet, segment);
     // In UDP, 0 means "no checksum". 0xffff is the same value in one's complement.
     if segment.protocol == UDP && checksum == [0, 0] {
         checksum = [0xff, 0xff];

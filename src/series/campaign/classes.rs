@@ -141,7 +141,8 @@ impl Class {
 
     /// Whether a sequence can have its faults.
     pub fn is_drawn(&self) -> bool {
-        let is_fault = self.name != known::MAINTENANCE && !self.kinds.is_empty();
+        let is_fault =
+            ![known::MAINTENANCE, known::REQUEST].contains(&self.name) && !self.kinds.is_empty();
         is_fault && self.obstacle.is_none() && self.nature.weight > 0.0
     }
 

@@ -1,12 +1,15 @@
-//! Strikes a node at each kind of file operation and of file, without knowing the store.
+//! Strikes at each kind of file operation, of file and of request, without knowing the store.
 //!
 //! Recording runs take the nodes through every activity: start-up, load, recovery, catch-up and
 //! maintenance. Each class of file operation in an activity gives points for a kill, power cuts and
-//! errors, and each class of file gives points for damage. A later run repeats one activity several
-//! times, and tries another point of one class of faults in each round.
+//! errors, and each class of file gives points for damage. Each class of request gives points for
+//! the faults on requests. A later run repeats one activity several times, and tries another point
+//! of one class of faults in each round.
 
+mod point;
 mod recording;
 mod rounds;
+mod tours;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,16 +21,15 @@ use serde::Serialize;
 use super::classes::ClassId;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space, weight};
-use super::{Answer, Combination, Tolerance, is_decided};
-use crate::faults::corrupt_file;
-use crate::faults::request::Request;
-use crate::faults::selector::{NodeSelector, Part};
+use super::{Answer, Combination, Strategy, Tolerance, is_decided};
 use crate::faults::trigger::{Event, LOAD, Operation, START_UP};
+use crate::faults::{REQUEST, corrupt_file};
 use crate::plan::schedule::PlannedFault;
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
-use crate::topology::Topology;
 use crate::verdict::results::Results;
+use point::Activity;
+pub use point::CrashPoint;
 use recording::Recording;
 use rounds::Timing;
 pub use rounds::{Crash, Rounds};
@@ -38,57 +40,24 @@ const URGENCY: u64 = 6;
 const MISSES_MAX: u32 = 2;
 /// The highest count at which a repeated operation is picked. A later one may come too late.
 const NTH_MAX: u32 = 16;
+/// Every other try holds a request this much longer, so that it can outlast a clean-up.
+const STRETCH: u64 = 5;
+/// An event that a recording had this often will come again soon.
+const COMMON_MIN: u32 = 8;
 /// The time for other threads to act on an operation that has not happened. The first is for a
 /// point's first crash.
 const HOLDS_MS: [u64; 5] = [20, 0, 0, 5, 50];
-
-#[derive(Debug, Clone, Serialize)]
-pub struct CrashPoint {
-    /// Whether the node is the only one. Stores take short cuts then.
-    pub alone: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub role: Option<String>,
-    pub during: String,
-    /// For damage, this only names the files.
-    pub event: Event,
-    pub fault: Request,
-    /// For damage, whether it hits the leader or a follower.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub on_leader: Option<bool>,
-    /// Whether the crash loses unsynced data.
-    pub power: bool,
-    pub crashes: u32,
-    /// The runs with a finding that crashed here.
-    pub failures: u32,
-    /// The runs that waited for this point in vain.
-    pub misses: u32,
-    /// The earlier campaigns that have tried it.
-    pub earlier: u32,
-    #[serde(skip)]
-    class: ClassId,
-    /// It is more likely than others of its class to reveal a bug.
-    #[serde(skip)]
-    is_telling: bool,
-    /// How often it was drawn, including the runs in progress.
-    #[serde(skip)]
-    drawn: u32,
-    /// Its count in one stretch of the activity, by the rate of calls.
-    #[serde(skip)]
-    counts: BTreeMap<u32, u32>,
-    /// The number of activities that have its event.
-    #[serde(skip)]
-    activities: usize,
-    /// It was seen in a run without stress settings.
-    #[serde(skip)]
-    is_plain: bool,
-}
 
 #[derive(Default, Serialize)]
 #[serde(transparent)]
 pub struct CrashPoints {
     pub all: Vec<CrashPoint>,
+    /// The recordings that have begun.
     #[serde(skip)]
-    recordings: usize,
+    recordings: BTreeMap<Strategy, usize>,
+    /// The recordings of requests that have ended.
+    #[serde(skip)]
+    recorded: usize,
     #[serde(skip)]
     timing: Timing,
     /// The planned time of the runs so far, times their [`weight`].
@@ -96,77 +65,17 @@ pub struct CrashPoints {
     spent_ms: BTreeMap<Activity, u64>,
 }
 
-/// What the points of one run have in common.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Activity {
-    class: ClassId,
-    alone: bool,
-    role: Option<String>,
-    during: String,
-    on_leader: Option<bool>,
-}
-
-impl CrashPoint {
-    fn activity(&self) -> Activity {
-        Activity {
-            class: self.class,
-            alone: self.alone,
-            role: self.role.clone(),
-            during: self.during.clone(),
-            on_leader: self.on_leader,
+impl CrashPoints {
+    /// The points of one strategy, for counting.
+    #[must_use]
+    pub fn of(&self, strategy: Strategy) -> CrashPoints {
+        let all = self.all.iter().filter(|it| it.strategy() == strategy);
+        CrashPoints {
+            all: all.cloned().collect(),
+            ..CrashPoints::default()
         }
     }
 
-    /// What later campaigns know it by.
-    pub(super) fn name(&self) -> String {
-        let victim =
-            self.on_leader.map_or(
-                "",
-                |it| if it { " on the leader" } else { " on a follower" },
-            );
-        let nodes = if self.alone { "alone" } else { self.role.as_deref().unwrap_or("cluster") };
-        format!(
-            "{nodes}, {}: {}{victim} when {}",
-            self.during, self.fault, self.event
-        )
-    }
-
-    pub(super) fn is_untried(&self) -> bool {
-        self.crashes == 0 && self.misses < MISSES_MAX
-    }
-
-    /// Whether a fault of a run in this point's activity is at this point.
-    fn is_at(&self, planned: &PlannedFault, topology: &Topology) -> bool {
-        let on = &planned.fault.on;
-        let node = planned.nodes().first().copied();
-        let role = node.and_then(|it| topology.role_of(it)).map(|it| &*it.name);
-        let is_placed = match &planned.when {
-            Some(trigger) => trigger.event == self.event && self.on_leader.is_none(),
-            None => self.on_leader == Some(*on.inner() == NodeSelector::Part(Part::FirstLeader)),
-        };
-        is_placed
-            && role
-                .or(on.within())
-                .is_none_or(|it| self.role.as_deref() == Some(it))
-            && self.fault.covers(&planned.fault.action)
-    }
-
-    fn is_new(&self) -> bool {
-        self.drawn == self.misses && self.misses < MISSES_MAX
-    }
-
-    fn count(&self) -> u32 {
-        self.counts.values().copied().max().unwrap_or(1)
-    }
-
-    /// Lower is sooner. An operation that repeats happens in many states, and so gets more crashes.
-    fn wear(&self) -> f64 {
-        let states = 1.0 + f64::from(self.count().min(NTH_MAX)).log2();
-        f64::from(self.drawn + 4 * (self.failures + self.misses)) / states
-    }
-}
-
-impl CrashPoints {
     pub fn tried(&self) -> usize {
         self.all.iter().filter(|point| point.crashes > 0).count()
     }
@@ -219,21 +128,16 @@ impl CrashPoints {
     }
 
     /// The next recording run, while there is one.
-    pub(super) fn recording(&mut self, space: &Space) -> Option<Draft> {
-        let workload = space.matrix.workloads.first()?;
-        let mut settings = vec![space.full_stress(workload), Vec::new()];
-        settings.dedup();
-        let of_size = |nodes| {
-            settings
-                .iter()
-                .map(move |settings| (nodes, settings.clone()))
-        };
-        let (nodes, settings) = sizes(space)
-            .into_iter()
-            .flat_map(of_size)
-            .nth(self.recordings)?;
-        self.recordings += 1;
-        Some(rounds::recording(space, workload, nodes, settings))
+    pub(super) fn recording(&mut self, space: &Space, strategy: Strategy) -> Option<Draft> {
+        let begun = self.recordings.entry(strategy).or_default();
+        let mut all = tours::all(space, strategy);
+        // The last recording of requests is long, and waits until the common ones have had a fault.
+        let is_due = |it: &CrashPoint| it.strategy() == strategy && it.is_telling && it.is_new();
+        if strategy == Strategy::Requests && (self.recorded < *begun || self.all.iter().any(is_due))
+        {
+            all.pop();
+        }
+        all.into_iter().nth(*begun).inspect(|_| *begun += 1)
     }
 
     /// The next run with crashes. Without `repeats`, only of points that have had none. `appeal`
@@ -241,19 +145,12 @@ impl CrashPoints {
     pub(super) fn draw(
         &mut self,
         space: &Space,
+        strategy: Strategy,
         appeal: &[f64],
         repeats: bool,
         rng: &mut ChaCha8Rng,
     ) -> Option<Rounds> {
-        let mut order = self.order(repeats);
-        let class = self.least_served(&order, appeal)?;
-        order.retain(|at| self.all[*at].class == class);
-        let new = order
-            .iter()
-            .map(|at| &self.all[*at])
-            .filter(|it| it.is_new());
-        let least_tried = new.map(|it| it.earlier).min().unwrap_or(u32::MAX);
-        order.retain(|at| self.all[*at].earlier <= least_tried);
+        let mut order = self.candidates(strategy, appeal, repeats)?;
         let spent = |at: &usize| {
             let point = &self.all[*at];
             let spent = self.spent_ms.get(&point.activity());
@@ -271,7 +168,10 @@ impl CrashPoints {
                 !point.is_new() || point.is_plain == first.is_plain || point.during != LOAD;
             point.activity() == first.activity() && has_setting
         });
-        let workloads = workloads(space, &first.during);
+        let workloads = first
+            .workload
+            .as_deref()
+            .map_or_else(|| workloads(space, &first.during), |it| vec![it]);
         let workload = *if first.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut rounds = Rounds::new(space, &self.timing, &first, workload, nodes);
         // Stress can also hide a bug, for example by writing data sooner.
@@ -283,14 +183,17 @@ impl CrashPoints {
         rounds
             .draft
             .settings
-            .extend(space.classes[class].setting.clone());
-        if !first.is_new() {
+            .extend(space.classes[first.class].setting.clone());
+        if !first.is_new() && strategy == Strategy::CrashPoints {
             rounds.draft.load = load(space, &first.during, rng);
         }
         let rate = space.rate(rounds.draft.load, nodes);
         for at in order.into_iter().take(rounds.room()) {
             rounds.crashes.push(crash(&self.all[at], rate, rng));
             self.all[at].drawn += 1;
+            if strategy == Strategy::Requests && rounds.cost_ms() > rounds::RUN_MS {
+                break;
+            }
         }
         let spent = self.spent_ms.entry(first.activity()).or_default();
         // A start-up hardly varies, so repeating it is worth little. Catching up varies the most.
@@ -301,6 +204,27 @@ impl CrashPoints {
         };
         *spent += (rounds.cost_ms() as f64 * price) as u64;
         Some(rounds)
+    }
+
+    /// The points of the class whose turn it is, the most promising first.
+    fn candidates(&self, strategy: Strategy, appeal: &[f64], repeats: bool) -> Option<Vec<usize>> {
+        let mut order = self.order(repeats);
+        order.retain(|at| self.all[*at].strategy() == strategy);
+        // Most bugs on requests need one of a few faults, and a short run shows them soonest.
+        let is_due = |at: &usize| self.all[*at].is_new() && self.all[*at].is_telling;
+        let has_share = |at: &usize| appeal[self.all[*at].class.0] > 0.0;
+        if strategy == Strategy::Requests && order.iter().any(|at| is_due(at) && has_share(at)) {
+            order.retain(is_due);
+        }
+        let class = self.least_served(&order, appeal)?;
+        order.retain(|at| self.all[*at].class == class);
+        let new = order
+            .iter()
+            .map(|at| &self.all[*at])
+            .filter(|it| it.is_new());
+        let least_tried = new.map(|it| it.earlier).min().unwrap_or(u32::MAX);
+        order.retain(|at| self.all[*at].earlier <= least_tried);
+        Some(order)
     }
 
     /// The class among these points that is furthest behind its share.
@@ -349,6 +273,7 @@ impl CrashPoints {
         let alone = results.setting.nodes == 1;
         self.timing.learn(results);
         let Some(during) = &combination.during else {
+            self.recorded += usize::from(combination.strategy == Strategy::Requests);
             // A store may be unable to serve with this number of nodes.
             if run.ok_ops == 0 {
                 return;
@@ -377,7 +302,12 @@ impl CrashPoints {
         let topology = results.setting.topology();
         for planned in faults {
             let is_point = |point: &&mut CrashPoint| {
-                (point.alone, &point.during) == (alone, during) && point.is_at(planned, &topology)
+                (point.alone, &point.during) == (alone, during)
+                    && point
+                        .workload
+                        .as_ref()
+                        .is_none_or(|it| *it == combination.workload)
+                    && point.is_at(planned, &topology)
             };
             let Some(point) = self.all.iter_mut().find(is_point) else {
                 continue;
@@ -385,8 +315,11 @@ impl CrashPoints {
             let record = results.faults.iter().find(|it| it.id == planned.id);
             let is_damage = point.on_leader.is_some();
             let was_injected = record.is_some_and(|it| it.was_injected());
-            let has_fired =
-                if is_damage { record.is_some_and(|it| it.observed()) } else { was_injected };
+            let has_fired = if is_damage || point.fault.is_of(&REQUEST) {
+                record.is_some_and(|it| it.observed())
+            } else {
+                was_injected
+            };
             if has_fired && is_decided(run) {
                 point.crashes += 1;
                 point.failures += u32::from(run.is_finding());
@@ -415,8 +348,8 @@ impl CrashPoints {
         }
     }
 
-    pub(super) fn resume_after_recordings(&mut self, recordings: usize) {
-        self.recordings = recordings;
+    pub(super) fn resume_after_recordings(&mut self, strategy: Strategy, recordings: usize) {
+        self.recordings.insert(strategy, recordings);
     }
 }
 
@@ -471,12 +404,23 @@ fn crash(point: &CrashPoint, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
     Crash {
         fault: corrupt_file::reseeded(&point.fault, rng.random_range(0..1000)),
         event: point.event.clone(),
+        to: point.to.clone(),
+        is_rare: count < COMMON_MIN,
+        stretch: if point.fault.is_of(&REQUEST) && (point.drawn + point.earlier) % 2 == 1 {
+            STRETCH
+        } else {
+            1
+        },
         nth: match point.is_new() {
             true if point.misses > 0 => 1,
             true => rng.random_range(1..=count.min(NTH_MAX).div_ceil(2)),
             false => rng.random_range(1..=count.min(NTH_MAX)),
         },
-        hold_ms: HOLDS_MS[if point.is_new() { 0 } else { rng.random_range(0..HOLDS_MS.len()) }],
+        hold_ms: match point.is_new() {
+            _ if point.fault.is_of(&REQUEST) => 0,
+            true => HOLDS_MS[0],
+            false => HOLDS_MS[rng.random_range(0..HOLDS_MS.len())],
+        },
         node: rng.random(),
     }
 }

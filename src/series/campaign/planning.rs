@@ -5,15 +5,15 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Memory;
-use super::matrix::SingleFault;
+use super::matrix::{SingleFault, own_faults};
 use super::{Campaign, Combination, Space, Strategy, Tolerance, cores, crash_states};
 use crate::backend::{self, Backend, Parallelism, RunError};
-use crate::faults::POWER;
+use crate::faults::{POWER, REQUEST};
 use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
 use crate::series::known::Known;
 use crate::series::spec::RunSpec;
-use crate::targets::description::{ClientKind, Description};
+use crate::targets::description::Description;
 use crate::text::names;
 
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
@@ -80,7 +80,9 @@ impl Selection {
     /// How often to go through each strategy; `None` until the time is up.
     pub fn passes(&self) -> Option<usize> {
         let by_seeds = Some(self.seeds.len()).filter(|seeds| *seeds > 0);
-        by_seeds.or((self.strategies == [Strategy::CrashPoints]).then_some(1))
+        let has_an_end =
+            !self.strategies.is_empty() && self.strategies.iter().all(|it| it.has_points());
+        by_seeds.or(has_an_end.then_some(1))
     }
 
     /// Plans the single faults that the target supports. Fails if there are none.
@@ -200,10 +202,12 @@ impl Selection {
         space.excluded = excluded();
         space.excluded.extend(space.target.forbidden());
         space.find_obstacles();
+        let has_requests = self.fit_requests(space)?;
         campaign.tolerance = Tolerance::of(&space.classes);
         let is_excluded = |it: &Combination| space.excluded.iter().any(|name| it.has_family(name));
         (campaign.combinations).retain(|it| it.strategy != Strategy::Control || !is_excluded(it));
         let mut strategies = vec![Strategy::Single, Strategy::Swarm];
+        strategies.extend(has_requests.then_some(Strategy::Requests));
         if backend.has_events() && !space.excluded.contains(&"power") {
             strategies.push(Strategy::CrashPoints);
             match crash_states::workloads(space) {
@@ -234,6 +238,22 @@ impl Selection {
         campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
         Ok(strategies)
     }
+
+    /// Whether to try faults on requests. Nodes that are all alike get them only on demand.
+    fn fit_requests(&self, space: &mut Space) -> Result<bool, RunError> {
+        let is_asked = self.strategies.contains(&Strategy::Requests);
+        let id = space.classes.named(REQUEST.name);
+        let obstacle = &mut space.classes[id].obstacle;
+        if own_faults(&space.target).any(|it| it.is_of(&REQUEST)) {
+            *obstacle = Some("the target file has its own fault named `request`".to_owned());
+        } else if space.target.role.is_empty() && !is_asked {
+            obstacle.get_or_insert_with(|| "pass --only requests".to_owned());
+        }
+        match obstacle {
+            Some(why) if is_asked => Err(refused(&format!("--only requests: {why}"))),
+            _ => Ok(obstacle.is_none()),
+        }
+    }
 }
 
 /// The most runs at once if the user leaves that open. `None` if runs must take turns.
@@ -256,7 +276,7 @@ fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
 
 /// The timeout for a client program, unless that would shorten a workload's own.
 fn op_timeout(target: &Description) -> Option<Duration> {
-    let is_program = matches!(target.client, ClientKind::Command(_));
+    let is_program = target.has_slow_calls();
     let mut workloads = target
         .workloads
         .iter()

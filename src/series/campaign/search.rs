@@ -228,10 +228,20 @@ impl Search<'_> {
             .campaign
             .shard
             .position(self.of.campaign.combinations.len()) as u64;
-        Seed(self.of.seeds[0])
-            .stream("run", number)
-            .random::<u32>()
-            .into()
+        let mut seeds = Seed(self.of.seeds[0]).stream("run", number);
+        // The runs of a resumed campaign may have had other positions.
+        let drawn = self
+            .of
+            .campaign
+            .combinations
+            .iter()
+            .filter(|it| it.is_drawn() && it.replays.is_none());
+        loop {
+            let seed = seeds.random::<u32>().into();
+            if !drawn.clone().any(|it| it.case.seeds.has(seed)) {
+                return seed;
+            }
+        }
     }
 
     /// The options that a draft would get as the next combination, if its faults fit together with
@@ -354,17 +364,21 @@ impl Source for Search<'_> {
             .and_then(|at| self.due.remove(at))
             .or_else(|| self.draw())?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
-        let queue = match self.of.campaign.combinations[attempt.at].strategy {
+        let strategy = self.of.campaign.combinations[attempt.at].strategy;
+        let queue = match strategy {
             Strategy::Swarm if attempt.first_case_of.is_some() => Queue::FirstCases,
             Strategy::Swarm => Queue::Swarm,
             Strategy::Replay => Queue::Replays,
             Strategy::Single | Strategy::Control => Queue::Singles,
             Strategy::CrashPoints => Queue::CrashPoints,
+            Strategy::Requests => Queue::Requests,
             Strategy::CrashStates => Queue::CrashStates,
         };
         self.singles_begun += usize::from(queue == Queue::Singles);
         let factor = match queue {
-            Queue::CrashPoints => self.of.campaign.crash_points.staleness(),
+            Queue::CrashPoints | Queue::Requests => {
+                self.of.campaign.crash_points.of(strategy).staleness()
+            }
             // For a library, nothing finds more. For a server, each state costs a start.
             Queue::CrashStates if self.of.space.target.is_library() => 0.0,
             Queue::CrashStates => SERVER_STATES_COST,

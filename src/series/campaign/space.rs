@@ -21,7 +21,7 @@ use crate::plan::script::Script;
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::gate::file::Case;
 use crate::series::spec::{Concurrency, RunSpec, Schedule};
-use crate::targets::description::{Choices, ClientKind, Description, Survives};
+use crate::targets::description::{Choices, Description, Survives};
 use crate::text::names::same;
 use crate::topology::node::NodeId;
 
@@ -241,7 +241,7 @@ impl Space {
     /// One of a workload's `own` paces, or else the one that suits the target's client.
     fn pace(&self, load: Load, nodes: usize, own: Option<Paces>) -> Pace {
         // Each client program is a process.
-        let is_program = matches!(self.target.client, ClientKind::Command(_));
+        let is_program = self.target.has_slow_calls();
         let pace = |rate_per_s, clients| Pace {
             rate_per_s,
             clients,

@@ -220,8 +220,7 @@ impl Campaign {
                 false if is_broken(&id) => LOST_SHARE,
                 false => UNPROMISED_SHARE,
             };
-            let has_it =
-                |it: &Combination| it.strategy != Strategy::CrashPoints && it.classes.contains(&id);
+            let has_it = |it: &Combination| !it.strategy.has_points() && it.classes.contains(&id);
             class.nature.weight * share * self.preference(has_it)
         };
         let unusable = rows

@@ -13,6 +13,7 @@ use super::http::HttpApi;
 use super::{Argv, Description};
 use crate::targets::template::Template;
 use crate::text::names;
+use crate::topology::node::NodeId;
 
 /// Where clients are attached to the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
@@ -132,17 +133,32 @@ impl Description {
         self.client == ClientKind::Stdio
     }
 
+    /// Whether each call goes through a program of the user, and from there over the network.
+    pub fn has_slow_calls(&self) -> bool {
+        matches!(self.client, ClientKind::Command(_)) || self.is_library() && self.role.len() > 1
+    }
+
     pub(super) fn check_library(&self) -> Result<(), String> {
         let needs_one = |name: &&String| {
             !self.workload.contains_key(*name)
                 && workload_named(name).is_some_and(|kind| (kind.build)().needs_library())
         };
-        let is_alone = self.nodes.max == 1 && self.process.len() == 1 && !self.has_hosts();
+        let drivers = self.nodes_of(None, self.nodes.max.min(2));
+        let is_plain =
+            |node: &NodeId| self.processes(*node).len() == 1 && self.container(*node).is_none();
+        // Without roles, several drivers would have nothing in common.
+        let can_drive = drivers.iter().all(is_plain)
+            && !self.has_hosts()
+            && (drivers.len() == 1 || !self.role.is_empty());
         match self.workloads.iter().find(needs_one) {
-            _ if self.is_library() && !is_alone => Err(
-                "the client `stdio` needs one local node with one [[process]], which is the driver"
+            _ if self.is_library() && !can_drive => Err(
+                "the client `stdio` needs one local node with one [[process]], which is the \
+                 driver, or a role whose `command` is"
                     .to_owned(),
             ),
+            Some(name) if self.is_library() && drivers.len() > 1 => Err(format!(
+                "workload {name} needs a single driver; for several, use `set` or `register`"
+            )),
             Some(name) if !self.is_library() => Err(format!(
                 "workload {name} needs the driver of a library; see `faultbench new driver`"
             )),

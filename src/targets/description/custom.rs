@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use super::{Argv, ClientKind, Description};
 use crate::faults::FAMILIES;
+use crate::faults::YIELDING;
 use crate::faults::request::Request;
 use crate::faults::testbed::FaultStep;
 use crate::faults::trigger::{LOAD, START_UP};
@@ -311,7 +312,8 @@ impl Description {
             check_name(
                 "fault",
                 name,
-                name == "all" || FAMILIES.iter().any(|family| family.name == name),
+                name == "all"
+                    || name != YIELDING && FAMILIES.iter().any(|family| family.name == name),
             )?;
             if fault.begin.is_empty() || fault.evidence.is_empty() {
                 return Err(format!(
@@ -321,7 +323,9 @@ impl Description {
         }
         for (name, work) in &self.maintenance {
             let twins = self.families().filter(|family| family == name).count();
-            if twins > 1 || ["all", START_UP, LOAD].contains(&name.as_str()) {
+            if twins > 1 + usize::from(name == YIELDING)
+                || ["all", START_UP, LOAD].contains(&name.as_str())
+            {
                 return Err(format!(
                     "[maintenance.{name}]: this name is taken; choose another"
                 ));

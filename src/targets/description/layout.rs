@@ -164,6 +164,7 @@ impl Description {
                 "with roles, `nodes`, `unit` and [[process]] belong into a role".to_owned(),
             );
         }
+        self.expand_bucket()?;
         self.choose_serving_role()?;
         let roles = self.expanded()?;
         let hosts = Vec::from_iter(roles.iter().flat_map(Expanded::hosts).cloned());

@@ -48,6 +48,8 @@ pub struct RoleTable {
     /// More names under which containers find the node. `{n}` is its number in the role.
     pub aliases: Option<Vec<String>>,
     pub hostname: Option<String>,
+    /// Makes the role an S3 server with this bucket.
+    pub bucket: Option<String>,
 
     /// The processes of a node. The keys of a single process can stand in the role itself.
     pub process: Option<Vec<ProcessKind>>,
@@ -136,7 +138,7 @@ impl RoleTable {
     /// The settings of one of this role's nodes.
     pub(super) fn with(&self, node: &RoleTable) -> Result<RoleTable, String> {
         let nested = (!node.node.is_empty()).then(|| "node".to_owned());
-        if let Some(key) = first_key!(node, nodes, port, peers, leader, exempt).or(nested) {
+        if let Some(key) = first_key!(node, nodes, port, peers, leader, exempt, bucket).or(nested) {
             return Err(format!("`{key}` belongs to the role; move it there"));
         }
         let mut all = self.clone();

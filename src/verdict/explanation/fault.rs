@@ -30,6 +30,7 @@ impl Context<'_> {
         );
         let mut named = Vec::new();
         let sentence = self.before_the_loss(operations, finding, &mut named);
+        let sentence = sentence.or_else(|| self.during_the_add(operations, finding, &mut named));
         let mut sentence =
             sentence.or_else(|| self.most_relevant(operations, whole, &mut named))?;
         let windows = self.statistics.windows.iter();
@@ -76,6 +77,24 @@ impl Context<'_> {
             "Fault between {good} and the first bad read: {}.",
             describe(window)
         ))
+    }
+
+    /// For a duplicate, names the first fault that began while the element was being added.
+    fn during_the_add(
+        &self,
+        operations: &[Operation],
+        finding: &Finding,
+        named: &mut Vec<u64>,
+    ) -> Option<String> {
+        let is_add = |op: &&Operation| !op.wrong && op.steps[0].0.starts_with("add ");
+        let add = operations
+            .iter()
+            .find(is_add)
+            .filter(|_| finding.anomaly == "duplicated")?;
+        let mut windows = self.statistics.windows.iter();
+        let window = windows.find(|it| is_during(it, add) && Some(it.begin) >= add.begin_ns)?;
+        named.push(window.fault);
+        Some(format!("Fault during its add: {}.", describe(window)))
     }
 
     /// What a power cut took from the node of a wrong answer, or else from its first node.

@@ -163,11 +163,18 @@ impl Explainer<'_> {
         );
         let refusal = self.set.refusal(*element).map(|refusal| refusal.end.index);
         let ops = [read.begin.event.index, read.end.event.index];
-        let ops = ops.into_iter().chain(refusal).collect();
+        let add = self
+            .set
+            .adds
+            .iter()
+            .find(|it| anomaly == "duplicated" && it.element == *element);
+        let added = add.map(|it| it.begin.event.index);
+        let ops = ops.into_iter().chain(refusal).chain(added).collect();
         let elements: Vec<u32> = shown.iter().map(|(element, _)| *element).collect();
         let end = read.end.event;
         let finding = self.finding(anomaly, summary, ops, end.time, (&elements, json!({})));
-        let note = format!("contains {}", self.set.element(*element));
+        let times = if anomaly == "duplicated" { &how } else { "" };
+        let note = format!("contains {}{times}", self.set.element(*element));
         let finding = finding.with_note(end.index, None, &note);
         Some(finding.with_title(title).with_wrong([end.index]))
     }

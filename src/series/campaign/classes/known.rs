@@ -7,6 +7,7 @@ pub const LOAD: &str = "load";
 pub const MAINTENANCE: &str = "maintenance";
 pub const PARTITION: &str = "partition";
 pub const KILL: &str = "kill";
+pub const REQUEST: &str = "request";
 pub const UPGRADE: &str = "upgrade:rolling";
 pub const ROLLBACK: &str = "upgrade";
 
@@ -156,6 +157,12 @@ pub const KNOWN: &[Known] = &[
         "kill:all",
         "rolling-restart:all",
     ]),
+    class(
+        REQUEST,
+        "one failed or late request",
+        weighted(PASSING, 15.0),
+    )
+    .of(&[REQUEST]),
     class("cpu", "slow CPU", weighted(PASSING, 0.3)).of(&["cpu=2%", "cpu"]),
     class("clock", "clock faults", weighted(PASSING, 2.0)).of(&["clock:jump", "clock"]),
     class("disk:slow", "slow disk", weighted(PASSING, 0.5)).of(&["disk:slow"]),

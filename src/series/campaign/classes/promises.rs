@@ -122,7 +122,9 @@ fn promises_for<'a>(class: &Class, survives: &'a Survives) -> Vec<&'a Request> {
 fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
     let is_usual = |kind: &Kind| {
         let family = FAMILIES.iter().find(|it| kind.request.is_of(it));
-        family.is_none_or(|it| it.bearable) && !has_caveat(target, kind)
+        // A random mix leaves out requests only because it cannot aim at them.
+        family.is_none_or(|it| it.bearable || it.name == known::REQUEST)
+            && !has_caveat(target, kind)
     };
     let promises = promises_for(&class, survives);
     class.is_promised = match class.name {

@@ -1,5 +1,7 @@
 //! Derives the crash points from what a recording run has shown.
 
+mod requests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -109,12 +111,14 @@ impl Recording<'_> {
         possible.min_by_key(|it| !classes[*it].is_promised)
     }
 
-    fn point(&self, class: ClassId, fault: Request, event: FileEvent) -> CrashPoint {
+    fn point(&self, class: ClassId, fault: Request, event: Event) -> CrashPoint {
         CrashPoint {
             alone: self.results.setting.nodes == 1,
             role: None,
             during: LOAD.to_owned(),
-            event: Event::File(event),
+            event,
+            to: None,
+            workload: None,
             power: fault.is_of(&POWER) || fault.is_of(&STRICT_POWER),
             fault,
             on_leader: None,
@@ -157,7 +161,7 @@ impl Recording<'_> {
                 during: seen.during.clone(),
                 is_telling: moment.is_telling && !is_marker(&seen.files, all),
                 counts: [(self.results.setting.rate_per_s, seen.count)].into(),
-                ..self.point(class, fault, event)
+                ..self.point(class, fault, Event::File(event))
             }));
         }
         points
@@ -194,7 +198,7 @@ impl Recording<'_> {
                     counts: BTreeMap::from_iter(
                         (is_telling && harm == Harm::FlipBit).then_some((1, NTH_MAX)),
                     ),
-                    ..self.point(class, fault.clone(), event)
+                    ..self.point(class, fault.clone(), Event::File(event))
                 });
             }
         }
@@ -229,12 +233,18 @@ impl Recording<'_> {
             .file_classes
             .iter()
             .flat_map(|it| self.of_file(it));
-        for new in of_operations.chain(of_files).filter(|it| self.is_own(it)) {
+        for new in of_operations
+            .chain(of_files)
+            .chain(self.of_requests())
+            .filter(|it| self.is_own(it))
+        {
             let is_twin = |it: &&mut CrashPoint| {
                 (it.alone, &it.role, &it.event, it.class, it.on_leader)
                     == (new.alone, &new.role, &new.event, new.class, new.on_leader)
                     && (it.during == new.during || !new.is_telling)
                     && it.fault == new.fault
+                    && it.to == new.to
+                    && it.workload == new.workload
             };
             match points.all.iter_mut().find(is_twin) {
                 Some(known) if known.during == new.during => {

@@ -3,39 +3,42 @@
 use std::collections::BTreeMap;
 
 use super::CrashPoint;
-use crate::faults::choice::{FIRST_FOLLOWERS, FIRST_LEADER, SAME};
+use crate::faults::choice::{ALL, FIRST_FOLLOWERS, FIRST_LEADER, SAME};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::trigger::{Event, FileEvent, LOAD, Operation, START_UP, Side, Trigger};
-use crate::faults::{DISK, KILL, PAUSE, POWER, POWER_CLEAN};
+use crate::faults::request_fault::RequestFault;
+use crate::faults::trigger::{Event, LOAD, START_UP, Trigger};
+use crate::faults::{DISK, KILL, PAUSE, POWER, POWER_CLEAN, REQUEST};
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::classes::NODES_WITH_COPIES;
 use crate::series::campaign::classes::known::Sequel;
-use crate::series::campaign::matrix::OptionValue;
 use crate::series::campaign::space::{Draft, Load, Space};
 use crate::text::names::Name;
-use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
 
 /// The first round comes after the store has some data.
-const FIRST_ROUND_MS: u64 = 1_000;
+pub const FIRST_ROUND_MS: u64 = 1_000;
 /// The load goes on for this long after the last round.
 const LAST_CALM_MS: u64 = 500;
 /// How long a node is away before it recovers or catches up.
-const AWAY_MS: u64 = 800;
+pub const AWAY_MS: u64 = 800;
 /// How long a crashed node stays down.
 const DOWN_MS: u64 = 100;
 /// The time that a fault needs to stop a node. Until then, a trigger would see the steady load.
 const STOPPING_MS: u64 = 200;
-const RECOVERY_MS_MIN: u64 = 1_000;
+pub const RECOVERY_MS_MIN: u64 = 1_000;
 /// A run is at least this long, and longer if the store recovers slowly.
 pub const RUN_MS: u64 = 20_000;
+/// Enough for a verdict under a modest load.
+pub const SHORT_RUN_MS: u64 = 4_000;
 const ROUNDS_MAX: usize = 12;
 /// A damaged node may refuse to run, which wastes the later rounds.
 const DAMAGES_MAX: usize = 3;
 /// How long writes go on between an error and the restart.
 const MORE_WRITES_MS: u64 = 800;
+/// The time between faults on requests, for the sender to try again.
+const RETRY_MS: u64 = 600;
 const MAINTENANCE_GAP_MS: u64 = 400;
 
 /// How long things have taken in earlier runs.
@@ -73,6 +76,11 @@ impl Timing {
 pub struct Crash {
     pub fault: Request,
     pub event: Event,
+    /// The role that receives the request.
+    pub to: Option<String>,
+    pub is_rare: bool,
+    /// How many times longer than usual a request is held.
+    pub stretch: u64,
     pub nth: u32,
     pub hold_ms: u64,
     /// Picks the node.
@@ -94,11 +102,30 @@ pub struct Rounds {
     window_ms: u64,
     recovery_ms: u64,
     length_ms_max: u64,
+    /// Set if the faults are on requests.
+    requests: Option<Requests>,
+}
+
+#[derive(Debug, Clone)]
+struct Requests {
+    /// The sending role, or else all nodes.
+    senders: Places,
+    /// A sender should have given up after this time.
+    timeout_ms: u64,
+}
+
+impl Requests {
+    fn of(space: &Space, point: &CrashPoint) -> Option<Requests> {
+        point.fault.is_of(&REQUEST).then(|| Requests {
+            senders: point.role.clone().map_or(Places::from(&ALL), Places::Named),
+            timeout_ms: space.felt_ms(),
+        })
+    }
 }
 
 /// How a node is brought into an activity.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Cause {
+pub(super) enum Cause {
     StartUp,
     Load,
     /// It is stopped for a while.
@@ -112,7 +139,7 @@ enum Cause {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Rest {
+pub(super) struct Rest {
     maintenance: Vec<Request>,
     /// The fault after the last round, which makes the cluster need the victim.
     duty: Option<Entry>,
@@ -139,7 +166,7 @@ impl Rest {
     }
 }
 
-fn cause(space: &Space, during: &str) -> Option<Cause> {
+pub(super) fn cause(space: &Space, during: &str) -> Option<Cause> {
     let is_named = |it: &Request| it.family() == during;
     Some(match during {
         // With several steps, a restart in the middle would run them out of order.
@@ -158,7 +185,7 @@ pub fn can_crash(space: &Space, during: &str) -> bool {
     cause(space, during).is_some()
 }
 
-fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
+pub fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
     Draft {
         strategy: Strategy::CrashPoints,
         settings: Vec::new(),
@@ -171,55 +198,6 @@ fn draft(workload: &str, nodes: usize, fault: String) -> Draft {
         during: None,
         length_ms: 0,
         is_exclusive: false,
-    }
-}
-
-/// A run that goes through every activity once.
-pub fn recording(space: &Space, workload: &str, nodes: usize, settings: Vec<OptionValue>) -> Draft {
-    let mut schedule = Script::default();
-    let mut at = 2 * FIRST_ROUND_MS;
-    let mut add = |entry: Entry, lasts_ms: u64, then_ms: u64| {
-        schedule.entries.push(entry.at_ms(at).for_ms(lasts_ms));
-        at += lasts_ms + then_ms;
-    };
-    for work in space.all_maintenance() {
-        let work = if work.is_open() { work.on(space.place(NodeId(0))) } else { work };
-        add(Entry::new(work), 500, 300);
-    }
-    for group in space.target.topology(nodes).exposed().groups() {
-        let (last, has_peers) = (
-            group.nodes().next_back().unwrap_or(NodeId(0)),
-            group.size() > 1,
-        );
-        let placed = |request: Request| request.on(space.place(last));
-        if has_peers {
-            add(
-                Entry::new(placed(Request::of(&PAUSE))),
-                AWAY_MS,
-                RECOVERY_MS_MIN,
-            );
-        }
-        // A trigger makes the run count file operations.
-        let write = Event::File(FileEvent {
-            side: Side::Before,
-            operation: Operation::Write,
-            pattern: "*".to_owned(),
-        });
-        let kill = Entry::triggered(placed(Request::of(&KILL)), Trigger::new(write, AWAY_MS));
-        let recovery_ms = space.felt_ms();
-        add(kill.within_ms(AWAY_MS), AWAY_MS, recovery_ms);
-        for request in space.disk_losses().iter().filter(|_| has_peers) {
-            let is_meant = request.may_hit(&group, last);
-            if is_meant && let Some(Cause::Loss(loss)) = cause(space, request.family()) {
-                add(Entry::new(placed(loss)), recovery_ms, 500);
-            }
-        }
-    }
-    Draft {
-        settings,
-        schedule,
-        length_ms: at,
-        ..draft(workload, nodes, "recording".to_owned())
     }
 }
 
@@ -250,6 +228,7 @@ impl Rounds {
             .unwrap_or(recovery_ms);
         let what = match &point.fault {
             fault if fault.is_of(&DISK) => "errors",
+            fault if fault.is_of(&REQUEST) => "failed requests",
             _ if point.power => "power cuts",
             _ => "crashes",
         };
@@ -260,6 +239,7 @@ impl Rounds {
         };
         Rounds {
             draft: Draft {
+                strategy: point.strategy(),
                 during: Some(during.to_owned()),
                 ..draft(workload, nodes, name)
             },
@@ -268,6 +248,7 @@ impl Rounds {
                 Sequel::PowerCut => Some(Request::of(&POWER).in_mode(&POWER_CLEAN)),
                 _ => None,
             },
+            requests: Requests::of(space, point),
             crashes: Vec::new(),
             victims,
             window_ms: match cause {
@@ -292,6 +273,9 @@ impl Rounds {
 
     /// In a cluster, the next round hits another node while this one recovers.
     fn round_ms(&self) -> u64 {
+        if self.requests.is_some() && self.cause == Cause::Load {
+            return RETRY_MS;
+        }
         let writes_ms = if self.restart.is_some() { MORE_WRITES_MS } else { 0 };
         self.window_ms + writes_ms + self.recovery_ms / if self.victims.len() == 1 { 1 } else { 2 }
     }
@@ -304,7 +288,24 @@ impl Rounds {
             }
             _ => 0,
         };
-        FIRST_ROUND_MS + before_ms + round as u64 * self.round_ms()
+        let held_ms: u64 = self
+            .crashes
+            .iter()
+            .take(round)
+            .filter_map(|it| self.held_ms(it))
+            .sum();
+        FIRST_ROUND_MS + before_ms + held_ms + round as u64 * self.round_ms()
+    }
+
+    /// How long the fault keeps its request, if it does.
+    fn held_ms(&self, crash: &Crash) -> Option<u64> {
+        match crash.fault.only_action()?.on_request()? {
+            RequestFault::Drop | RequestFault::Late => {
+                Some(crash.stretch * self.requests.as_ref()?.timeout_ms)
+            }
+            RequestFault::Orphan => Some(crash.stretch * 2 * RETRY_MS),
+            _ => None,
+        }
     }
 
     /// What comes after the last round. A second recovery shows whether the first has left the
@@ -318,7 +319,7 @@ impl Rounds {
         match &self.cause {
             Cause::StartUp => None,
             Cause::Rest(rest) if rest.duty.is_some() => rest.duty.clone(),
-            _ if self.restart.is_some() => None,
+            _ if self.restart.is_some() || self.requests.is_some() => None,
             _ => kill().map(|it| it.for_ms(DOWN_MS)),
         }
     }
@@ -343,6 +344,9 @@ impl Rounds {
     fn length_ms(&self) -> u64 {
         let rounds = if self.is_start_up() { 0 } else { self.crashes.len() };
         let least_ms = match self.cause {
+            Cause::Load if self.requests.is_some() && self.crashes.iter().all(|it| !it.is_rare) => {
+                SHORT_RUN_MS
+            }
             Cause::Load => RUN_MS / 2,
             Cause::Loss(_) => RUN_MS,
             _ => 0,
@@ -408,11 +412,20 @@ impl Rounds {
             nth: crash.nth,
             hold_ms: crash.hold_ms,
             at_start_up: self.is_start_up(),
-            ..Trigger::new(crash.event.clone(), DOWN_MS)
+            ..Trigger::new(crash.event.clone(), self.held_ms(crash).unwrap_or(DOWN_MS))
         };
         let crash_on =
             |places: Places| Entry::triggered(crash.fault.clone().on(places), trigger.clone());
-        let crash = crash_on(node.clone());
+        let from = |senders: &Places| match &crash.to {
+            Some(to) => Places::Named(format!("{senders}>{to}")),
+            None => senders.clone(),
+        };
+        let any = self.requests.as_ref().map(|it| from(&it.senders));
+        let crash = crash_on(
+            any.clone()
+                .filter(|_| self.cause == Cause::Load)
+                .unwrap_or_else(|| from(node)),
+        );
         let on_node = |request: &Request| Entry::new(request.clone().on(node.clone()));
         match &self.cause {
             Cause::StartUp => vec![crash],
@@ -438,7 +451,7 @@ impl Rounds {
                 on_node(work).at_ms(at + 5),
             ],
             Cause::Maintenance(work) => vec![
-                crash_on(Places::from(&SAME))
+                crash_on(any.unwrap_or(Places::from(&SAME)))
                     .at_ms(at)
                     .within_ms(self.window_ms),
                 Entry::new(work.clone()).at_ms(at + 5),

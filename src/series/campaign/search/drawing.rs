@@ -17,14 +17,16 @@ pub enum Queue {
     Singles,
     CrashPoints,
     CrashStates,
+    Requests,
     /// These are due from the start, and have no share.
     Replays,
 }
 
 /// The shares of the time while all queues have runs left. The swarm begins, because its first run
 /// may need the machine to itself.
-const SHARES: [(Queue, Strategy, f64); 5] = [
+const SHARES: [(Queue, Strategy, f64); 6] = [
     (Queue::Swarm, Strategy::Swarm, 0.36),
+    (Queue::Requests, Strategy::Requests, 0.8),
     (Queue::FirstCases, Strategy::Swarm, 0.6),
     (Queue::Singles, Strategy::Single, 0.08),
     (Queue::CrashPoints, Strategy::CrashPoints, 0.56),
@@ -47,14 +49,16 @@ impl Search<'_> {
             self.spent.get(queue).unwrap_or(&0.0) / (share * preference)
         };
         order.sort_by(|a, b| used(a).total_cmp(&used(b)));
-        order.into_iter().find_map(|(queue, ..)| match queue {
-            Queue::Singles => self.single(),
-            Queue::FirstCases => self.first_case(),
-            Queue::Swarm => self.sequence(),
-            Queue::CrashPoints => self.crashes(),
-            Queue::CrashStates => self.states(),
-            Queue::Replays => None,
-        })
+        order
+            .into_iter()
+            .find_map(|(queue, strategy, _)| match queue {
+                Queue::Singles => self.single(),
+                Queue::FirstCases => self.first_case(),
+                Queue::Swarm => self.sequence(),
+                Queue::CrashPoints | Queue::Requests => self.crashes(*strategy),
+                Queue::CrashStates => self.states(),
+                Queue::Replays => None,
+            })
     }
 
     fn single(&mut self) -> Option<Attempt> {
@@ -143,7 +147,7 @@ impl Search<'_> {
         Some(self.add(&draft, None))
     }
 
-    fn crashes(&mut self) -> Option<Attempt> {
+    fn crashes(&mut self, strategy: Strategy) -> Option<Attempt> {
         let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
         let mut lessons = self.lessons();
         if self.of.passes.is_some() {
@@ -161,7 +165,7 @@ impl Search<'_> {
             || campaign.memory.has_tried_all_points
                 && campaign.crash_points.untried(&campaign.tolerance) == 0;
         let points = &mut self.of.campaign.crash_points;
-        if let Some(draft) = points.recording(self.of.space) {
+        if let Some(draft) = points.recording(self.of.space, strategy) {
             return Some(self.add(&draft, None));
         }
         let repeats = may_repeat
@@ -169,7 +173,7 @@ impl Search<'_> {
                 .of
                 .passes
                 .is_none_or(|passes| points.crashes() < points.tried() * passes);
-        let rounds = points.draw(self.of.space, &lessons.appeal, repeats, rng)?;
+        let rounds = points.draw(self.of.space, strategy, &lessons.appeal, repeats, rng)?;
         Some(self.add(&rounds.written(), Some(rounds)))
     }
 }

@@ -120,9 +120,11 @@ impl Search<'_> {
         };
         let swarms = count(Strategy::Swarm);
         campaign.crash_states.turns = count(Strategy::CrashStates);
-        campaign
-            .crash_points
-            .resume_after_recordings(count(Strategy::CrashPoints));
+        for strategy in [Strategy::CrashPoints, Strategy::Requests] {
+            campaign
+                .crash_points
+                .resume_after_recordings(strategy, count(strategy));
+        }
         self.swarms_left = self.swarms_left.saturating_sub(swarms);
         // Seeds that the user names give the same sequences in every campaign.
         let before = self
@@ -197,9 +199,14 @@ impl Search<'_> {
         });
         combination.struck = struck.collect();
         if combination.strategy != Strategy::Control {
-            campaign
-                .tolerance
-                .learn(classes, &cluster, (run, results, &seen.faults));
+            // The fault with which a run records requests proves nothing.
+            let is_recording =
+                combination.strategy == Strategy::Requests && combination.during.is_none();
+            campaign.tolerance.learn(
+                classes,
+                &cluster,
+                (run, results.filter(|_| !is_recording), &seen.faults),
+            );
             self.repeats.learn(spec, run, campaign.known.accepts(run));
         }
     }
@@ -225,7 +232,7 @@ impl Search<'_> {
         if let Some(report) = &results.report {
             campaign.assertions.add(at, report.assertions());
         }
-        if combination.strategy == Strategy::CrashPoints {
+        if combination.strategy.has_points() {
             let points = &mut campaign.crash_points;
             let before = points.all.len();
             points.learn(space, seen.shard, combination, (run, results, &seen.faults));

@@ -19,6 +19,8 @@ fn each_activity_fits_the_users_time_limit() {
 fn point(space: &Space, class: &str, fault: &str) -> CrashPoint {
     CrashPoint {
         earlier: 0,
+        to: None,
+        workload: None,
         alone: false,
         role: None,
         during: LOAD.to_owned(),
@@ -75,6 +77,9 @@ fn check_activities(space: Space, rounds_min: usize) {
         let crash = Crash {
             fault: Request::of(&KILL),
             event: "after sync:./wal/*".parse().unwrap(),
+            to: None,
+            is_rare: false,
+            stretch: 1,
             nth: 2,
             hold_ms: 5,
             node: 255,
@@ -88,7 +93,7 @@ fn check_activities(space: Space, rounds_min: usize) {
         );
     }
     assert!(
-        recording(&space, "set", 3, Vec::new())
+        super::super::tours::all(&space, Strategy::CrashPoints)[0]
             .outline(&space, 1)
             .watches_files()
     );

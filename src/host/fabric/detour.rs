@@ -1,0 +1,212 @@
+//! Leads the TCP connections of some links through the relay, by rewriting their addresses.
+//!
+//! ```text
+//! caller ── link ──> FRONT   relay   BACK ──> callee
+//! ```
+//!
+//! Caller and callee see each other's true address and port. The relay sees the callee's address on
+//! both sides, with the connection's *slot* in place of a port. Only the front leg has the link's
+//! faults. The kernel for virtual time has no netfilter, so the switch does this by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::fd::OwnedFd;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::link::{Links, Port};
+use super::packet::{Ends, is_opening};
+use super::wire::Wire;
+use crate::faults::link::Link;
+
+/// A second address of the hub. It is meant for an end that has no real one (RFC 7600).
+pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+pub const FRONT: SocketAddrV4 = SocketAddrV4::new(ADDRESS, 1);
+pub const BACK: SocketAddrV4 = SocketAddrV4::new(ADDRESS, 2);
+/// Nothing listens here.
+const CLOSED: SocketAddrV4 = SocketAddrV4::new(ADDRESS, 3);
+
+/// While the relay has this many connections, further ones go straight to their callee.
+pub const CONNECTIONS_MAX: usize = 1024;
+
+pub(super) struct Detour {
+    links: Arc<Links>,
+    /// By the link's index.
+    relayed: BTreeMap<usize, Link>,
+    /// A slot outlasts its connection, for the last packets, until it is needed again.
+    slots: BTreeMap<u16, Slot>,
+    /// By the caller and the callee.
+    numbers: BTreeMap<Ends, u16>,
+    last: u16,
+    room: Arc<Semaphore>,
+    openings: UnboundedSender<Opening>,
+}
+
+struct Slot {
+    ends: Ends,
+    /// The callee's port of the switch.
+    callee: usize,
+    /// Whether the callee has accepted. It is gone once the relay is done with the connection.
+    is_accepted: Weak<AtomicBool>,
+}
+
+/// A connection whose first packet waits for the callee's decision. It holds the slot.
+pub(super) struct Opening {
+    pub link: Link,
+    /// The callee's true port.
+    pub port: u16,
+    /// The relay's peer on both sides.
+    pub peer: SocketAddrV4,
+    is_accepted: Arc<AtomicBool>,
+    frame: Vec<u8>,
+    hub: Option<Wire>,
+    _room: OwnedSemaphorePermit,
+}
+
+/// Where a packet goes that a port has sent.
+pub(super) enum Way {
+    /// Over a link, as a packet of this port.
+    From(usize),
+    /// Straight to this port.
+    To(usize),
+    Nowhere,
+}
+
+impl Opening {
+    /// Lets the caller's first packet go on, to be accepted or refused.
+    pub fn answer(&mut self, is_accepted: bool) {
+        self.is_accepted.store(is_accepted, Ordering::Release);
+        if let Some(hub) = self.hub.take() {
+            let to = if is_accepted { FRONT } else { CLOSED };
+            Ends {
+                from: self.peer,
+                to,
+            }
+            .write(&mut self.frame[hub.header_bytes..]);
+            // If it is lost, the caller sends it again.
+            let _ = nix::unistd::write(&hub.fd, &self.frame);
+        }
+    }
+}
+
+impl Detour {
+    pub fn new(
+        links: Arc<Links>,
+        relayed: &BTreeSet<Link>,
+        openings: UnboundedSender<Opening>,
+    ) -> Detour {
+        Detour {
+            relayed: relayed.iter().map(|it| (links.of(*it), *it)).collect(),
+            links,
+            slots: BTreeMap::new(),
+            numbers: BTreeMap::new(),
+            last: 0,
+            room: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            openings,
+        }
+    }
+
+    /// Whether packets between these ports may need new addresses.
+    pub fn uses(&self, from: usize, to: usize) -> bool {
+        let hub = self.links.index(Port::Hub);
+        let mut all = self.relayed.keys().map(|it| self.links.ends(*it));
+        all.any(|(caller, callee)| {
+            to == callee && [caller, hub].contains(&from) || from == callee && to == caller
+        })
+    }
+
+    /// Rewrites a packet that the relay or a callee has sent.
+    pub fn depart(&self, from: usize, packet: &mut [u8]) -> Way {
+        let hub = self.links.index(Port::Hub);
+        let Some(ends) = Ends::of(packet) else {
+            return Way::From(from);
+        };
+        if from == hub && *ends.from.ip() == ADDRESS {
+            let Some(slot) = self.slots.get(&ends.to.port()) else {
+                return Way::Nowhere;
+            };
+            if ends.from == BACK {
+                slot.ends.write(packet);
+                return Way::To(slot.callee);
+            }
+            slot.ends.reversed().write(packet);
+            return Way::From(slot.callee);
+        }
+        let Some(number) = self.numbers.get(&ends.reversed()) else {
+            return Way::From(from);
+        };
+        Ends {
+            from: SocketAddrV4::new(*ends.from.ip(), *number),
+            to: BACK,
+        }
+        .write(packet);
+        Way::To(hub)
+    }
+
+    /// Takes a caller's frame at the end of its link. Returns false if it is not for the relay.
+    pub fn arrive(&mut self, link: usize, frame: &[u8], hub: &Wire) -> bool {
+        let packet = &frame[hub.header_bytes..];
+        let Some(ends) = self.relayed.get(&link).and_then(|_| Ends::of(packet)) else {
+            return false;
+        };
+        let number = self.numbers.get(&ends).copied();
+        match (
+            number,
+            number.and_then(|it| self.slots[&it].is_accepted.upgrade()),
+        ) {
+            (_, None) if is_opening(packet) => return self.open(link, ends, frame, hub).is_some(),
+            (None, _) => return false,
+            (_, Some(is_accepted)) if !is_accepted.load(Ordering::Acquire) => {}
+            (Some(number), _) => {
+                let mut frame = frame.to_vec();
+                let from = SocketAddrV4::new(*ends.to.ip(), number);
+                Ends { from, to: FRONT }.write(&mut frame[hub.header_bytes..]);
+                let _ = nix::unistd::write(&hub.fd, &frame);
+            }
+        }
+        true
+    }
+
+    fn open(&mut self, link: usize, ends: Ends, frame: &[u8], hub: &Wire) -> Option<()> {
+        if let Some(earlier) = self.numbers.remove(&ends) {
+            self.slots.remove(&earlier);
+        }
+        let is_free = |it: &u16| {
+            self.slots
+                .get(it)
+                .is_none_or(|it| it.is_accepted.strong_count() == 0)
+        };
+        let number = (self.last..u16::MAX)
+            .chain(0..self.last)
+            .map(|it| it + 1)
+            .find(is_free)?;
+        let fd: OwnedFd = hub.fd.try_clone().ok()?;
+        let opening = Opening {
+            link: self.relayed[&link],
+            port: ends.to.port(),
+            peer: SocketAddrV4::new(*ends.to.ip(), number),
+            is_accepted: Arc::default(),
+            frame: frame.to_vec(),
+            hub: Some(Wire {
+                fd,
+                header_bytes: hub.header_bytes,
+            }),
+            _room: Arc::clone(&self.room).try_acquire_owned().ok()?,
+        };
+        let slot = Slot {
+            ends,
+            callee: self.links.ends(link).1,
+            is_accepted: Arc::downgrade(&opening.is_accepted),
+        };
+        self.openings.send(opening).ok()?;
+        if let Some(earlier) = self.slots.insert(number, slot) {
+            self.numbers.remove(&earlier.ends);
+        }
+        self.numbers.insert(ends, number);
+        self.last = number;
+        Some(())
+    }
+}

@@ -1,0 +1,212 @@
+//! Carries out a fault on the request or the answer that a connection holds.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use hyper::StatusCode;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::flow::{Sockets, close, reset};
+use super::traffic::Traffic;
+use crate::faults::evidence::Evidence;
+use crate::faults::request_fault::{Order, RequestFault};
+use crate::faults::trigger::Side;
+
+/// The most of one request that can outlive its sender.
+const HELD_BYTES_MAX: usize = 64 << 20;
+/// How long a fault waits for either end to send or to take something.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// What was observed, or why nothing was.
+type Observed = Result<String, &'static str>;
+
+impl Traffic {
+    /// Returns the sockets if the connection goes on.
+    pub async fn strike(
+        &mut self,
+        sockets: Sockets,
+        side: Side,
+        mut order: Order,
+    ) -> Option<Sockets> {
+        let began = Instant::now();
+        let report = |observed: Observed| {
+            let evidence = observed.map_or_else(Evidence::indeterminate, Evidence::installed);
+            let _ = order.evidence.send(evidence);
+        };
+        let held = if side == Side::Before { "request" } else { "answer" };
+        match order.fault {
+            RequestFault::Reset | RequestFault::Drop => {
+                if order.fault == RequestFault::Drop {
+                    let _ = order.end.changed().await;
+                }
+                sockets.reset();
+                let ms = began.elapsed().as_millis();
+                report(Ok(format!(
+                    "the {held} was dropped, and the connection reset after {ms} ms"
+                )));
+            }
+            RequestFault::Error { status } => {
+                let sent = in_time(self.send_error(&sockets, side, status)).await;
+                report(
+                    sent.map(|()| format!("the {held} was dropped, and the sender got {status}")),
+                );
+                self.linger(sockets).await;
+            }
+            RequestFault::Cut => {
+                let has_length = self.answers.is_in_message();
+                report(in_time(self.send_half(&sockets)).await);
+                // Without a length, a close would pass for the end of the answer.
+                if has_length { self.linger(sockets).await } else { sockets.reset() }
+            }
+            RequestFault::Late | RequestFault::Orphan => {
+                let is_whole =
+                    side == Side::Before && self.take_request(&sockets.front, &mut order.end).await;
+                if is_whole && order.fault == RequestFault::Orphan {
+                    reset(sockets.front);
+                    let _ = order.end.changed().await;
+                    report(in_time(self.deliver(&sockets.back, began)).await);
+                    return None;
+                }
+                let _ = order.end.changed().await;
+                let state = sockets.front.ready(Interest::READABLE).now_or_never();
+                let is_gone = state.is_some_and(|it| it.is_ok_and(|it| it.is_read_closed()));
+                report(if is_whole && is_gone {
+                    in_time(self.deliver(&sockets.back, began)).await
+                } else if order.fault == RequestFault::Orphan || is_gone && side == Side::Before {
+                    Err("the request was incomplete or too large, so it cannot outlive its sender")
+                } else {
+                    Ok(format!(
+                        "the {held} was held for {} ms",
+                        began.elapsed().as_millis()
+                    ))
+                });
+                return Some(sockets);
+            }
+        }
+        None
+    }
+
+    async fn send(&mut self, front: &TcpStream) -> Result<(), &'static str> {
+        self.down
+            .flush(front)
+            .await
+            .then_some(())
+            .ok_or("the sender had already given up")
+    }
+
+    async fn send_error(
+        &mut self,
+        sockets: &Sockets,
+        side: Side,
+        status: u16,
+    ) -> Result<(), &'static str> {
+        // In a pipeline, the earlier requests get their answers first.
+        while side == Side::Before && (self.unanswered.len() > 1 || self.answers.is_in_message()) {
+            self.up.flush(&sockets.back).await;
+            self.next_of_answer(&sockets.back).await?;
+            self.down.release();
+            self.send(&sockets.front).await?;
+        }
+        let reason = StatusCode::from_u16(status)
+            .ok()
+            .and_then(|it| it.canonical_reason());
+        let reason = reason.unwrap_or("Error");
+        let answer =
+            format!("HTTP/1.1 {status} {reason}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+        self.down.output.extend_from_slice(answer.as_bytes());
+        self.send(&sockets.front).await
+    }
+
+    /// Sends half of the body that has arrived. An answer without one breaks off in its head.
+    async fn send_half(&mut self, sockets: &Sockets) -> Observed {
+        let head = self.down.held.len();
+        while self.answers.is_in_message()
+            && (self.down.held.len() == head || !self.down.input.is_empty())
+        {
+            self.next_of_answer(&sockets.back).await?;
+        }
+        let bytes = match self.down.held.len() - head {
+            0 => "HTTP/1.1".len(),
+            body => head + body / 2,
+        };
+        self.down.held.truncate(bytes);
+        self.down.release();
+        self.send(&sockets.front).await?;
+        Ok(format!("the answer broke off after {bytes} bytes"))
+    }
+
+    /// Closes the connection. With unread input, that would be a reset, and destroy the answer.
+    async fn linger(&mut self, sockets: Sockets) {
+        reset(sockets.back);
+        close(&sockets.front);
+        let drained = async {
+            while self.up.is_open() {
+                self.up.input.clear();
+                self.up.read(&sockets.front).await;
+            }
+        };
+        let _ = timeout(WAIT_MAX, drained).await;
+    }
+
+    /// Reads the rest of the held request. Returns false if it is not whole by the `end`.
+    async fn take_request(&mut self, front: &TcpStream, end: &mut watch::Receiver<()>) -> bool {
+        while self.up.held.is_empty()
+            || self.requests.is_in_message() && !self.unanswered.is_empty()
+        {
+            if !self.up.input.is_empty() {
+                self.scan_request();
+            } else if !self.up.is_open() || self.up.held.len() > HELD_BYTES_MAX {
+                return false;
+            } else {
+                tokio::select! {
+                    biased;
+                    () = self.up.read(front) => {}
+                    _ = end.changed() => return false,
+                }
+            }
+        }
+        true
+    }
+
+    /// Delivers a request whose sender is gone, and waits for the answer. Many servers abandon a
+    /// request when its connection closes.
+    async fn deliver(&mut self, back: &TcpStream, began: Instant) -> Observed {
+        let ms = began.elapsed().as_millis();
+        self.up.release();
+        self.up.flush(back).await;
+        let mut status = self.next_of_answer(back).await?;
+        while !self.unanswered.is_empty()
+            && !self.answers.is_opaque()
+            && self.down.held.len() < HELD_BYTES_MAX
+        {
+            status = self.next_of_answer(back).await?;
+        }
+        self.release(Side::After);
+        let answer = status.map_or("an answer".to_owned(), |it| it.to_string());
+        Ok(format!(
+            "the request arrived {ms} ms late, when its sender had given up, and got {answer}"
+        ))
+    }
+
+    /// Holds one more piece from the callee. Returns the status if it completes a head.
+    async fn next_of_answer(&mut self, back: &TcpStream) -> Result<Option<u16>, &'static str> {
+        if self.down.input.is_empty() {
+            self.down.read(back).await;
+        }
+        if self.down.input.is_empty() {
+            return Err("the receiver closed the connection without an answer");
+        }
+        Ok(self.scan_answer().map(|it| it.status))
+    }
+}
+
+async fn in_time<T>(
+    work: impl Future<Output = Result<T, &'static str>>,
+) -> Result<T, &'static str> {
+    timeout(WAIT_MAX, work)
+        .await
+        .unwrap_or(Err("an end of the connection did not respond in time"))
+}

@@ -1,0 +1,78 @@
+//! What a cluster must have from its start for the faults of a plan.
+
+use std::collections::BTreeSet;
+
+use super::Plan;
+use super::schedule::PlannedFault;
+use crate::faults::Needs;
+use crate::faults::link::{Link, one_way};
+use crate::faults::trigger::{Event, FileEvent, Operation};
+use crate::topology::node::NodeId;
+
+impl Plan {
+    /// The virtual devices that the faults and their triggers need, or that the plan keeps.
+    pub fn needs(&self) -> Needs {
+        let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
+        needs.disks |= self.watches_files();
+        needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
+        if let Some(kept) = self.setting.virtual_time.as_ref().map(|it| it.devices) {
+            needs.clocks |= kept.clocks;
+            needs.disks |= kept.disks;
+            needs.strict_names |= kept.strict_names;
+            needs.reads |= kept.reads;
+        }
+        needs
+    }
+
+    /// Whether a fault is on a link between the clients and a node.
+    pub fn faults_clients(&self) -> bool {
+        let mut named = self.faults.iter().flat_map(PlannedFault::nodes);
+        named.any(|node| node == NodeId::CLIENTS)
+    }
+
+    /// Whether a fault waits for a file operation.
+    pub fn watches_files(&self) -> bool {
+        self.file_events().next().is_some()
+    }
+
+    fn file_events(&self) -> impl Iterator<Item = &FileEvent> {
+        let triggers = self.faults.iter().flat_map(|planned| &planned.when);
+        triggers.filter_map(|trigger| match &trigger.event {
+            Event::File(event) => Some(event),
+            Event::Log(_) | Event::Leader | Event::Request(_) => None,
+        })
+    }
+
+    /// The links on which a fault waits for a request, or that the plan keeps.
+    pub fn relayed(&self) -> BTreeSet<Link> {
+        let topology = self.setting.topology();
+        let of_fault = |it: &PlannedFault| Some(it.when.as_ref()?.links(&it.fault, &topology));
+        let links = self.faults.iter().filter_map(of_fault).flatten();
+        if let Some(kept) = self
+            .setting
+            .virtual_time
+            .as_ref()
+            .filter(|it| !it.relayed.is_empty())
+        {
+            let exists =
+                |node: NodeId| node == NodeId::CLIENTS || topology.position(node).is_some();
+            let kept = kept.relayed.iter().copied();
+            return kept
+                .filter(|it| exists(it.from) && exists(it.to))
+                .chain(links)
+                .collect();
+        }
+        // Such a plan renames its nodes once it knows who leads.
+        let follows_leader = self
+            .setting
+            .origin
+            .as_ref()
+            .is_some_and(|it| it.leader.is_some());
+        let leading = Vec::from_iter(topology.leading().nodes().filter(|_| follows_leader));
+        let names =
+            |node: NodeId| if leading.contains(&node) { leading.clone() } else { vec![node] };
+        links
+            .flat_map(|it| Vec::from_iter(one_way(&names(it.from), &names(it.to))))
+            .collect()
+    }
+}
