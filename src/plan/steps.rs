@@ -17,6 +17,10 @@ use crate::topology::node::NodeId;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a box would change a public type"
+)]
 pub enum Step {
     Begin {
         /// The number of clients that share the unassigned calls.

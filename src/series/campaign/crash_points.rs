@@ -127,14 +127,17 @@ impl CrashPoints {
         }
     }
 
+    pub(super) fn has_urgent(&self) -> bool {
+        self.all.iter().any(CrashPoint::is_urgent)
+    }
+
     /// The next recording run, while there is one.
     pub(super) fn recording(&mut self, space: &Space, strategy: Strategy) -> Option<Draft> {
+        let has_urgent = self.has_urgent();
         let begun = self.recordings.entry(strategy).or_default();
         let mut all = tours::all(space, strategy);
         // The last recording of requests is long, and waits until the common ones have had a fault.
-        let is_due = |it: &CrashPoint| it.strategy() == strategy && it.is_telling && it.is_new();
-        if strategy == Strategy::Requests && (self.recorded < *begun || self.all.iter().any(is_due))
-        {
+        if strategy == Strategy::Requests && (self.recorded < *begun || has_urgent) {
             all.pop();
         }
         all.into_iter().nth(*begun).inspect(|_| *begun += 1)
@@ -191,7 +194,7 @@ impl CrashPoints {
         for at in order.into_iter().take(rounds.room()) {
             rounds.crashes.push(crash(&self.all[at], rate, rng));
             self.all[at].drawn += 1;
-            if strategy == Strategy::Requests && rounds.cost_ms() > rounds::RUN_MS {
+            if strategy == Strategy::Requests && rounds.length_ms() > rounds::RUN_MS {
                 break;
             }
         }
@@ -210,10 +213,9 @@ impl CrashPoints {
     fn candidates(&self, strategy: Strategy, appeal: &[f64], repeats: bool) -> Option<Vec<usize>> {
         let mut order = self.order(repeats);
         order.retain(|at| self.all[*at].strategy() == strategy);
-        // Most bugs on requests need one of a few faults, and a short run shows them soonest.
-        let is_due = |at: &usize| self.all[*at].is_new() && self.all[*at].is_telling;
+        let is_due = |at: &usize| self.all[*at].is_urgent();
         let has_share = |at: &usize| appeal[self.all[*at].class.0] > 0.0;
-        if strategy == Strategy::Requests && order.iter().any(|at| is_due(at) && has_share(at)) {
+        if order.iter().any(|at| is_due(at) && has_share(at)) {
             order.retain(is_due);
         }
         let class = self.least_served(&order, appeal)?;
@@ -413,6 +415,10 @@ fn crash(point: &CrashPoint, rate: u32, rng: &mut ChaCha8Rng) -> Crash {
         },
         nth: match point.is_new() {
             true if point.misses > 0 => 1,
+            // The first may be a retry that the last round has caused.
+            true if point.event.request().is_some_and(|it| it.pattern.is_http()) => {
+                1 + u32::from(count >= COMMON_MIN)
+            }
             true => rng.random_range(1..=count.min(NTH_MAX).div_ceil(2)),
             false => rng.random_range(1..=count.min(NTH_MAX)),
         },

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{MISSES_MAX, NTH_MAX};
 use crate::faults::request::Request;
 use crate::faults::selector::{NodeSelector, Part};
-use crate::faults::trigger::Event;
+use crate::faults::trigger::{Event, LOAD};
 use crate::plan::schedule::PlannedFault;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::classes::ClassId;
@@ -140,6 +140,14 @@ impl CrashPoint {
 
     pub(super) fn is_new(&self) -> bool {
         self.drawn == self.misses && self.misses < MISSES_MAX
+    }
+
+    /// Most bugs on requests need one of a few faults under load, so these come before all else.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.strategy() == Strategy::Requests
+            && self.is_telling
+            && self.is_new()
+            && self.during == LOAD
     }
 
     pub(super) fn count(&self) -> u32 {

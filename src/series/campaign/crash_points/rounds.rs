@@ -341,7 +341,7 @@ impl Rounds {
         }
     }
 
-    fn length_ms(&self) -> u64 {
+    pub fn length_ms(&self) -> u64 {
         let rounds = if self.is_start_up() { 0 } else { self.crashes.len() };
         let least_ms = match self.cause {
             Cause::Load if self.requests.is_some() && self.crashes.iter().all(|it| !it.is_rare) => {

@@ -49,6 +49,9 @@ impl Search<'_> {
             self.spent.get(queue).unwrap_or(&0.0) / (share * preference)
         };
         order.sort_by(|a, b| used(a).total_cmp(&used(b)));
+        if self.of.campaign.crash_points.has_urgent() {
+            order.sort_by_key(|(queue, ..)| *queue != Queue::Requests);
+        }
         order
             .into_iter()
             .find_map(|(queue, strategy, _)| match queue {
