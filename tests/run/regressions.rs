@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 
 use crate::assertions::expect;
 use crate::lab::{Ended, Lab};
@@ -14,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     a_violation_is_guarded => is_guarded(&VIOLATION),
     a_crash_is_guarded => is_guarded(&CRASH),
     nights_add_up,
+    what_a_team_has_kept_is_read,
     shards_make_one_report,
     a_rare_exit_at_start_is_a_finding,
 ];
@@ -127,6 +129,30 @@ fn nights_add_up() -> Outcome {
     }
     build(&lab, "a", VIOLATION.broken);
     expect(&night("--resume"), 1, "Not resumed");
+    Ok(())
+}
+
+fn what_a_team_has_kept_is_read() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let home = lab.path(".");
+    for dir in ["requests", "gates/kept"] {
+        let from = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("fixtures")
+            .join(dir);
+        crate::released::copy(&from, &home, home.to_str().unwrap());
+    }
+    expect(
+        &faultbench(&lab, "gate merge store"),
+        1,
+        "duplicated, under request",
+    );
+    expect(
+        &faultbench(&lab, "gate gate.toml --jobs=3"),
+        1,
+        "more than once",
+    );
+    let night = "campaign retry.toml --only=requests --until-fails --no-shrink --jobs=1";
+    expect(&faultbench(&lab, night), 1, "(still there)");
     Ok(())
 }
 

@@ -66,7 +66,7 @@ fn version(lab: &Lab, name: &str) -> PathBuf {
 }
 
 /// Copies a directory, and makes the paths in its files point into `home`.
-fn copy(from: &Path, to: &Path, home: &str) {
+pub fn copy(from: &Path, to: &Path, home: &str) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
