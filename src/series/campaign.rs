@@ -1,9 +1,11 @@
 //! A campaign searches a target for bugs, knowing only its target file.
 //!
-//! Its runs come from four strategies: [single faults](Matrix), sequences of faults (`swarm`),
-//! [crash points](CrashPoints) and [crash states](CrashStates). `space` holds what they can choose
-//! from, `classes` is its fault model, and `search` divides the time. [`Tolerance`] is the answer
-//! for each class. Every run is a [`RunSpec`]: the user's options over a strategy's choices.
+//! Its runs come from five strategies: [single faults](Matrix), sequences of faults (`swarm`),
+//! [crash points](CrashPoints) in files and in requests, and [crash states](CrashStates). `space`
+//! holds what they can choose from, `classes` is its fault model, and `search` divides the time.
+//! [`Tolerance`] is the answer for each class.
+//!
+//! Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
 mod build;
@@ -181,6 +183,10 @@ impl Combination {
             .any(|it| it.request.family() == family)
     }
 
+    fn records_requests(&self) -> bool {
+        self.strategy == Strategy::Requests && self.during.is_none()
+    }
+
     /// The setting or the workload that a control is for.
     pub fn weakness(&self) -> &str {
         self.setting.as_ref().unwrap_or(&self.workload)
@@ -335,8 +341,10 @@ impl Campaign {
     /// campaign passes if it was not interrupted, has left nothing [`Self::untested`], and has a
     /// verdict for most attempts.
     pub fn exit(&self) -> Exit {
-        // After a fix, the faults of a replay may find nothing to act on.
-        let searched = self.counted().filter(|it| it.strategy != Strategy::Replay);
+        // After a fix, the faults of a replay may find nothing to act on. So may a recording.
+        let searched = self
+            .counted()
+            .filter(|it| it.strategy != Strategy::Replay && !it.records_requests());
         let undecided = searched.flat_map(|combination| {
             // A run that was repeated with its seed is one attempt.
             let decided = combination.runs.iter().filter(|run| is_decided(run));

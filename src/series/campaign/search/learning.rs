@@ -200,8 +200,7 @@ impl Search<'_> {
         combination.struck = struck.collect();
         if combination.strategy != Strategy::Control {
             // The fault with which a run records requests proves nothing.
-            let is_recording =
-                combination.strategy == Strategy::Requests && combination.during.is_none();
+            let is_recording = combination.records_requests();
             campaign.tolerance.learn(
                 classes,
                 &cluster,
