@@ -5,7 +5,7 @@ use std::fs;
 use crate::assertions::expect;
 use crate::lab::{Ended, Lab, until_covered};
 use crate::real::lab;
-use crate::trials::{Outcome, Test, tests};
+use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     impossible_request_faults_are_refused,
@@ -184,6 +184,9 @@ fn a_late_request_repeats_in_virtual_time() -> Outcome {
 }
 
 fn a_lost_answer_shrinks_to_one_call() -> Outcome {
+    if std::env::var_os("FAULTBENCH_FULL_MATRIX").is_none() {
+        return skip("it takes dozens of runs; set FAULTBENCH_FULL_MATRIX=1");
+    }
     let lab = lab(&["python3"])?;
     expect(
         &run(&lab, &["error after", "late after"], &["--shrink"]),

@@ -86,7 +86,9 @@ impl Context<'_> {
         finding: &Finding,
         named: &mut Vec<u64>,
     ) -> Option<String> {
-        let is_add = |op: &&Operation| !op.wrong && op.steps[0].0.starts_with("add ");
+        let is_add = |op: &&Operation| {
+            !op.wrong && op.steps.iter().any(|(call, _)| call.starts_with("add "))
+        };
         let add = operations
             .iter()
             .find(is_add)
