@@ -125,8 +125,16 @@ impl Process {
 
     /// The command line from /proc, starting with the program.
     pub fn command(&self) -> Result<Vec<String>, ProcessError> {
+        const EXEC_MAX: Duration = Duration::from_secs(5);
         let path = format!("/proc/{}/cmdline", self.main_pid());
-        let line = std::fs::read(path).map_err(|error| self.system(error))?;
+        let read = || std::fs::read(&path).map_err(|error| self.system(error));
+        let start = Instant::now();
+        let mut line = read()?;
+        // A start returns in the middle of the exec, before the kernel has the arguments in place.
+        while line.is_empty() && start.elapsed() < EXEC_MAX && !self.has_ended()? {
+            std::thread::sleep(Duration::from_millis(1));
+            line = read()?;
+        }
         let words = line
             .split(|byte| *byte == 0)
             .filter(|word| !word.is_empty());
