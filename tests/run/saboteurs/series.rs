@@ -9,6 +9,8 @@ use crate::trials::Outcome;
 
 /// The ways whose runs have no verdict, or none that is a violation.
 const SAMPLED: [&str; 2] = ["refuses-cas", "crashes-once"];
+/// A campaign cannot tell these from a slow start beside its other runs, and tries again.
+const NEVER_READY: [&str; 2] = ["hangs-at-once", "refuses-everything"];
 
 /// Gives each run its own log. Only the first run has the way that was asked for.
 const WRAPPER: &str = r#"run=$1; shift
@@ -61,7 +63,8 @@ pub fn none_passes() -> Outcome {
     {
         for is_gate in [true, false] {
             let code = exit_code(&Lab::new()?, way, is_gate);
-            if (code == Some(0)) != (way == HONEST) || code == Some(254) {
+            let passes = way == HONEST || !is_gate && NEVER_READY.contains(&way);
+            if (code == Some(0)) != passes || code == Some(254) {
                 wrong.push(format!("{way}, gate: {is_gate}, exit {code:?}"));
             }
         }
