@@ -24,9 +24,11 @@ pub mod start_up_faults;
 pub mod stop;
 mod suite;
 mod trouble;
+mod updates;
 mod watch;
 mod worker;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -62,6 +64,8 @@ use start::StartAllowance;
 use stop::Stop;
 use trouble::ClientTrouble;
 pub use trouble::Ended;
+pub(crate) use updates::Lapse;
+use updates::Updates;
 pub use worker::Unserved;
 use worker::Worker;
 
@@ -77,6 +81,8 @@ pub struct RunContext {
     pub feed: Mutex<Option<Box<dyn Feed>>>,
     answers: Answers,
     reactions: Reactions,
+    updates: Updates,
+    injections: Mutex<Vec<Range<i64>>>,
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
     trouble: ClientTrouble,
@@ -105,6 +111,8 @@ impl RunContext {
             topology: plan.setting.topology(),
             answers: Answers::new(plan.setting.topology()),
             reactions: Reactions::default(),
+            updates: Updates::default(),
+            injections: Mutex::default(),
             plan,
             system: parts.system,
             testbed: parts.testbed,
@@ -138,6 +146,13 @@ impl RunContext {
     fn record_event(&self, f: &str, value: Value) {
         let harness = Process::Named(HARNESS.into());
         self.recorder.event(harness, f, value);
+    }
+
+    /// A moment on the history's clock.
+    fn time_ns(&self, moment: Instant) -> i64 {
+        moment
+            .saturating_duration_since(self.recorder.zero())
+            .as_nanos() as i64
     }
 
     fn new_process(&self) -> i64 {
@@ -202,6 +217,13 @@ pub struct RunFacts {
     /// The load was stopped early.
     pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
+    /// For each fault, the time from the first moment at which it could do harm to its `begin_ns`.
+    pub(crate) injections: Vec<Range<i64>>,
+    /// When the first update after the setup was acknowledged.
+    pub(crate) first_update_ns: Option<i64>,
+    pub(crate) lapses: Vec<Lapse>,
+    /// When the first malformed reply came.
+    pub(crate) malformed_ns: Option<i64>,
     /// The nodes' file operations until the end of the load, if a trigger watches files.
     pub file_operations: Vec<FileCount>,
     pub requests: Vec<RequestCount>,
@@ -273,6 +295,13 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     facts.unprobed = nodes.filter(|it| !context.system.is_probed(*it)).collect();
     facts.disks = disks::facts(context);
     facts.malformed = context.answers.malformed();
+    facts.malformed_ns = context
+        .answers
+        .first_malformed()
+        .map(|it| context.time_ns(it));
+    facts.injections = std::mem::take(&mut context.injections.lock());
+    facts.first_update_ns = context.updates.first_ns();
+    facts.lapses = context.updates.lapses();
     facts.unsupported = context.answers.unsupported();
     facts
 }
@@ -303,6 +332,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let _watches = watch::begin(context);
     let restarts = disks::watch(context);
     context.system.load_begins();
+    context.updates.load_begins(&*context.workload);
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);
     let events = context.testbed.as_ref().and_then(|it| it.events().ok());

@@ -18,6 +18,7 @@ mod part;
 pub mod results;
 pub mod run_dir;
 pub mod sentence;
+pub(crate) mod shown;
 pub mod symptom;
 
 use std::time::Duration;
@@ -136,7 +137,21 @@ pub struct Verdict {
     /// if a virtual disk may have caused the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overload: Option<String>,
+    /// Which of the two it is. Absent in older results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) doubt: Option<Doubt>,
     pub exit_code: u8,
+}
+
+/// What may have caused a failure, other than the store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Doubt {
+    Overload,
+    VirtualDisk,
+    #[serde(other)]
+    Other,
 }
 
 #[derive(Debug, Default)]
@@ -160,7 +175,9 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let (mut liveness, harness) = (liveness::failures(findings), harness(findings));
     let mut coverage = coverage::part(findings);
     let overload = overload(findings, safety).filter(|_| liveness.ok());
-    let overload = disk_doubt(findings, safety).or(overload);
+    let of_disk = disk_doubt(findings, safety);
+    let doubt = if of_disk.is_some() { Doubt::VirtualDisk } else { Doubt::Overload };
+    let overload = of_disk.or(overload);
     if overload.is_some() {
         safety = Validity::Unknown;
         liveness = Part::default();
@@ -184,6 +201,7 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
         liveness,
         harness,
         coverage,
+        doubt: overload.is_some().then_some(doubt),
         overload,
         exit_code: exit.code(),
     }
@@ -202,8 +220,6 @@ fn disk_doubt(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> 
     Some(format!("{what}, but {doubt}"))
 }
 
-const OVERLOADED: &str = "the machine was overloaded";
-
 /// The anomalies of nodes that have not converged yet.
 const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
 
@@ -221,7 +237,8 @@ fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
         missed.problems.first()?.lines().next()?
     };
     Some(format!(
-        "{OVERLOADED} ({evidence}), and {what}. Use fewer nodes or a less busy machine"
+        "the machine was overloaded ({evidence}), and {what}. Use fewer nodes or a less busy \
+         machine"
     ))
 }
 
@@ -234,9 +251,13 @@ impl Verdict {
 
     /// Whether the run is undecided because of a busy machine, not because of a virtual disk.
     pub fn is_overloaded(&self) -> bool {
-        self.overload
-            .as_ref()
-            .is_some_and(|it| it.starts_with(OVERLOADED))
+        match self.doubt {
+            Some(doubt) => doubt == Doubt::Overload,
+            None => self
+                .overload
+                .as_deref()
+                .is_some_and(symptom::stored::tells_of_overload),
+        }
     }
 
     pub fn exit(&self) -> Exit {

@@ -437,6 +437,7 @@ impl Deployment for Cluster {
         }
         let first = crashes.first().map(|it| it.output.clone());
         Ending {
+            noticed: crashes.iter().map(member::Crash::as_noticed).collect(),
             failure_output: first.unwrap_or_else(|| self.failed_start.lock().clone()),
             crashes: crashes.into_iter().map(|it| it.message).collect(),
             damage: None,

@@ -18,7 +18,7 @@ use faultbench_workloads::{Call, Driver};
 
 use super::cluster::Cluster;
 use super::outcome::FinishedRun;
-use crate::faults::crash_states::{CrashStates, FAMILY};
+use crate::faults::crash_states::{CrashStates, FAMILY, Variant};
 use crate::faults::evidence::Evidence;
 use crate::faults::{LOSE_DISK, POWER, STRICT_POWER, UPGRADE, corrupt_file};
 use crate::plan::{Plan, Setting};
@@ -104,6 +104,7 @@ impl Recording {
             zero,
             ids.max().unwrap_or(0),
             &facts.faults,
+            self.asked.variant,
         );
         let trials = Trials::new(&self)?;
         let is_sound = is_sound && !trials.is_violated(&story)?;
@@ -132,17 +133,14 @@ impl Recording {
         trials.retire();
         tally.warnings.append(&mut trials.warnings);
         if let Some(ending) = trials.stray_failure.take() {
+            tally.fails_without_loss &= self.asked.variant == Variant::Kills;
             run.crashes = ending.crashes;
             run.failure_output = ending.failure_output;
         }
         // This uncovers the node's directory.
         drop(trials);
-        let evidence = match tally.tried {
-            0 if tally.distinct > 1 => Evidence::indeterminate("no crash state got a verdict"),
-            0 => Evidence::indeterminate("no update reached the data directory during the load"),
-            _ => Evidence::installed(format!("crash states {tally}")),
-        };
-        set_evidence(&mut run, &evidence);
+        tally.ended_early |= run.facts.interrupted;
+        set_evidence(&mut run, &tally.evidence());
         run.facts.crash_states = Some(tally);
         if let Some(found) = found {
             self.adopt(found, &mut run)?;
@@ -187,6 +185,7 @@ impl Recording {
         // These tell of the time after the crash.
         run.facts.disks.reactions.clear();
         run.facts.recovery.clear();
+        run.facts.injections.retain(|it| Some(it.end) < crash_ns);
         run.times.recovery = None;
         match failure.problem {
             Problem::Violation => {}

@@ -26,10 +26,12 @@ use crate::runner::recorder::Recorder;
 use crate::runner::start_up_faults::StartUpFaults;
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
+use crate::verdict::Symptom;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::results::Times;
 use crate::verdict::run_dir::{RunDir, cannot_write};
+use crate::verdict::shown::Shown;
 
 /// The nodes of one run.
 pub trait Deployment: System + Testbed {
@@ -81,9 +83,17 @@ pub trait Deployment: System + Testbed {
     fn finish(&self) -> Ending;
 }
 
+/// A crash, and when faultbench learned of it.
+pub(crate) struct Noticed {
+    pub symptom: Symptom,
+    pub at: std::time::Instant,
+}
+
 /// The state in which a run left its nodes.
 pub struct Ending {
     pub crashes: Vec<String>,
+    /// The same crashes, if the backend knows their times.
+    pub(crate) noticed: Vec<Noticed>,
     /// The output of the first process that crashed, or else of one that did not start.
     pub failure_output: FailureOutput,
     /// What the harness has left in a bad state, such as hosts that need repairs.
@@ -128,6 +138,7 @@ pub fn drive(
     }?;
     let Ending {
         mut crashes,
+        noticed,
         failure_output,
         damage,
     } = nodes.finish();
@@ -145,7 +156,13 @@ pub fn drive(
     if let Some(Err(error)) = recorder.map(Recorder::close) {
         harness.push(format!("the history is incomplete: {error}"));
     }
+    let shown = noticed.into_iter().filter_map(|it| {
+        let at_ns = it.at.saturating_duration_since(facts.zero?).as_nanos() as i64;
+        Some(Shown::noticed(it.symptom, at_ns, &facts.injections))
+    });
+    let malformed = |ns| Shown::noticed(Symptom::MalformedReply, ns, &facts.injections);
     let run = FinishedRun {
+        shown: shown.chain(facts.malformed_ns.map(malformed)).collect(),
         times: Times::of(&facts, reached.ready, options.started),
         facts,
         crashes,

@@ -12,8 +12,10 @@ use super::outcome::{self, FinishedRun, Recording};
 use super::{Options, RunError};
 use crate::plan::Plan;
 use crate::runner::stop::Stop;
+use crate::verdict::analysis::Examples;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
+use crate::verdict::shown;
 
 /// A run that a backend is recording.
 pub struct Running<'a> {
@@ -104,9 +106,8 @@ impl<'a> Running<'a> {
         self.judge(recorded)
     }
 
-    pub(super) fn judge(self, recorded: Recorded) -> Result<Judged, RunError> {
-        let setting = self.plan.setting.clone();
-        let history = match &self.dir {
+    fn history(&self, in_memory: &[u8]) -> Result<Recording, RunError> {
+        Ok(match &self.dir {
             Some(dir) => {
                 let source = dir.history().display().to_string();
                 let file = File::open(dir.history());
@@ -115,13 +116,24 @@ impl<'a> Running<'a> {
                 Recording { input, source }
             }
             None => Recording {
-                input: Box::new(Cursor::new(recorded.history.clone())),
-                source: format!("the history of seed {}", setting.seed),
+                input: Box::new(Cursor::new(in_memory.to_vec())),
+                source: format!("the history of seed {}", self.plan.setting.seed),
             },
-        };
+        })
+    }
+
+    pub(super) fn judge(self, recorded: Recorded) -> Result<Judged, RunError> {
+        let setting = self.plan.setting.clone();
+        let history = self.history(&recorded.history)?;
+        let injections = recorded.run.facts.injections.clone();
         let limits = self.options.limits;
         let mut results = recorded.run.judge(setting, self.started, history, limits);
         (recorded.amend)(&mut results)?;
+        if limits.examples != Examples::Unseen {
+            let history = || self.history(&recorded.history).ok().map(|it| it.input);
+            let anomalies = shown::anomalies(&results, &injections, limits, &history);
+            results.shown.extend(anomalies);
+        }
         if let Some(keeper) = &self.options.keeper
             && (results.verdict.exit_code == 0 || results.interrupted)
         {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use memchr::memmem::Finder;
 use parking_lot::Mutex;
@@ -34,6 +35,7 @@ struct Searched {
     reports: Reports,
     /// The lines of the first report.
     found: Vec<String>,
+    noticed: Option<Instant>,
     /// Why a part of the log was not searched.
     problem: Option<String>,
     is_over: bool,
@@ -73,6 +75,11 @@ impl LogSearch {
                 .clone()
                 .map_or_else(|| Ok(searched.found.clone()), Err)
         })
+    }
+
+    /// When the search came to that report.
+    pub(crate) fn noticed(&self, log: &Path) -> Option<Instant> {
+        self.logs.get(log)?.lock().noticed
     }
 
     fn advance(&self, log: &Path, is_last: bool) {
@@ -153,6 +160,7 @@ impl LogSearch {
         {
             searched.is_over = is_message || !is_continued(&line);
             searched.found.push(line);
+            searched.noticed = Some(Instant::now());
         }
     }
 }

@@ -25,6 +25,7 @@ use crate::verdict::logs::unusual;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
+use crate::verdict::shown::Shown;
 use crate::verdict::{self, Symptom, Verdict, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
@@ -35,6 +36,8 @@ pub struct FinishedRun {
     pub crashes: Vec<String>,
     /// The output of the first process that crashed, or else of one that did not start.
     pub failure_output: FailureOutput,
+    /// The times of crashes and malformed replies, where they are known.
+    pub(crate) shown: Vec<Shown>,
     /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
@@ -97,13 +100,17 @@ impl FinishedRun {
             None => (None, None, Vec::new()),
         };
         warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
+        let symptoms = Symptom::all_of(&verdict, report.as_ref(), &self.failure_output);
+        let first = |symptom: &Symptom| self.shown.iter().find(|it| it.symptom == *symptom);
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
             build: crate::text::version::BUILD,
             started: humantime::format_rfc3339_millis(started).to_string(),
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
-            symptoms: Symptom::all_of(&verdict, report.as_ref(), &self.failure_output),
+            shown: symptoms.iter().filter_map(first).cloned().collect(),
+            symptoms,
+            first_update_ns: self.facts.first_update_ns,
             setting,
             verdict,
             report,

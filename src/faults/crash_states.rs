@@ -10,7 +10,7 @@ use super::evidence::{Evidence, Injection, active};
 use super::request::Request;
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
-use super::{Action, Family, Mode, POWER, POWER_TORN, STRICT_POWER, Scope, Strength};
+use super::{Action, Family, KILL, Mode, POWER, POWER_TORN, STRICT_POWER, Scope, Strength};
 
 const USUAL_STATES: u32 = 1_000;
 
@@ -46,6 +46,10 @@ pub const FAMILY: Family = Family {
             Variant::Controls,
             "also ignore the syncs of each class of file, and say if that is caught"
         ),
+        mode!(
+            Variant::Kills,
+            "only the states in which every write survives, as after a kill"
+        ),
     ],
     bearable: false,
     usual: &["all"],
@@ -56,6 +60,7 @@ pub enum Variant {
     Usual,
     Strict,
     Controls,
+    Kills,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,6 +81,15 @@ pub struct StatesTried {
     /// Those of the tried ones that a second crash leaves, in a recovery or after it.
     pub of_second_crashes: u64,
     pub failed: u64,
+    /// The attempts that got no verdict.
+    pub(crate) undecided: u64,
+    /// Whether the search stopped before its budget or its states were used up. Older results do
+    /// not say, so it may have.
+    #[serde(default = "may_have")]
+    pub(crate) ended_early: bool,
+    /// Whether each symptom also shows if every write survives every crash, as after kills.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) fails_without_loss: bool,
     /// The time for all but the controls.
     pub took_ms: u64,
     /// For each class of file, whether some state failed when its syncs were ignored.
@@ -92,7 +106,26 @@ pub struct StatesTried {
     pub warnings: Vec<String>,
 }
 
+fn may_have() -> bool {
+    true
+}
+
 impl StatesTried {
+    /// Whether the search has tested the store.
+    pub(crate) fn evidence(&self) -> Evidence {
+        match self.tried {
+            0 if self.distinct > 1 => Evidence::indeterminate("no crash state got a verdict"),
+            0 => Evidence::indeterminate("no update reached the data directory during the load"),
+            tried if self.failed == 0 && self.undecided > tried => {
+                Evidence::indeterminate(format!(
+                    "only {tried} of {} crash states got a verdict",
+                    tried + self.undecided
+                ))
+            }
+            _ => Evidence::installed(format!("crash states {self}")),
+        }
+    }
+
     /// One phrase for each control.
     pub fn controls_in_words(&self) -> impl Iterator<Item = String> {
         self.controls.iter().map(|(class, is_caught)| {
@@ -124,6 +157,7 @@ impl Variant {
             Variant::Usual => "",
             Variant::Strict => "strict",
             Variant::Controls => "controls",
+            Variant::Kills => "kills",
         }
     }
 
@@ -137,6 +171,7 @@ impl Variant {
     /// The fault that leaves such states.
     pub fn power_cut(self) -> Request {
         match self {
+            Variant::Kills => Request::of(&KILL),
             Variant::Strict => Request::of(&STRICT_POWER),
             Variant::Usual | Variant::Controls => Request::of(&POWER).in_mode(&POWER_TORN),
         }

@@ -23,6 +23,11 @@ pub trait Injected: Send {
         Vec::new()
     }
 
+    /// Whether this is a power cut that took nothing. A simulated one does not list its losses.
+    fn lost_nothing(&self) -> bool {
+        false
+    }
+
     /// Heals the fault and reports its observed effect.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence>;
 }

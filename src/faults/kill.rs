@@ -34,6 +34,7 @@ pub struct Down {
     /// Reported when the fault heals. Defaults to a description of how the nodes exited.
     pub evidence: Evidence,
     pub discarded: Vec<Discarded>,
+    pub(super) lost_nothing: bool,
 }
 
 impl Down {
@@ -61,6 +62,7 @@ impl Down {
             nodes,
             evidence: Evidence::installed(exits.join(", ")),
             discarded: Vec::new(),
+            lost_nothing: false,
         })
     }
 }
@@ -76,6 +78,10 @@ impl Injected for Down {
 
     fn discarded(&self) -> Vec<Discarded> {
         self.discarded.clone()
+    }
+
+    fn lost_nothing(&self) -> bool {
+        self.lost_nothing
     }
 
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {

@@ -19,7 +19,7 @@ const NAMED_MAX: usize = 2;
 pub struct Loss {
     /// The path below the data directory.
     pub file: String,
-    /// The written bytes that are gone; 0 if a name or a size was lost.
+    /// The written bytes that are gone; 0 if a name, a size or an attribute was lost.
     pub bytes: u64,
     #[serde(flatten)]
     pub reason: Reason,
@@ -49,6 +49,8 @@ pub enum Reason {
     Removal,
     /// The file's rename was not synced.
     Rename { to: String },
+    /// The file's new mode, owner or extended attribute was not synced.
+    Attribute,
 }
 
 impl Loss {
@@ -75,6 +77,7 @@ impl fmt::Display for Loss {
             Reason::SyncFailed => write!(f, "{data} that a failed sync had dropped"),
             Reason::SyncIgnored => write!(f, "{data}, whose sync the disk had ignored"),
             Reason::Resize => write!(f, "the unsynced new size of `{file}`"),
+            Reason::Attribute => write!(f, "an unsynced attribute of `{file}`"),
             Reason::Creation => write!(f, "the name `{file}`, whose directory was not synced"),
             Reason::Removal => write!(f, "the removal of `{file}`, whose directory was not synced"),
             Reason::Rename { to } => write!(

@@ -122,6 +122,7 @@ impl Action for Cut {
             );
             down.evidence = Evidence::Indeterminate { reason };
         }
+        down.lost_nothing = !cuts.iter().any(|cut| cut.forgot);
         down.discarded = cuts.into_iter().filter_map(|cut| cut.discarded).collect();
         Ok(Box::new(down))
     }

@@ -6,6 +6,7 @@ use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Failure, Outcome};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::text::names::{self, Name};
 use crate::topology::node::NodeId;
@@ -26,6 +27,7 @@ struct Noted {
     published: HashSet<Element>,
     unsupported: BTreeMap<Name, Unsupported>,
     malformed: Option<Malformed>,
+    first_malformed: Option<Instant>,
 }
 
 #[derive(Default)]
@@ -63,6 +65,7 @@ impl Answers {
             published: HashSet::new(),
             unsupported: BTreeMap::new(),
             malformed: None,
+            first_malformed: None,
         }))
     }
 
@@ -80,6 +83,7 @@ impl Answers {
                     first: format!("{node} sent a malformed reply to `{}`: {how}", call.f()),
                 };
                 noted.malformed.get_or_insert_with(first).count += 1;
+                noted.first_malformed.get_or_insert_with(Instant::now);
             }
             _ => {}
         }
@@ -124,6 +128,10 @@ impl Answers {
 
     pub fn unsupported(&self) -> Vec<Unsupported> {
         self.0.lock().unsupported.values().cloned().collect()
+    }
+
+    pub fn first_malformed(&self) -> Option<Instant> {
+        self.0.lock().first_malformed
     }
 
     pub fn malformed(&self) -> Option<Malformed> {

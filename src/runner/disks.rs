@@ -141,9 +141,7 @@ impl RunContext {
                 .lock()
                 .entry(node)
                 .or_insert_with(Instant::now);
-            let since_ns = since
-                .saturating_duration_since(self.recorder.zero())
-                .as_nanos() as i64;
+            let since_ns = self.time_ns(since);
             let restart = || self.files().is_some_and(|files| files.restart(node));
             let reaction = match self.answers.last_update_ns(node) {
                 Some(ns) if ns >= since_ns => Reaction::WentOn,

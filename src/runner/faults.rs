@@ -60,6 +60,9 @@ pub struct FaultRecord {
     /// What a power cut took from each node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discarded: Vec<Discarded>,
+    /// Whether this is a power cut that is known to have taken nothing from any node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lost_nothing: bool,
     /// The trigger that the fault waited for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
@@ -91,6 +94,7 @@ impl FaultRecord {
             minority_side: Vec::new(),
             stopped: Vec::new(),
             discarded: Vec::new(),
+            lost_nothing: false,
             when: planned.when.as_ref().map(|when| when.in_words(topology)),
             maintenance: false,
             evidence: Evidence::Skipped { reason },
@@ -249,6 +253,7 @@ async fn keep_until(
         selected,
         injected,
         what,
+        began,
     } = active;
     context.answers.note_fault();
     record.what = what;
@@ -256,6 +261,7 @@ async fn keep_until(
     record.minority_side = minority_side(testbed.as_ref());
     record.stopped = injected.silenced();
     record.discarded = injected.discarded();
+    record.lost_nothing = injected.lost_nothing();
     let away = match planned.fault.action.outage() {
         Outage::Nothing => Vec::new(),
         Outage::Nodes => selected.nodes.clone(),
@@ -270,6 +276,10 @@ async fn keep_until(
     }
     let begin = note(context, record, "begin");
     record.begin_ns = Some(begin);
+    context
+        .injections
+        .lock()
+        .push(context.time_ns(began)..begin);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
     tokio::select! {
@@ -317,6 +327,8 @@ fn contradicted(answered: &str, evidence: &Evidence) -> Evidence {
 pub(super) struct Active {
     pub selected: SelectedNodes,
     pub injected: Box<dyn Injected>,
+    /// The first moment at which it could do harm.
+    began: Instant,
     pub what: String,
 }
 
@@ -332,8 +344,10 @@ async fn inject(
         .lock()
         .apply(&planned.fault.on, same, &testbed.topology())?;
     let action = Arc::clone(&planned.fault.action);
+    let began = Instant::now();
     let (selected, injected) = Fault { action, on }.inject(testbed).await?;
     Ok(Active {
+        began,
         what: injected.what(),
         selected,
         injected,
@@ -383,6 +397,7 @@ pub(super) async fn inject_at_event(
         fired = armed => fired,
         () = over => return Err(trigger.never_came(&**testbed, &planned.fault)),
     };
+    let began = Instant::now();
     if trigger.hold_ms > 0 {
         sleep(Duration::from_millis(trigger.hold_ms)).await;
     }
@@ -394,6 +409,7 @@ pub(super) async fn inject_at_event(
                 .await?;
             let injected = fault.strike(held)?;
             Active {
+                began,
                 what: injected.what(),
                 selected,
                 injected,
@@ -407,6 +423,7 @@ pub(super) async fn inject_at_event(
     } else {
         format!(" on {}", testbed.name(node))
     };
+    active.began = began;
     active.what += &format!(", {event}{place}");
     Ok(active)
 }

@@ -67,6 +67,7 @@ async fn run(
             nodes: active.selected.nodes,
             stopped: active.injected.silenced(),
             discarded: active.injected.discarded(),
+            lost_nothing: active.injected.lost_nothing(),
             evidence: active.injected.heal().await,
             ..FaultRecord::skipped(&planned, &testbed.topology(), String::new())
         })

@@ -108,6 +108,8 @@ impl Worker {
         };
         let answers = &self.context.answers;
         answers.note(self.caller.node, made, call, &outcome);
+        let span_ns = || made..self.context.time_ns(Instant::now());
+        self.context.updates.note(call, &outcome, span_ns);
         if let (Some(shown), Outcome::Ok(Some(result))) = (&mut self.shown, &outcome) {
             *shown = call.shown(result);
         }

@@ -10,12 +10,14 @@ use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
 
 use super::{Cause, Part};
 use crate::plan::Setting;
-use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
+use crate::runner::{Lapse, RunFacts};
 use crate::topology::node::NodeId;
 
 /// A custom workload's function may be declined for good reasons, but not this many times.
 const ATTEMPTS_MIN: u64 = 10;
+/// A function that succeeds this often in a row at first is not one that is usually declined.
+const SUCCESSES_MIN: u64 = 5;
 
 /// The whole plan.
 pub fn length(part: &mut Part, facts: &RunFacts) {
@@ -57,7 +59,25 @@ pub fn functions(part: &mut Part, setting: &Setting, facts: &RunFacts, statistic
             refused.why.reason()
         )
     });
-    part.add(Cause::FunctionNeverSucceeded, declined);
+    let mut lapses = facts.lapses.iter();
+    let cause = match lapses.any(|it| is_due_to_a_fault(it, facts)) {
+        true => Cause::UpdatesDeclined,
+        false => Cause::FunctionNeverSucceeded,
+    };
+    part.add(cause, declined);
+}
+
+/// Whether a function was never declined before the faults, and stopped succeeding just when one
+/// began or ended. One with a precondition is declined at other times too.
+fn is_due_to_a_fault(lapse: &Lapse, facts: &RunFacts) -> bool {
+    let between = &lapse.between_ns;
+    let mut ends = facts.faults.iter().filter_map(|it| it.end_ns);
+    let begins = || facts.injections.iter();
+    lapse.successes_at_first >= SUCCESSES_MIN
+        && lapse.declines >= ATTEMPTS_MIN
+        && begins().any(|it| it.start <= lapse.first_declined_ns)
+        && (begins().any(|it| it.start <= between.end && between.start <= it.end)
+            || ends.any(|it| between.contains(&it)))
 }
 
 fn never_succeeded(function: &FunctionStatistics) -> String {

@@ -33,6 +33,8 @@ pub enum Cause {
     Interrupted,
     TooFewReads,
     FunctionNeverSucceeded,
+    /// The store accepted an update every time until a fault, and never after it.
+    UpdatesDeclined,
     FaultNotObserved,
     OneSideNotCalled,
     NoFailover,

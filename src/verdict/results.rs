@@ -13,7 +13,7 @@ use faultbench_checkers::statistics::Statistics;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
-use crate::faults::crash_states::StatesTried;
+use crate::faults::crash_states::{self, StatesTried};
 use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
@@ -21,6 +21,7 @@ use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::logs::line::UnusualLine;
+use crate::verdict::shown::Shown;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Exit, Symptom, Verdict};
 
@@ -51,6 +52,12 @@ pub struct Results {
     /// What the store did wrong, the main thing first. Equal symptoms mean the same failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub symptoms: Vec<Symptom>,
+    /// For some of the symptoms, a time by which they had shown. No later fault is their cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) shown: Vec<Shown>,
+    /// When the first update after the setup was acknowledged, on the history's clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_update_ns: Option<i64>,
     /// The verdict in one sentence.
     pub sentence: String,
     /// The checker's answer; `None` if there was nothing to check.
@@ -232,6 +239,24 @@ impl Results {
         Exit::from_code(code)
             .map(|_| results)
             .ok_or_else(|| malformed(unknown()))
+    }
+
+    /// A time on the history's clock by which the run had certainly shown the symptom. A fault
+    /// with a later `begin_ns` is not its cause. An anomaly has one only if a fault follows it.
+    pub(crate) fn shown_ns(&self, symptom: &Symptom) -> Option<i64> {
+        let shown = self.shown.iter().filter(|it| it.symptom == *symptom);
+        shown.map(|it| it.by_ns).min()
+    }
+
+    /// Whether this power cut or failing crash state certainly did no more than a kill does.
+    pub(crate) fn was_only_a_kill(&self, fault: &FaultRecord) -> bool {
+        if fault.family == crash_states::FAMILY.name {
+            self.crash_states
+                .as_ref()
+                .is_some_and(|it| it.fails_without_loss)
+        } else {
+            fault.lost_nothing
+        }
     }
 
     /// The distinct anomalies found, most significant first.

@@ -61,7 +61,7 @@ impl Symptom {
         Symptom::anomaly(finding.anomaly, finding.subject())
     }
 
-    fn of_liveness(cause: Cause, output: &FailureOutput) -> Symptom {
+    pub(crate) fn of_liveness(cause: Cause, output: &FailureOutput) -> Symptom {
         let reason = output.reason();
         match cause {
             Cause::Crashed => Symptom::Crash { reason },

@@ -49,6 +49,7 @@ fn fault(evidence: Evidence) -> FaultRecord {
         stopped: Vec::new(),
         when: None,
         discarded: Vec::new(),
+        lost_nothing: false,
         maintenance: false,
         nodes: Vec::new(),
         evidence,

@@ -65,13 +65,16 @@ impl Cluster {
                     log::written(&logs).display(),
                     log::quoted(&output.lines)
                 );
-                let crash = Crash { message, output };
+                let crash = Crash {
+                    message,
+                    output,
+                    noticed: Instant::now(),
+                };
                 if is_excused {
                     tracing::info!("{}", crash.message);
                 } else {
-                    let noticed = (Instant::now(), crash.clone());
                     let crashes = &mut self.members[node.0].lock().crashes;
-                    crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then_some(noticed));
+                    crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then(|| crash.clone()));
                 }
                 let may_go_on = is_excused && self.note_exit_for_disk(node);
                 if (may_go_on || is_restarted)
@@ -172,6 +175,7 @@ impl Cluster {
             let found = self.log_search.found(file).inspect_err(lose);
             let lines = found.ok().filter(|lines| !lines.is_empty())?;
             Some(Crash {
+                noticed: self.log_search.noticed(file)?,
                 message: format!(
                     "{name} reported a failure in its log; see {}{}",
                     file.display(),
@@ -193,7 +197,7 @@ impl Cluster {
         let members = self.members.iter();
         let mut all = Vec::from_iter(members.flat_map(|m| m.lock().crashes.clone()));
         // The first crash is usually the cause of the others.
-        all.sort_by_key(|(noticed, _)| *noticed);
-        all.into_iter().map(|(_, crash)| crash).collect()
+        all.sort_by_key(|it| it.noticed);
+        all
     }
 }

@@ -232,6 +232,7 @@ impl Deployment for Hosts {
         let stores = self.stores.iter();
         let crashes = stores.flat_map(|store| lock(store).crashes.clone());
         Ending {
+            noticed: Vec::new(),
             crashes: crashes.collect(),
             failure_output: Default::default(),
             damage: restored.err(),

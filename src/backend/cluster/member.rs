@@ -11,11 +11,13 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::command::RunningCommands;
+use crate::backend::drive::Noticed;
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::runner::client::CpuUse;
 use crate::verdict::logs::failure::FailureOutput;
+use crate::verdict::{Cause, Symptom};
 
 const EXIT_POLL: Duration = Duration::from_millis(2);
 
@@ -30,6 +32,16 @@ pub struct Member {
 pub struct Crash {
     pub message: String,
     pub output: FailureOutput,
+    pub noticed: Instant,
+}
+
+impl Crash {
+    pub(super) fn as_noticed(&self) -> Noticed {
+        Noticed {
+            symptom: Symptom::of_liveness(Cause::Crashed, &self.output),
+            at: self.noticed,
+        }
+    }
 }
 
 /// A process that ended by itself.
@@ -73,7 +85,7 @@ pub struct State {
     pub mode: StartMode,
     /// Incremented each time the node starts.
     incarnation: u64,
-    pub crashes: Vec<(Instant, Crash)>,
+    pub crashes: Vec<Crash>,
 }
 
 /// See [`DiskReport`](crate::faults::testbed::DiskReport).

@@ -9,6 +9,7 @@ use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
 use crate::text::pattern::file_class;
 use crate::topology::node::NodeId;
+use crate::verdict::Symptom;
 
 /// The most files that are tried as the cause, and the most surviving changes that are named.
 const FILES_MAX: usize = 6;
@@ -17,6 +18,8 @@ pub struct Account {
     pub text: String,
     /// The class of the file that lacks a sync, if it is one.
     pub unsynced: Option<String>,
+    /// The same symptoms show if no crash of the story loses anything.
+    pub fails_without_loss: bool,
 }
 
 pub struct Crash<'a> {
@@ -49,7 +52,12 @@ impl Crash<'_> {
         self.states.make(&[recipe]).remove(0)
     }
 
-    pub async fn account(&self, trials: &mut Trials<'_>, state: &State) -> Result<Account, String> {
+    pub async fn account(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+        symptoms: &[Symptom],
+    ) -> Result<Account, String> {
         let mut text = String::new();
         let story = self.before.cut(self.recipe, &state.losses);
         for (lead, crash) in ["A", "The store recovered from that. A second"]
@@ -74,11 +82,22 @@ impl Crash<'_> {
             let named = survivors[..survivors.len().min(FILES_MAX)].join(", ");
             let _ = write!(text, "Unsynced changes that survived: {named}{more}. ");
         }
-        if state.losses.is_empty() || self.fails(trials, &self.shaped(Shape::All)).await? {
+        let whole = self.shaped(Shape::All);
+        let of_whole = if state.losses.is_empty() {
+            Some(symptoms.to_vec())
+        } else if let Tried::Failed(failure) = self.try_on(trials, &whole).await? {
+            Some(failure.symptoms)
+        } else {
+            None
+        };
+        if let Some(of_whole) = of_whole {
             text += "The store fails at this point even if every write survives.";
             return Ok(Account {
                 text,
                 unsynced: None,
+                fails_without_loss: whole.losses.is_empty()
+                    && self.before.has_lost_nothing()
+                    && symptoms.iter().all(|it| of_whole.contains(it)),
             });
         }
         let file = self.needed_file(trials, state).await?;
@@ -105,6 +124,7 @@ impl Crash<'_> {
         Ok(Account {
             text: format!("{text}The store recovers if {what} is kept, {conclusion}."),
             unsynced: file.filter(|_| lacks_sync).map(|it| file_class(&it)),
+            fails_without_loss: false,
         })
     }
 
@@ -146,6 +166,7 @@ fn survivor(possible: &Loss, losses: &[Loss]) -> Option<String> {
         Reason::Removal => format!("the removal of `{file}`"),
         Reason::Rename { to } => format!("the rename of `{file}` to `{}`", to.escape_debug()),
         Reason::Resize => format!("the new size of `{file}`"),
+        Reason::Attribute => format!("an attribute of `{file}`"),
         _ if kept == 0 => return None,
         _ => format!("{} of `{file}`", counted(kept as usize, "byte")),
     })

@@ -112,7 +112,12 @@ impl<'a> Search<'a> {
             ignored: None,
         };
         let states = States { trace, conduct };
-        let mut recipes = states.derive(time, &mut self.rng);
+        self.tally.ended_early |= trace.cut.as_ref().is_some_and(|it| it.at < time.end);
+        let are_kills = self.of.asked.variant == Variant::Kills;
+        let mut recipes = match are_kills {
+            true => states.derive_shaped(&[Shape::All], time, &mut self.rng),
+            false => states.derive(time, &mut self.rng),
+        };
         tracing::info!(distinct = recipes.len(), is_second, "crash states derived");
         self.derived.extend(recipes.iter().map(|it| it.digest));
         self.tally.distinct = self.derived.len() as u64;
@@ -137,7 +142,12 @@ impl<'a> Search<'a> {
         for some in recipes.chunks(STATES_PER_REPLAY) {
             for (recipe, state) in some.iter().zip(states.make(some)) {
                 if self.is_over() {
+                    self.tally.ended_early |= self.attempts < self.of.asked.states_max;
                     return Ok(());
+                }
+                // No power cut keeps what a failed sync has dropped, but a kill does.
+                if are_kills && !state.losses.is_empty() {
+                    continue;
                 }
                 since_recovery += 1;
                 let is_early = recipe.rank == 0 || self.trials.is_slow();
@@ -145,8 +155,9 @@ impl<'a> Search<'a> {
                     >= if is_early { FIRSTS_PER_RECOVERY } else { STATES_PER_RECOVERY };
                 // A recovery has the most to repair after a torn write.
                 let is_torn = !matches!(recipe.shape, Shape::All | Shape::Nothing);
-                let goes_on =
-                    !is_second && is_due && (is_torn || since_recovery >= STATES_PER_RECOVERY);
+                let goes_on = !is_second
+                    && is_due
+                    && (is_torn || are_kills || since_recovery >= STATES_PER_RECOVERY);
                 since_recovery *= usize::from(!goes_on);
                 let crash = account::Crash {
                     states: &states,
@@ -181,18 +192,22 @@ impl<'a> Search<'a> {
             }
             self.trials.check_scratch().await?;
         }
+        let symptoms = failure.symptoms.clone();
         let image = state.image.clone();
         self.found = Some(Found { failure, image });
         // An interrupt must not leave the account of an earlier failure.
         self.tally.account = None;
-        let account = crash.account(&mut self.trials, state).await?;
+        self.tally.fails_without_loss = false;
+        let account = crash.account(&mut self.trials, state, &symptoms).await?;
         self.tally.account = Some(account.text);
         self.tally.unsynced = account.unsynced;
+        self.tally.fails_without_loss = account.fails_without_loss;
         Ok(())
     }
 
     fn count(&mut self, recipe: &Recipe, tried: &Tried, is_second: bool) {
         self.attempts += 1;
+        self.tally.undecided += u64::from(matches!(tried, Tried::Undecided));
         self.tally.failed += u64::from(matches!(tried, Tried::Failed(_)));
         if !matches!(tried, Tried::Undecided) && self.tried.insert(recipe.digest) {
             self.tally.tried += 1;

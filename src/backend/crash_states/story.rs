@@ -10,7 +10,7 @@ use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::{Call, Outcome, Workload};
 
-use crate::faults::crash_states::FAMILY;
+use crate::faults::crash_states::{FAMILY, Variant};
 use crate::faults::loss::{Discarded, Loss};
 use crate::host::disk::Recipe;
 use crate::runner::faults::{FaultRecord, fault_event};
@@ -33,6 +33,8 @@ pub struct Story {
     process: i64,
     /// For the first crash, and for the second.
     fault_ids: [u32; 2],
+    /// What a crash is called.
+    noun: &'static str,
 }
 
 #[derive(Clone)]
@@ -48,7 +50,13 @@ fn begins(op: &Op, phase: Phase) -> bool {
 }
 
 impl Story {
-    pub fn of_run(mut ops: Vec<Op>, zero: Instant, free_id: u32, faults: &[FaultRecord]) -> Story {
+    pub fn of_run(
+        mut ops: Vec<Op>,
+        zero: Instant,
+        free_id: u32,
+        faults: &[FaultRecord],
+        variant: Variant,
+    ) -> Story {
         ops.retain(|it| it.f != FAMILY.name);
         (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
         let own = faults.iter().find(|it| it.family == FAMILY.name);
@@ -65,11 +73,16 @@ impl Story {
             since: zero,
             since_ns: 0,
             fault_ids: [own.map_or(free_id, |it| it.id), free_id],
+            noun: if variant == Variant::Kills { "kill" } else { "power cut" },
         }
     }
 
     pub fn ops(&self) -> impl Iterator<Item = &Op> {
         self.run[..self.shared].iter().chain(&self.own)
+    }
+
+    pub fn has_lost_nothing(&self) -> bool {
+        self.crashes.iter().all(|it| it.discarded.is_none())
     }
 
     pub fn lines(&self) -> Vec<u8> {
@@ -151,7 +164,7 @@ impl Story {
         let crash = Crash {
             id: self.fault_ids[self.crashes.len()],
             at_ns,
-            what: format!("power cut{}", after.unwrap_or_default()),
+            what: format!("{}{}", self.noun, after.unwrap_or_default()),
             discarded: Discarded::new(NodeId(0), losses),
         };
         let [begin, end] = ["begin", "end"].map(|it| {

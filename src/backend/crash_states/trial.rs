@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_workloads::Workload;
 
 use super::Recording;
@@ -15,6 +15,7 @@ use crate::host::disk::{Image, Trace};
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::verdict::analysis::Request;
 use crate::verdict::logs::failure::FailureOutput;
+use crate::verdict::{Cause, Symptom};
 
 /// A driver gets a new process after this many states, in case it leaks.
 const STATES_PER_PROCESS_MAX: u32 = 500;
@@ -27,7 +28,19 @@ pub enum Problem {
     Malformed(String),
 }
 
+impl Problem {
+    fn symptoms(&self, report: &Report) -> Vec<Symptom> {
+        vec![match self {
+            Problem::Violation => return report.findings.iter().map(Symptom::of_finding).collect(),
+            Problem::Crash(ending) => Symptom::of_liveness(Cause::Crashed, &ending.failure_output),
+            Problem::NoStart { output, .. } => Symptom::of_liveness(Cause::SetupFailed, output),
+            Problem::Malformed(_) => Symptom::MalformedReply,
+        }]
+    }
+}
+
 pub struct Failure {
+    pub symptoms: Vec<Symptom>,
     pub problem: Problem,
     pub story: Story,
     /// What the node wrote to each log.
@@ -190,7 +203,8 @@ impl<'a> Trials<'a> {
         };
         let is_closed = matches!(closed, Ok(true));
         let story = session.into_story();
-        let validity = self.request.validity(story.ops())?;
+        let report = self.request.report(story.ops())?;
+        let validity = report.validity;
         let problem = if validity == Validity::Invalid {
             Some(Problem::Violation)
         } else {
@@ -209,6 +223,7 @@ impl<'a> Trials<'a> {
                 }
                 let logs = node.cluster.log_ends(LOG_BYTES_MAX);
                 return Ok(Tried::Failed(Box::new(Failure {
+                    symptoms: problem.symptoms(&report),
                     problem,
                     story,
                     logs,

@@ -108,6 +108,7 @@ impl Deployment for Cluster {
             logs.look_at_all();
         }
         Ending {
+            noticed: Vec::new(),
             crashes: Vec::new(),
             failure_output: Default::default(),
             damage: None,

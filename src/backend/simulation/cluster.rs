@@ -152,6 +152,7 @@ impl Deployment for Cluster {
         let crashes = self.nodes.crashes();
         let first = crashes.iter().take(1).flat_map(|(_, how)| how.lines());
         Ending {
+            noticed: Vec::new(),
             failure_output: FailureOutput::of(first.map(str::to_owned).collect()),
             crashes: crashes.into_iter().map(describe).collect(),
             damage: None,

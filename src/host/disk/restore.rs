@@ -1,6 +1,6 @@
 //! Puts files into a crash state, on the host or in memory, and names what that loses.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 
 use super::model::{Attribute, CrashState, Entry, FileState, Inode, Link, Relink};
@@ -22,13 +22,17 @@ pub trait Restore {
             self.repair(file)?;
         }
         let mut of_names = Vec::new();
+        let mut of_attributes = BTreeSet::new();
         for entry in &state.undone {
             match entry {
                 Entry::Names(relink) => {
                     of_names.extend(self.loss_of(relink));
                     self.undo(relink)?;
                 }
-                Entry::Attribute { inode, old } => self.reset(*inode, old)?,
+                Entry::Attribute { inode, old } => {
+                    of_attributes.extend(self.name(*inode));
+                    self.reset(*inode, old)?;
+                }
                 Entry::Size => {}
             }
         }
@@ -45,7 +49,19 @@ pub trait Restore {
         });
         let of_names = of_names.into_iter().rev();
         let of_names = of_names.filter_map(|(inode, loss)| name(inode).map(|_| loss));
-        Ok(of_data.chain(of_names).collect())
+        let mut losses = Vec::from_iter(of_data.chain(of_names));
+        for file in of_attributes {
+            let file = file.to_string_lossy().into_owned();
+            // Beside another loss of the file, it is not worth naming.
+            if losses.iter().all(|it| it.file != file) {
+                losses.push(Loss {
+                    file,
+                    bytes: 0,
+                    reason: Reason::Attribute,
+                });
+            }
+        }
+        Ok(losses)
     }
 
     fn names_in(&self, state: &CrashState) -> HashMap<Inode, PathBuf> {

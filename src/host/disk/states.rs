@@ -113,6 +113,16 @@ fn restored(replay: &Replay<'_>, state: CrashState) -> State {
 impl States<'_> {
     /// The distinct states of crashes within a time, in the order in which to try them.
     pub fn derive(&self, within: Range<Instant>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
+        self.derive_shaped(&SHAPES, within, rng)
+    }
+
+    /// Like [`Self::derive`], for some shapes.
+    pub(crate) fn derive_shaped(
+        &self,
+        shapes: &[Shape],
+        within: Range<Instant>,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<Recipe> {
         let steps = &self.trace.steps;
         let end = self
             .trace
@@ -147,7 +157,7 @@ impl States<'_> {
             if *seen > POINTS_PER_KIND_MIN && point < last && !rng.random_bool(share) {
                 continue;
             }
-            for shape in SHAPES {
+            for &shape in shapes {
                 let seed = rng.random();
                 let state = restored(&replay, crash(&replay.model, shape, seed));
                 let losing = BTreeSet::from_iter(

@@ -1,16 +1,21 @@
-//! Checks the events of a run that are in memory, for nothing but the verdict.
+//! Checks the events of a run that are in memory, for the verdict and its anomalies.
 
 use std::time::Instant;
 
 use faultbench_checkers::Op;
 use faultbench_checkers::check::budget::Budget;
-use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::check::report::{Report, Validity};
 
 use super::{Cores, Request};
 
 impl Request {
     /// The request must be [of a run](Request::of_run).
     pub fn validity<'a>(&self, ops: impl Iterator<Item = &'a Op>) -> Result<Validity, String> {
+        Ok(self.report(ops)?.validity)
+    }
+
+    /// Like [`Self::validity`]. The findings have no examples.
+    pub(crate) fn report<'a>(&self, ops: impl Iterator<Item = &'a Op>) -> Result<Report, String> {
         let start = Instant::now();
         let model = self.asked.model.ok_or("the history has no model")?;
         let (mut check, failure) = self.check(model, &self.params)?;
@@ -31,6 +36,6 @@ impl Request {
                 found: Default::default(),
             },
         });
-        failure.get().cloned().map_or(Ok(report.validity), Err)
+        failure.get().cloned().map_or(Ok(report), Err)
     }
 }

@@ -55,6 +55,7 @@ fn explained_among(
     let record = FaultRecord {
         when: None,
         discarded: Vec::new(),
+        lost_nothing: false,
         maintenance: false,
         nodes: Vec::new(),
         id: 1,

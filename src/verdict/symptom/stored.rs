@@ -22,6 +22,11 @@ pub fn tells_of_exit(problem: &str) -> bool {
     problem.lines().next().is_some_and(|it| it.contains(EXITED))
 }
 
+/// Whether a run is undecided because of a busy machine.
+pub fn tells_of_overload(doubt: &str) -> bool {
+    doubt.starts_with("the machine was overloaded")
+}
+
 pub fn of_anomalies(names: &[String]) -> Vec<Symptom> {
     of_violation(names.iter().map(|name| Symptom::anomaly(name, None)))
 }
