@@ -1,10 +1,11 @@
-//! Text that people type or read: names, durations, shell words, the log and the version.
+//! Text that people type or read: names, durations, shell words, files, the log and the version.
 
 #[macro_use]
 mod terminal;
 
 pub mod clip;
 pub(crate) mod duration;
+pub(crate) mod file;
 pub mod log;
 pub(crate) mod names;
 pub mod pattern;
