@@ -13,6 +13,7 @@ macro_rules! renamed {
 
 #[cfg(can_run)]
 pub mod disk;
+mod known;
 #[cfg(can_run)]
 pub mod pool;
 #[cfg(can_run)]

@@ -5,8 +5,11 @@
 pub mod campaign;
 #[cfg(can_run)]
 pub mod compare;
+#[cfg(can_run)]
+mod contrast;
 pub mod gate;
 pub mod journal;
+pub(crate) mod judge;
 pub mod known;
 pub mod probe;
 pub mod record;
@@ -28,3 +31,7 @@ pub mod worker;
 pub use run::{JOBS_MAX, Series};
 #[cfg(can_run)]
 pub use source::{Deadline, Ending, Job, Keep, Next, Ran, Source};
+
+#[cfg(can_run)]
+#[cfg(test)]
+mod tests;

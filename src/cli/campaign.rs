@@ -28,7 +28,7 @@ use crate::series::gate::seeds::SeedList;
 use crate::series::gate::shard::Shard;
 use crate::series::journal::Records;
 use crate::series::spec::RunSpec;
-use crate::series::{Ending, Series};
+use crate::series::{Ending, Series, judge};
 use crate::text::names;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
@@ -64,7 +64,8 @@ Examples:
   faultbench campaign ./mystore.toml --known known.toml --junit campaign.xml
   faultbench campaign etcd --on slurm --workers 20
 
-The worst finding under a promised fault sets the exit code, as for `run`, unless it is known.")]
+The worst failure sets the exit code, as for `run`. A known finding or a fault that is not promised
+excuses it only if a run without that fault lacks it.")]
 pub struct CampaignArgs {
     #[command(flatten)]
     run: RunOptions<CampaignArgs>,
@@ -210,6 +211,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         campaign.notes.insert(note.to_owned());
     }
     campaign.shard = args.shard.unwrap_or_default();
+    campaign.inherit(&home.memory(&selection, false)?);
     let start = Start {
         selection: &selection,
         home: &home,
@@ -217,10 +219,11 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         earlier,
     };
     args.search(start, &mut campaign, space)?;
-    Ok(match campaign.exit() {
-        Exit::Harness => Exit::Harness,
-        _ if args.unjudged && !campaign.is_interrupted => Exit::Valid,
-        exit => exit,
+    let exit = campaign.exit();
+    Ok(if args.unjudged {
+        judge::unjudged(exit, !campaign.is_interrupted)
+    } else {
+        exit
     })
 }
 

@@ -4,6 +4,7 @@ mod add;
 mod merge;
 mod on;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -116,11 +117,16 @@ fn read(path: &Path, known: &Known) -> Result<(Gate, String), Failure> {
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
     let text = file::located(&text, dir_of(path)).map_err(|error| wrong(error.to_string()))?;
     let mut gate = file::parse(&text).map_err(|error| wrong(error.to_string()))?;
+    let mut targets = BTreeSet::new();
     for case in &mut gate.cases {
         let plan = case
             .outline()
             .map_err(|error| wrong(format!("case {}: {error}", case.name)))?;
         case.expectation.known = known.of_target(plan.setting.target_name());
+        targets.insert(plan.setting.target_name().to_owned());
+    }
+    for problem in known.unmatched(&Vec::from_iter(targets.iter().map(String::as_str))) {
+        errln!("warning: {problem}");
     }
     Ok((gate, text))
 }

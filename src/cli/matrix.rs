@@ -1,6 +1,5 @@
 //! Runs and reports a test matrix. Shared by `gate`, `selftest` and `findings`.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,8 +15,10 @@ use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::shard::Shard;
 use crate::series::gate::summary::{GateEvent, Summary};
 use crate::series::gate::{junit, markdown};
+use crate::series::judge;
 use crate::series::known::Known;
 use crate::text::clip::escaped;
+use crate::text::file;
 use crate::verdict::Exit;
 
 /// Options for running and reporting a matrix.
@@ -113,11 +114,8 @@ impl MatrixOptions {
     }
 
     pub fn exit(&self, summary: &Summary) -> Exit {
-        match summary.exit() {
-            Exit::Harness => Exit::Harness,
-            _ if self.unjudged && summary.complete() => Exit::Valid,
-            exit => exit,
-        }
+        let exit = summary.exit();
+        if self.unjudged { judge::unjudged(exit, summary.complete()) } else { exit }
     }
 
     /// Runs the selected cases and returns their summary, or `None` with `--list`.
@@ -220,7 +218,7 @@ impl Files {
         let write = |path: &Option<PathBuf>, text: &dyn Fn() -> Result<String, String>| {
             let Some(path) = path else { return Ok(()) };
             let text = text().map_err(Failure::harness)?;
-            fs::write(path, text).map_err(|error| {
+            file::replace(path, text).map_err(|error| {
                 Failure::harness(format!("cannot write {}: {error}", path.display()))
             })
         };

@@ -2,6 +2,7 @@
 //! findings, and what was exercised.
 
 pub mod ci;
+mod headline;
 mod page;
 mod plot;
 pub mod status;
@@ -20,12 +21,11 @@ use crate::series::campaign::{
     Campaign, Combination, CrashPoints, Finding, Status, Strategy, is_decided,
 };
 use crate::series::record::Record;
-use crate::targets::version::number;
 use crate::text::clip::escaped;
 use crate::text::names::joined;
 use crate::text::shell::typed_path;
-use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
+use headline::{headline, label};
 
 /// The most circumstances of a finding, and the most runs without a verdict, that are named.
 const NAMED_MAX: usize = 4;
@@ -60,11 +60,12 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
             title(campaign, finding),
             best.text
         );
+        field(&mut out, "cause", &cause(finding));
         field(&mut out, "seen", &seen(finding));
         out.copyable("again", [again(finding)]);
         let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
         out.copyable("page", dir.map(|dir| typed_path(dir.page())));
-        if finding.counts() {
+        if finding.known.is_none() {
             out.copyable("as a test", as_a_test(finding));
             out.copyable("for --known", finding.as_known());
         }
@@ -88,6 +89,7 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
         assertions::lines(&asserted(campaign), None),
     );
     let mut undecided = Vec::from_iter(campaign.runs().filter(|run| !is_decided(run)));
+    undecided.retain(|run| run.symptoms().is_empty() || campaign.standing_of(run).is_none());
     undecided.sort_by_key(|run| run.exit().rank());
     if !undecided.is_empty() {
         let _ = writeln!(out, "\nNo verdict in {}", counted(undecided.len(), "run"));
@@ -118,59 +120,25 @@ fn asserted(campaign: &Campaign) -> Vec<Listed> {
     Vec::from_iter(campaign.assertions.iter().map(|it| it.assertion.clone()))
 }
 
-fn headline(campaign: &Campaign) -> String {
-    let version = campaign.runs().find_map(|run| run.version.as_deref());
-    let version = version
-        .map(|version| format!(" {}", number(version)))
-        .unwrap_or_default();
-    let distinct = campaign.findings.distinct();
-    let findings = match distinct.iter().filter(|it| it.counts()).count() {
-        0 => String::new(),
-        count => format!(" {} in", counted(count, "finding")),
-    };
-    let excused = Vec::from_iter(campaign.excused());
-    let promised = campaign.runs().filter(|run| !excused.contains(run));
-    let known = promised
-        .clone()
-        .filter(|run| campaign.known.accepts(run))
-        .count();
-    let others = promised.filter(|run| !campaign.known.accepts(run));
-    let others = Exit::tally(&Vec::from_iter(others.map(Record::exit)));
-    let parts = [
-        others.split_once(": ").map(|(_, counts)| counts.to_owned()),
-        (known > 0).then(|| format!("{known} with known findings")),
-        (!excused.is_empty()).then(|| {
-            format!(
-                "{} failed under faults that are not promised",
-                excused.len()
-            )
-        }),
-    ];
-    let tally = match campaign.runs().count() {
-        0 => others,
-        runs => format!(
-            "{}: {}",
-            counted(runs, "run"),
-            Vec::from_iter(parts.into_iter().flatten()).join(", ")
-        ),
-    };
-    let lost = tolerance::lost(campaign);
-    format!("{}{version},{findings} {tally}{lost}", campaign.target)
-}
-
-/// In a first campaign, there is no need to call a finding new.
-fn label(campaign: &Campaign, finding: &Finding) -> Option<&'static str> {
-    match finding.status {
-        _ if finding.known.is_some() => Some("known"),
-        _ if !finding.is_promised => Some("not promised"),
-        Some(Status::StillThere) => Some("still there"),
-        _ => (campaign.memory.campaigns > 0).then_some("new"),
-    }
-}
-
 fn title(campaign: &Campaign, finding: &Finding) -> String {
     let label = label(campaign, finding).map(|it| format!(" ({it})"));
     format!("{}{}", finding.title, label.unwrap_or_default())
+}
+
+/// The fault that the finding is blamed on, and the evidence for that.
+fn cause(finding: &Finding) -> String {
+    match &finding.cause {
+        None => "it showed before any fault, or in a run without one".to_owned(),
+        Some(fault) if finding.is_open => format!(
+            "the cause is open: no run of the same plan without {fault} has a verdict yet. Continue with --resume"
+        ),
+        Some(fault) if finding.is_confirmed => {
+            format!("{fault}; the same plan without it did not show this")
+        }
+        Some(fault) => {
+            format!("{fault} is the harshest fault before it, but was not shown to be needed")
+        }
+    }
 }
 
 fn replay(path: impl AsRef<Path>) -> String {
@@ -196,7 +164,12 @@ fn earlier(campaign: &Campaign) -> Vec<String> {
     let lines = campaign.earlier.iter().filter_map(|it| {
         let status = match it.status {
             Status::Gone => format!("gone in {}", counted(it.replays, "replay")),
-            Status::NotReplayed => "not replayed in full".to_owned(),
+            Status::NotReplayed if it.is_out_of_reach => {
+                "not tried, as its plan no longer has its faults and a verdict".to_owned()
+            }
+            Status::NotReplayed if it.replays > 0 => "not tried often enough".to_owned(),
+            Status::NotReplayed => "not tried".to_owned(),
+            Status::StillThere if !it.is_listed => "still there, now with another cause".to_owned(),
             Status::New | Status::StillThere => return None,
         };
         Some(escaped(&format!(
@@ -266,11 +239,11 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     ];
     lines.push((
         "crash points",
-        points_tried(&points.of(Strategy::CrashPoints), "crashes"),
+        points_tried(campaign, &points.of(Strategy::CrashPoints), "crashes"),
     ));
     lines.push((
         "requests",
-        points_tried(&points.of(Strategy::Requests), "faults"),
+        points_tried(campaign, &points.of(Strategy::Requests), "faults"),
     ));
     let states = &campaign.crash_states;
     if states.recordings > 0 {
@@ -302,7 +275,7 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
 }
 
 /// Says how many of `points` had their fault, in this campaign and in earlier ones.
-fn points_tried(points: &CrashPoints, noun: &str) -> String {
+fn points_tried(campaign: &Campaign, points: &CrashPoints, noun: &str) -> String {
     if points.all.is_empty() {
         return String::new();
     }
@@ -312,8 +285,17 @@ fn points_tried(points: &CrashPoints, noun: &str) -> String {
         points.tried(),
         points.all.len()
     );
-    if points.unreached() > 0 {
-        let _ = write!(text, "; {} did not come up again", points.unreached());
+    let untried = points.untried(&campaign.tolerance);
+    let given_up = points.all.len() - points.tried() - points.unreached() - untried;
+    for (count, what) in [
+        (points.unreached(), "did not come up again"),
+        (
+            given_up,
+            "left out, as their class has failed and is not promised",
+        ),
+        (untried, "not tried"),
+    ] {
+        text.extend((count > 0).then(|| format!("; {count} {what}")));
     }
     let before = points
         .all

@@ -73,7 +73,12 @@ pub(super) fn surprises(out: &mut String, case: &CaseOutcome) {
     for class in classes(&case.runs) {
         let record = &class.first.record;
         let seed = format!("seed {}", record.seed);
-        field(out, &seed, &escaped_lines(&record.problem()));
+        let problem = class
+            .first
+            .surprise
+            .as_ref()
+            .map_or(&record.sentence, |it| &it.problem);
+        field(out, &seed, &escaped_lines(problem));
         field(out, "again", &escaped(&record.command()));
         let more = [
             ("run", record.dir.clone()),

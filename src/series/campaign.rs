@@ -3,7 +3,7 @@
 //! Its runs come from five strategies: [single faults](Matrix), sequences of faults (`swarm`),
 //! [crash points](CrashPoints) in files and in requests, and [crash states](CrashStates). `space`
 //! holds what they can choose from, `classes` is its fault model, and `search` divides the time.
-//! [`Tolerance`] is the answer for each class.
+//! [`Tolerance`] is the answer for each class, which `judging` gets from the judge.
 //!
 //! Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
@@ -14,6 +14,7 @@ mod crash_points;
 mod crash_states;
 mod exercised;
 pub(crate) mod findings;
+mod judging;
 mod matrix;
 mod memory;
 mod obstacles;
@@ -32,13 +33,13 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::campaign_findings::*;
-use crate::series::Ending;
 use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
+use crate::series::judge::{self, Judgement, Standing};
+pub use crate::series::judge::{Answer, Status};
 use crate::series::known::{Known, Tally};
 use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
-use crate::text::names;
 use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
 pub use build::build_of;
@@ -46,7 +47,7 @@ use classes::ClassId;
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use crash_states::CrashStates;
 pub use exercised::Exercised;
-pub use findings::{Finding, Findings, Status};
+pub use findings::{Finding, Findings};
 pub use matrix::Matrix;
 pub use memory::{Memory, Recalled};
 pub use planning::{Selection, usual_jobs};
@@ -54,7 +55,7 @@ pub use resume::{Earlier, Worker};
 pub use search::Exploration;
 pub use shrinking::{Shrinker, Turn};
 pub use space::Space;
-pub use tolerance::{Answer, Row, Tolerance};
+pub use tolerance::{Row, Tolerance};
 
 /// Where a combination comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -70,6 +71,8 @@ pub enum Strategy {
     Replay,
     /// Crash points whose events are requests.
     Requests,
+    /// A failed run without some of its faults.
+    Contrast,
 }
 
 impl Strategy {
@@ -98,9 +101,6 @@ pub struct Combination {
     /// The classes of those faults.
     #[serde(skip)]
     classes: BTreeSet<ClassId>,
-    /// The faults of its last run.
-    #[serde(skip)]
-    struck: Vec<findings::Struck>,
     #[serde(skip, default = "no_case")]
     pub case: Case,
     pub runs: Vec<Record>,
@@ -149,6 +149,24 @@ pub struct Campaign {
     /// The shards that should have reported runs, and have not.
     #[serde(skip)]
     pub silent_shards: Vec<Shard>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    interrupted_shards: Vec<Shard>,
+    /// The search has given up, or stopped at a finding.
+    #[serde(skip)]
+    has_ended_early: bool,
+    /// The classes of each promise that the user has named. One of them must be tested.
+    #[serde(skip)]
+    named_promises: Vec<Vec<usize>>,
+    /// The earlier findings that it does not replay, and passes on as they are.
+    #[serde(skip)]
+    carried: Vec<memory::Remembered>,
+    /// Each run but the controls, for the judge and for the report.
+    #[serde(skip)]
+    evidence: Vec<judge::Run>,
+    #[serde(skip)]
+    accounts: Vec<findings::Account>,
+    #[serde(skip)]
+    judgement: Judgement,
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -173,6 +191,21 @@ pub fn is_decided(run: &Record) -> bool {
 }
 
 impl Combination {
+    fn of(strategy: Strategy, fault: String, case: Case) -> Combination {
+        Combination {
+            strategy,
+            setting: None,
+            workload: case.spec.workload.clone().unwrap_or_default(),
+            fault,
+            during: None,
+            replays: None,
+            is_promised: true,
+            classes: BTreeSet::new(),
+            case,
+            runs: Vec::new(),
+        }
+    }
+
     fn has_family(&self, family: &str) -> bool {
         let Some(Schedule::Entries(script)) = &self.case.spec.schedule else {
             return false;
@@ -204,23 +237,9 @@ impl Campaign {
         self.tests().flat_map(|combination| &combination.runs)
     }
 
-    /// The runs that have failed under a fault that is not promised.
-    pub fn excused(&self) -> impl Iterator<Item = &Record> {
-        let runs = self
-            .tests()
-            .filter(|it| !it.is_promised)
-            .flat_map(|it| &it.runs);
-        runs.filter(|run| run.is_finding() && !run.should_have_started)
-    }
-
     fn tests(&self) -> impl Iterator<Item = &Combination> + Clone {
         let all = self.combinations.iter();
         all.filter(|it| it.strategy != Strategy::Control)
-    }
-
-    /// The combinations that set the exit code.
-    fn counted(&self) -> impl Iterator<Item = &Combination> + Clone {
-        self.tests().filter(|it| it.is_promised)
     }
 
     /// Whether a control with the same weak setting or workload as this one has failed.
@@ -239,8 +258,10 @@ impl Campaign {
 
     /// The safe settings that have caused a violation under a single fault, and are dropped.
     pub fn broken_settings(&self) -> BTreeSet<&str> {
-        let single = self.counted().filter(|it| !it.is_drawn());
-        let breaks = |run: &Record| run.exit() == Exit::Safety && !self.known.accepts(run);
+        let single = self.tests().filter(|it| !it.is_drawn());
+        let breaks = |run: &Record| {
+            run.exit() == Exit::Safety && self.standing_of(run) == Some(Standing::Counts)
+        };
         let broken = single.filter(|it| it.runs.iter().any(breaks));
         broken.filter_map(|it| it.setting.as_deref()).collect()
     }
@@ -254,119 +275,6 @@ impl Campaign {
         next.runs.iter().any(Record::is_finding)
             || self.tolerance.has_unusable_setting(next)
             || next.setting.as_deref().is_some_and(is_broken)
-    }
-
-    /// What no run has tested, of what the user named, of faults as such, and of assertions.
-    pub fn untested(&self) -> Vec<&str> {
-        let tested = self.tests().filter(|it| it.runs.iter().any(is_decided));
-        let is_tested = |name| {
-            tested
-                .clone()
-                .any(|it| it.workload == name || it.fault == name)
-        };
-        let asked = self.asked.iter().map(String::as_str);
-        // Alone, these strategies promise to try each point.
-        let is_exhaustive = self.only.iter().all(|it| it.has_points());
-        let missing = |strategy, all, some| {
-            let points = self.crash_points.of(strategy);
-            let some = (is_exhaustive && points.lacks_promised(&self.tolerance)).then_some(some);
-            if points.tried() == 0 { Some(all) } else { some }
-        };
-        let strategies = self.only.iter().filter_map(|strategy| match strategy {
-            Strategy::CrashPoints => missing(*strategy, "crash points", "some crash points"),
-            Strategy::Requests => missing(*strategy, "requests", "some requests"),
-            Strategy::CrashStates => {
-                (self.crash_states.states.tried == 0).then_some("crash states")
-            }
-            _ if tested.clone().any(|it| it.strategy == *strategy) => None,
-            Strategy::Swarm => Some("the swarm"),
-            _ => Some("single faults"),
-        });
-        let has_met_a_fault = |run: &Record| is_decided(run) && run.faults_observed > 0;
-        let faults = (!self.runs().any(has_met_a_fault)).then_some("faults");
-        let named = asked.filter(|name| !is_tested(*name));
-        let assertions = self.assertions.are_missed().then_some("some assertions");
-        let mut earlier = self.earlier.iter().enumerate();
-        let earlier =
-            earlier.any(|(at, it)| self.shard.has(at) && it.status == Status::NotReplayed);
-        let others = [
-            faults,
-            assertions,
-            earlier.then_some("some earlier findings"),
-            (!self.silent_shards.is_empty()).then_some("the work of some shards"),
-        ];
-        Vec::from_iter(named.chain(strategies).chain(others.into_iter().flatten()))
-    }
-
-    /// Notes what is missing after the search has ended.
-    pub fn conclude(&mut self, ending: Ending) {
-        self.is_interrupted |= ending == Ending::Interrupted;
-        let why = match ending {
-            Ending::Interrupted => "interrupted. Continue with --resume.",
-            Ending::TimeIsUp => "another run would not have ended within --time-limit.",
-            Ending::Finished => "all that was asked for is done.",
-        };
-        let why = self.stopped.get_or_insert_with(|| why.to_owned());
-        self.notes.insert(format!("Stopped: {why}"));
-        self.findings
-            .0
-            .iter_mut()
-            .for_each(Finding::learn_from_smallest);
-        if let Some(untested) = names::joined(&self.untested()) {
-            let advice = match ending {
-                Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
-                _ => "",
-            };
-            self.notes
-                .insert(format!("Not tested: {untested}.{advice}"));
-        }
-    }
-
-    /// The runs that exited or served no call even in a second try, although others of their size
-    /// served. An older version may lack a setting that promises more.
-    fn failed_starts(&self) -> impl Iterator<Item = &Record> {
-        let has_served = |it: &Combination| it.runs.iter().any(|run| run.ok_ops > 0);
-        let served = self.counted().filter(move |it| has_served(it));
-        let sizes = BTreeSet::from_iter(served.map(|it| it.case.spec.nodes));
-        let failed = self.counted().filter(move |it| {
-            (it.runs.len() > 1 || it.runs.iter().any(Record::has_exited_at_start))
-                && !has_served(it)
-                && sizes.contains(&it.case.spec.nodes)
-                && !self.tolerance.has_unusable_setting(it)
-        });
-        failed.flat_map(|it| &it.runs)
-    }
-
-    /// The worst new finding, harness failure, failed start or suspect run. Otherwise a
-    /// campaign passes if it was not interrupted, has left nothing [`Self::untested`], and has a
-    /// verdict for most attempts.
-    pub fn exit(&self) -> Exit {
-        // After a fix, the faults of a replay may find nothing to act on. So may a recording.
-        let searched = self
-            .counted()
-            .filter(|it| it.strategy != Strategy::Replay && !it.records_requests());
-        let undecided = searched.flat_map(|combination| {
-            // A run that was repeated with its seed is one attempt.
-            let decided = combination.runs.iter().filter(|run| is_decided(run));
-            let runs = combination.runs.iter();
-            runs.filter(move |run| decided.clone().all(|other| other.seed != run.seed))
-        });
-        let runs = self.counted().flat_map(|it| &it.runs);
-        let decided = runs.clone().filter(|run| is_decided(run)).count();
-        let is_thin = undecided.clone().count() >= decided || !self.untested().is_empty();
-        let failed =
-            runs.filter(|run| run.is_finding() || run.suspect || run.exit() == Exit::Harness);
-        let exits = failed
-            .chain(self.runs().filter(|run| run.should_have_started))
-            .chain(self.failed_starts())
-            .chain(undecided.filter(|_| is_thin))
-            .filter(|run| !self.known.accepts(run))
-            .map(Record::exit);
-        let worst = exits.fold(Exit::Valid, Exit::worse);
-        match self.is_interrupted || is_thin && worst == Exit::Valid {
-            true => worst.worse(Exit::Coverage),
-            false => worst,
-        }
     }
 }
 

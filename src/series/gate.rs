@@ -8,6 +8,8 @@
 //!
 //! Two gates are built in: [`selftest`] for the embedded stores, [`findings`] for real databases.
 
+#[cfg(can_run)]
+mod aims;
 pub mod class;
 #[cfg(can_run)]
 pub mod conduct;

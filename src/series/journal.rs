@@ -34,6 +34,15 @@ impl RunId {
         }
     }
 
+    fn of(record: &Record) -> RunId {
+        RunId {
+            case: record.case.clone(),
+            args: record.args.clone(),
+            plan: record.plan.clone(),
+            seed: record.seed,
+        }
+    }
+
     /// Sorts the arguments, because faultbench versions order them differently.
     fn key(&self) -> RunId {
         let mut key = self.clone();
@@ -42,25 +51,21 @@ impl RunId {
     }
 }
 
-/// Holds one record per run. If a run was repeated, prefers records without a harness failure,
-/// then those with a finding, and then the newest.
+/// Holds one record per run. If a run was repeated, prefers records with a failure of the store,
+/// then those without a harness failure, and then the newest.
 #[derive(Debug, Clone, Default)]
 pub struct Records(BTreeMap<RunId, Record>);
 
 impl Records {
     /// Adds a record unless a better one exists for the same run.
     pub fn add(&mut self, record: Record) {
-        let id = RunId {
-            case: record.case.clone(),
-            args: record.args.clone(),
-            plan: record.plan.clone(),
-            seed: record.seed,
-        };
+        let id = RunId::of(&record);
         let rank = |record: &Record| {
             (
+                !record.symptoms().is_empty() || record.suspect,
                 record.harness.is_empty(),
-                record.is_finding(),
                 record.started.clone(),
+                record.follow_ups.len(),
             )
         };
         if self
@@ -69,6 +74,11 @@ impl Records {
         {
             self.0.insert(id.key(), record);
         }
+    }
+
+    #[cfg(can_run)]
+    pub(super) fn has(&self, record: &Record) -> bool {
+        self.find(&RunId::of(record)) == Some(record)
     }
 
     pub fn find(&self, id: &RunId) -> Option<&Record> {

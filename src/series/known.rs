@@ -5,7 +5,6 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use super::record::Record;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::faults::{KILL, LOSE_DISK, POWER, STRICT_POWER, corrupt_file};
@@ -35,6 +34,9 @@ pub struct Tally {
     /// The runs that had its faults, and those of them that showed it.
     pub runs: usize,
     pub shown: usize,
+    /// The plans that had shown it have passed.
+    #[serde(rename = "gone")]
+    pub(crate) is_gone: bool,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +60,8 @@ pub fn names_of(planned: &PlannedFault) -> Vec<String> {
     let action = &planned.fault.action;
     let family = action.family().name;
     let states = action.crash_states().map(|it| it.variant.power_cut());
-    let is_cut = states.is_some() || [POWER.name, STRICT_POWER.name].contains(&family);
+    let family = states.as_ref().map_or(family, Request::family);
+    let is_cut = [POWER.name, STRICT_POWER.name].contains(&family);
     let is_kill = is_cut || [LOSE_DISK.name, corrupt_file::FAMILY.name].contains(&family);
     let implied = [
         is_cut.then_some(POWER.name),
@@ -104,42 +107,50 @@ impl Entry {
         })
     }
 
-    pub fn needs(&self, planned: &PlannedFault) -> bool {
-        let names = names_of(planned);
+    /// Whether each of its faults is among these [names](names_of).
+    pub fn has_faults_among<'a>(&self, names: impl Iterator<Item = &'a String> + Clone) -> bool {
         self.faults
             .iter()
-            .any(|needed| names.iter().any(|it| needed.covers(it)))
+            .all(|needed| names.clone().any(|it| needed.covers(it)))
     }
 
-    fn could_show_in(&self, run: &Record) -> bool {
-        self.faults
-            .iter()
-            .all(|needed| run.faults.iter().any(|it| needed.covers(it)))
+    /// A gate names a target by its file, so an entry may too.
+    fn is_for(&self, target: &str) -> bool {
+        let is_file = |it: &str| Path::new(it).file_stem().is_some_and(|it| it == target);
+        self.target
+            .as_ref()
+            .is_none_or(|it| it == target || is_file(it))
     }
 
-    pub fn shows_in(&self, run: &Record) -> bool {
-        self.could_show_in(run) && run.symptoms().iter().any(|it| self.symptoms.has(it))
-    }
-
-    pub fn tally<'a>(&self, runs: impl Iterator<Item = &'a Record>) -> Tally {
-        let runs = Vec::from_iter(runs.filter(|it| self.could_show_in(it)));
+    fn text(&self) -> String {
         let faults = Vec::from_iter(self.faults.iter().map(Request::to_string));
         let under = if faults.is_empty() { "" } else { " under " };
-        Tally {
-            finding: format!("{}{under}{}", self.symptoms.text(), faults.join(" and ")),
-            why: self.why.clone(),
-            runs: runs.len(),
-            shown: runs.iter().filter(|it| self.shows_in(it)).count(),
-        }
+        format!("{}{under}{}", self.symptoms.text(), faults.join(" and "))
     }
 }
 
 impl Tally {
+    /// Of no runs yet.
+    pub(crate) fn of(entry: &Entry) -> Tally {
+        Tally {
+            finding: entry.text(),
+            why: entry.why.clone(),
+            runs: 0,
+            shown: 0,
+            is_gone: false,
+        }
+    }
+
     pub fn text(&self) -> String {
         let runs = crate::text::names::counted(self.runs, "run");
         let seen = match self.shown {
-            _ if self.runs == 0 => "no run had its faults".to_owned(),
-            0 => format!("no longer shows, in {runs} with its faults"),
+            0 if self.is_gone => {
+                format!("no longer shows, in its own plan and {runs} with its faults")
+            }
+            0 if self.runs == 0 => "not tried: no run with its faults had a verdict".to_owned(),
+            0 => format!(
+                "not tried with a plan that had shown it, and not seen in {runs} with its faults"
+            ),
             shown => format!("shows in {shown} of {runs} with its faults"),
         };
         escaped(&format!("{}: {seen} ({})", self.finding, self.why.trim()))
@@ -167,60 +178,47 @@ impl Known {
 
     #[must_use]
     pub fn of_target(&self, name: &str) -> Known {
-        let applies = |it: &&Entry| it.target.as_ref().is_none_or(|it| it == name);
-        Known(self.0.iter().filter(applies).cloned().collect())
+        Known(
+            self.0
+                .iter()
+                .filter(|it| it.is_for(name))
+                .cloned()
+                .collect(),
+        )
     }
 
-    /// The entry that explains this symptom of the run.
-    pub fn find(&self, symptom: &Symptom, run: &Record) -> Option<&Entry> {
-        self.0
+    /// A sentence for each entry that is for none of these targets.
+    #[cfg(can_run)]
+    pub(crate) fn unmatched(&self, targets: &[&str]) -> Vec<String> {
+        let unmatched = self
+            .0
             .iter()
-            .find(|it| it.symptoms.has(symptom) && it.could_show_in(run))
-    }
-
-    /// Whether the run has failed, and only in ways that are known.
-    pub fn accepts(&self, run: &Record) -> bool {
-        let symptoms = run.symptoms();
-        !symptoms.is_empty()
-            && run.harness.is_empty()
-            && !run.suspect
-            && symptoms.iter().all(|it| self.find(it, run).is_some())
+            .filter(|it| !targets.iter().any(|name| it.is_for(name)));
+        let sentence = |it: &Entry| {
+            escaped(&format!(
+                "the known finding `{}` matches no target: it is for {:?}, and this tests {}",
+                it.text(),
+                it.target.as_deref().unwrap_or_default(),
+                targets.join(", ")
+            ))
+        };
+        unmatched.map(sentence).collect()
     }
 }
 
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::series::record::tests::record;
-    use crate::verdict::Exit;
 
     pub const LOSS: &str = "[[known]]\nsymptoms = ['lost']\nfaults = ['power']\nwhy = 'no sync'";
 
-    pub fn under(fault: &str, anomalies: &[&str]) -> Record {
-        let exit = if anomalies.is_empty() { Exit::Valid } else { Exit::Safety };
-        Record {
-            faults: [fault.to_owned()].into(),
-            ..record(exit, anomalies)
-        }
-    }
-
     #[test]
-    fn an_entry_hides_neither_other_faults_nor_other_symptoms() {
-        let known = Known::parse(LOSS).unwrap();
-        assert!(known.accepts(&under("power:torn=7", &["lost"])));
-        assert!(!known.accepts(&under("partition", &["lost"])));
-        assert!(!known.accepts(&under("power:clean", &["lost", "duplicated"])));
-        let runs = [under("power:clean", &[]), under("kill", &["lost"])];
-        assert_eq!(
-            known.0[0].tally(runs.iter()).text(),
-            "lost under power: no longer shows, in 1 run with its faults (no sync)"
-        );
-        assert!(
-            Known::parse(&format!("{LOSS}\ntarget = 'a'"))
-                .unwrap()
-                .of_target("b")
-                .is_empty()
-        );
+    fn an_entry_for_another_target_is_left_out_and_reported() {
+        for (target, applies) in [("a", true), ("./a.toml", true), ("b", false)] {
+            let known = Known::parse(&format!("{LOSS}\ntarget = '{target}'")).unwrap();
+            assert_eq!(known.of_target("a").is_empty(), !applies, "{target}");
+            assert_eq!(known.unmatched(&["c", "a"]).is_empty(), applies, "{target}");
+        }
     }
 
     #[test]
@@ -229,7 +227,8 @@ pub mod tests {
         let text = proposal(std::slice::from_ref(&symptom), &[START_UP]).join("\n");
         assert!(Known::parse(&text).unwrap_err().contains("give a reason"));
         let known = Known::parse(&text.replace("why = \"\"", "why = 'x'")).unwrap();
-        assert!(known.find(&symptom, &under(START_UP, &[])).is_some());
+        assert!(known.0[0].symptoms.has(&symptom));
+        assert!(known.0[0].has_faults_among([START_UP.to_owned()].iter()));
         assert!(Known::parse(&LOSS.replace("power", "power:all")).is_err());
     }
 }

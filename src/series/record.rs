@@ -1,20 +1,25 @@
 //! The journal record of one run. It does not say whether the result was expected, because
 //! expectations may change before a gate is resumed.
 
+mod facts;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use faultbench_checkers::check::report::Report;
-use faultbench_checkers::check::suite::HUNG;
 use serde::{Deserialize, Serialize};
 
+use super::judge::{Contrast, Facts};
 use super::service::Service;
 use crate::text::shell::{command, quote};
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Cause, Exit, Symptom};
+use facts::is_suspect;
+#[cfg(can_run)]
+pub(crate) use facts::record_of;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
@@ -70,9 +75,15 @@ pub struct Record {
     /// The run lacks a verdict, but not by chance. No other run makes up for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspect: bool,
-    /// The cluster did not start, although others with the same settings did.
-    #[serde(skip)]
-    pub should_have_started: bool,
+    /// What the judge reads; `None` in older journals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) facts: Option<Facts>,
+    /// Set if it repeats a failed run without some faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) contrast: Option<Contrast>,
+    /// In a gate, its contrast runs and those with its trigger at other events.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) follow_ups: Vec<Record>,
     /// Set if this run took the place of the one that `args` make.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retried: Option<Retried>,
@@ -87,36 +98,6 @@ pub struct Retried {
     pub reasons: Vec<String>,
     /// The arguments of the last try. Empty if only its plan can repeat it.
     pub args: Vec<String>,
-}
-
-/// A correct store does not decline this many calls of a function, and accept none.
-const DECLINED_MAX: u64 = 50;
-
-/// Whether an assertion could not be read, a test command has hung, or a store that served has
-/// ignored or declined updates.
-fn is_suspect(results: &Results) -> bool {
-    let statistics = results
-        .statistics
-        .as_ref()
-        .filter(|_| results.verdict.exit() == Exit::Coverage);
-    let is_deaf = statistics.is_some_and(|statistics| {
-        let mut functions = statistics.overall.functions.iter();
-        match results.verdict.cause() {
-            Some(Cause::TooFewReads) => {
-                statistics.distinct_reads <= 1
-                    && functions.any(|it| it.f == "read" && it.ok >= DECLINED_MAX)
-            }
-            Some(Cause::FunctionNeverSucceeded | Cause::NothingTested) => {
-                functions.any(|it| it.ok == 0 && it.availability.served >= DECLINED_MAX)
-            }
-            _ => false,
-        }
-    });
-    is_deaf
-        || results
-            .report
-            .as_ref()
-            .is_some_and(|it: &Report| it.has_unread_assertions() || it.figures.contains_key(HUNG))
 }
 
 /// The only faultbench version that wrote journals without a version field.
@@ -188,7 +169,9 @@ impl Record {
             service: results.statistics.as_ref().map(Service::of),
             warnings: results.warnings.clone(),
             faults: BTreeSet::new(),
-            should_have_started: false,
+            facts: None,
+            contrast: None,
+            follow_ups: Vec::new(),
             retried: None,
             campaign: None,
             suspect: is_suspect(results),
@@ -228,7 +211,9 @@ impl Record {
             warnings: Vec::new(),
             suspect: false,
             faults: BTreeSet::new(),
-            should_have_started: false,
+            facts: None,
+            contrast: None,
+            follow_ups: Vec::new(),
             retried: None,
             campaign: None,
         }
@@ -253,8 +238,7 @@ impl Record {
     /// settings cannot explain.
     pub fn is_finding(&self) -> bool {
         let has_begun = self.ok_ops > 0 || self.service.is_none() && self.faults_observed > 0;
-        let is_the_stores =
-            has_begun || self.should_have_started || self.cause == Some(Cause::Crashed);
+        let is_the_stores = has_begun || self.cause == Some(Cause::Crashed);
         self.exit() == Exit::Safety || self.exit() == Exit::Liveness && is_the_stores
     }
 
@@ -262,12 +246,6 @@ impl Record {
     pub fn place(&self) -> Option<PathBuf> {
         let dir = Path::new(self.dir.as_ref()?);
         Some(Path::new(dir.parent()?.file_name()?).join(dir.file_name()?))
-    }
-
-    pub fn has_exited_at_start(&self) -> bool {
-        self.exit() == Exit::Liveness
-            && self.cause == Some(Cause::SetupFailed)
-            && stored::tells_of_exit(&self.problem())
     }
 
     /// The run's first problem. Falls back to the summary sentence if no problem was recorded.
@@ -281,7 +259,7 @@ impl Record {
         if let Some(dir) = self
             .dir
             .as_ref()
-            .filter(|_| last.is_some_and(Vec::is_empty))
+            .filter(|_| last.is_some_and(Vec::is_empty) || self.contrast.is_some())
         {
             return format!("faultbench replay {}", quote(dir));
         }
@@ -320,7 +298,9 @@ pub mod tests {
             warnings: Vec::new(),
             suspect: false,
             faults: BTreeSet::new(),
-            should_have_started: false,
+            facts: None,
+            contrast: None,
+            follow_ups: Vec::new(),
             retried: None,
             campaign: None,
         }

@@ -124,6 +124,15 @@ impl Series {
         self.journal = Some((journal, earlier));
     }
 
+    /// Adds a line to the journal, if there is one.
+    pub(super) fn append(&mut self, record: &Record) -> Result<(), RunError> {
+        let written = self
+            .journal
+            .iter_mut()
+            .try_for_each(|(journal, _)| journal.write(record));
+        written.map_err(RunError::harness("cannot write the journal"))
+    }
+
     /// Runs a fixed list. Fails as soon as a run has no verdict.
     pub fn each(
         &mut self,
@@ -199,7 +208,10 @@ impl Series {
                 window.wait();
                 continue;
             };
-            match self.earlier(&job.id) {
+            match self
+                .earlier(&job.id)
+                .filter(|_| job.continues.is_none() || is_late)
+            {
                 Some(ran) => window.push(stop_pair().0, Some(Ok(ran))),
                 None if is_late => ending = Ending::TimeIsUp,
                 None => self.begin(job, window)?,
@@ -263,12 +275,12 @@ impl Series {
             }
         }
         source.annotate(&mut ran);
-        if let Some((journal, _)) = &mut self.journal
-            && ran.judged.is_some()
-            && !is_interrupted
-        {
-            let written = journal.write(&ran.record);
-            written.map_err(RunError::harness("cannot write the journal"))?;
+        let is_old = self
+            .journal
+            .iter()
+            .any(|(_, earlier)| earlier.has(&ran.record));
+        if !is_old && !ran.is_void() {
+            self.append(&ran.record)?;
         }
         let next = source.take(ran);
         spare.map_or(Ok(()), |dir| self.discard(&dir)).and(next)
@@ -311,9 +323,19 @@ fn checked(
     }
 }
 
-fn carry_out(job: Job, store: &Path, execute: &dyn Fn(Plan) -> Result<Judged, RunError>) -> Ran {
+pub(super) fn carry_out(
+    job: Job,
+    store: &Path,
+    execute: &dyn Fn(Plan) -> Result<Judged, RunError>,
+) -> Ran {
     let id = job.id;
-    let first = timed(&id, || (job.plan)().and_then(execute));
+    let first = match job.continues {
+        Some(record) => Ran {
+            record,
+            judged: None,
+        },
+        None => timed(&id, || (job.plan)().and_then(execute)),
+    };
     let Some(follow_up) = job.follow_up else {
         return first;
     };
@@ -349,6 +371,7 @@ fn timed(id: &RunId, run: impl FnOnce() -> Result<Judged, RunError>) -> Ran {
         let injected = results.faults.iter().filter(|it| it.was_injected());
         let planned = injected.filter_map(|fault| plan.faults.iter().find(|it| it.id == fault.id));
         record.faults = planned.flat_map(known::names_of).collect();
+        record.facts = Some(record.work_out(&plan.faults, Some(results)));
     }
     let judged = Some(judged);
     Ran { record, judged }

@@ -4,11 +4,12 @@ use std::ops::ControlFlow;
 use std::time::Instant;
 
 use super::journal::RunId;
+use super::judge;
 use super::record::Record;
 use crate::backend::RunError;
 use crate::backend::lifecycle::Judged;
 use crate::plan::Plan;
-use crate::verdict::Exit;
+use crate::verdict::{Cause, Exit};
 
 /// Supplies the plans of a series. A later plan may depend on earlier results.
 pub trait Source {
@@ -61,7 +62,7 @@ pub enum Ending {
 impl Ending {
     /// The exit code of a series whose worst run had this one. Runs are missing after an interrupt.
     pub fn exit(self, worst: Exit) -> Exit {
-        if self == Ending::Interrupted { worst.worse(Exit::Coverage) } else { worst }
+        judge::overall([worst], self != Ending::Interrupted)
     }
 }
 
@@ -73,6 +74,8 @@ pub struct Job {
     pub(super) plan: Box<dyn FnOnce() -> Result<Plan, RunError> + Send>,
     /// Gets the result, and may try other plans in its place.
     pub(super) follow_up: Option<FollowUp>,
+    /// The record from a journal that the follow-up gets, in place of a run of the plan.
+    pub(super) continues: Option<Record>,
 }
 
 pub(super) type FollowUp = Box<dyn FnOnce(Ran, &Tries<'_>) -> Ran + Send>;
@@ -96,6 +99,7 @@ impl Job {
             id,
             plan,
             follow_up: None,
+            continues: None,
         }
     }
 }
@@ -123,9 +127,18 @@ impl Ran {
         self.judged.as_ref()?.as_ref().ok()
     }
 
-    /// Whether the user stopped the run. Such a run is always kept, and never journalled.
+    /// Whether the user stopped the run. Such a run is always kept.
     pub fn is_interrupted(&self) -> bool {
         matches!(&self.judged, Some(Ok(judged)) if judged.results.interrupted)
+    }
+
+    /// Whether the user stopped the run before the store had done anything wrong. Such a run is
+    /// neither journalled nor judged.
+    pub(super) fn is_void(&self) -> bool {
+        let record = &self.record;
+        self.is_interrupted()
+            && record.exit() != Exit::Safety
+            && record.cause != Some(Cause::Crashed)
     }
 }
 

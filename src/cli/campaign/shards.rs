@@ -123,6 +123,7 @@ fn sum_up(selection: &Selection, home: &Home, shards: usize) -> Result<Campaign,
             "{error}; a campaign's report needs the target file, as its shards did"
         ))
     })?;
+    campaign.inherit(&home.memory(selection, false)?);
     let earlier = home.earlier(selection)?;
     let workers = Vec::from_iter(earlier.journal.iter().filter_map(Worker::of));
     if workers.iter().any(|it| it.build != workers[0].build) {

@@ -13,7 +13,7 @@ use crate::cli::{CommandResult, Failure};
 use crate::plan::Plan;
 use crate::report::layout::{field, fields};
 use crate::series::Series;
-use crate::series::gate::regression::{Added, Addition, MISSED_MAX, Rate};
+use crate::series::gate::regression::{Added, Addition, MISSED_MAX, Rate, with_needed_faults};
 use crate::series::shrink::of_run::{self, ShrinkError};
 use crate::text::shell::typed_path;
 use crate::verdict::Exit;
@@ -90,7 +90,7 @@ pub fn main(args: &AddArgs) -> CommandResult {
     let mut series = args.prepare(&run)?;
     let mut runs = 0;
     for file in [run.smallest(), run.plan()].iter().filter(|it| it.exists()) {
-        let mut plan = Plan::load(file).map_err(Failure::usage)?;
+        let mut plan = with_needed_faults(&Plan::load(file).map_err(Failure::usage)?, &results);
         // Each of the gate's seeds must give other timing.
         plan.setting.virtual_time.iter_mut().for_each(|it| {
             plan.setting.seed = it.kernel_seed.take().unwrap_or(plan.setting.seed);

@@ -18,24 +18,34 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
         test.set_classname(&*campaign.target).set_system_out(said);
         suite.add_test_case(test);
     };
-    let notes = [earlier(campaign), notes(campaign)].concat().join("\n");
+    let notes = [
+        earlier(campaign),
+        tolerance::left_out(campaign),
+        notes(campaign),
+    ]
+    .concat()
+    .join("\n");
     let verdict = match campaign.exit() {
         Exit::Valid => TestCaseStatus::success(),
         exit => failed(exit, &headline(campaign), &notes),
     };
     add("verdict", verdict, &notes);
     for finding in campaign.findings.distinct() {
-        let exit = if finding.symptom.is_of_liveness() { Exit::Liveness } else { Exit::Safety };
         let story = format!("{}\n{}", finding.runs[0].text, again(finding));
         let title = title(campaign, finding);
-        let status = if finding.counts() { failed(exit, &title, &story) } else { skipped(&title) };
+        let status = match finding.exit {
+            Exit::Valid => skipped(&title),
+            exit => failed(exit, &title, &story),
+        };
         add(&finding.title, status, &story);
     }
     for line in tolerance::lines(campaign) {
         match line.row.answer {
             Answer::Holds => add(line.title, TestCaseStatus::success(), &line.answer),
-            Answer::Hidden | Answer::NotTested => add(line.title, skipped(&line.answer), ""),
-            Answer::Fails => {}
+            Answer::BarelyTested | Answer::Hidden | Answer::NotTested => {
+                add(line.title, skipped(&line.answer), "")
+            }
+            Answer::Fails | Answer::Open => {}
         }
     }
     let mut report = Report::new("faultbench campaign");
@@ -78,6 +88,10 @@ pub fn markdown(campaign: &Campaign) -> String {
             text(&line.answer)
         );
     }
-    section(&mut out, "Notes", notes(campaign));
+    section(
+        &mut out,
+        "Notes",
+        [tolerance::left_out(campaign), notes(campaign)].concat(),
+    );
     out
 }

@@ -8,6 +8,7 @@ use super::tolerance::Line;
 use crate::report::html::{STYLE, class};
 use crate::report::markup::{document, encoded, row, scripts, table};
 use crate::series::campaign::{Answer, Campaign, Combination, CrashPoint, Finding, Strategy};
+use crate::series::judge::Standing;
 use crate::series::record::Record;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::SMALLEST;
@@ -57,6 +58,7 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
             @if !others.is_empty() { ul { @for line in &others { li { (line) } } } }
             h2 { "What the store tolerates" }
             (table(Some("tolerance"), &["Faults", "Promise", "Answer"], lines.map(tolerated)))
+            @for line in super::tolerance::left_out(campaign) { p.soft { (line) } }
             h2 { "Progress" }
             (super::plot::plots(campaign))
             @if campaign.findings.has_promised() {
@@ -88,6 +90,7 @@ fn finding(campaign: &Campaign, number: usize, finding: &Finding) -> Markup {
     let best = &finding.runs[0];
     let story = html! {
         (said(&best.text))
+        p.soft { "Cause: " (super::cause(finding)) }
         p.soft { "Seen " (super::seen(finding)) (links(best.dir.as_deref())) }
         p { code { (super::again(finding)) } }
     };
@@ -97,15 +100,17 @@ fn finding(campaign: &Campaign, number: usize, finding: &Finding) -> Markup {
                 (number) ". " (finding.title) " "
                 @if let Some(label) = super::label(campaign, finding) { span.label { (label) } }
             }
-            @if finding.counts() {
+            @if finding.counts() || finding.is_open {
                 (story)
+            } @else {
+                details { summary { "What happened" } (story) }
+            }
+            @if finding.known.is_none() {
                 details {
                     summary { "Keep it as a test, or list it as known" }
                     @if let Some(command) = super::as_a_test(finding) { p { code { (command) } } }
                     pre { (finding.as_known().join("\n")) }
                 }
-            } @else {
-                details { summary { "What happened" } (story) }
             }
         }
     }
@@ -154,10 +159,12 @@ fn point(point: &CrashPoint) -> Markup {
 }
 
 fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
-    let excuse = match combination.strategy {
-        Strategy::Control => Some("control"),
-        _ if campaign.known.accepts(run) => Some("known"),
-        _ => (run.is_finding() && !combination.is_promised).then_some("not promised"),
+    let excuse = match campaign.standing_of(run) {
+        _ if combination.strategy == Strategy::Control => Some("control"),
+        Some(Standing::Open) => Some("cause open"),
+        Some(Standing::Known(_)) => Some("known"),
+        Some(Standing::Unpromised) => Some("not promised"),
+        _ => None,
     };
     let problem = if run.exit() == Exit::Safety { run.sentence.clone() } else { run.problem() };
     html! {

@@ -74,7 +74,7 @@ impl StatusLine {
         run.into_iter()
             .for_each(|run| self.say(&super::ended(campaign, run)));
         let findings = campaign.findings.distinct();
-        for finding in &findings {
+        for finding in findings.iter().filter(|it| !it.is_open) {
             let label = super::label(campaign, finding).filter(|_| !finding.counts());
             if self.announced.insert(format!(
                 "{}{}",

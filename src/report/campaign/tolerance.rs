@@ -1,6 +1,6 @@
 //! A campaign's table of what the store tolerates.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use crate::report::layout::counted;
@@ -16,45 +16,93 @@ pub struct Line<'a> {
     pub answer: String,
 }
 
-/// The promised classes come first, and the untested ones last.
+/// The promised classes come first. See also [`left_out`].
 pub fn lines(campaign: &Campaign) -> Vec<Line<'_>> {
     let is_shown = |it: &&Row| match it.answer {
-        Answer::NotTested => it.is_of_faults() && !campaign.has_named_faults,
+        Answer::NotTested => it.is_promised && it.applies() && !campaign.has_named_faults,
         _ => true,
     };
     let mut rows = Vec::from_iter(campaign.tolerance.0.iter().filter(is_shown));
-    rows.sort_by_key(|it| (it.answer == Answer::NotTested, !it.is_promised));
+    rows.sort_by_key(|it| (!it.is_promised, it.answer == Answer::NotTested));
     let line = |row| line(row, campaign);
     rows.into_iter().map(line).collect()
 }
 
+/// One line for the untested classes that are not promised, and one for those that cannot apply.
+pub fn left_out(campaign: &Campaign) -> Vec<String> {
+    let mut untested = Vec::new();
+    let mut obstacles = BTreeMap::<&str, Vec<&str>>::new();
+    let rows = campaign
+        .tolerance
+        .0
+        .iter()
+        .filter(|_| !campaign.has_named_faults);
+    for row in rows.filter(|it| it.answer == Answer::NotTested && it.is_of_faults()) {
+        match row.obstacle.as_deref().filter(|_| !row.applies()) {
+            Some(obstacle) => obstacles.entry(obstacle).or_default().push(row.name),
+            None => untested.extend((!row.is_promised).then_some(row.name)),
+        }
+    }
+    let obstacles = Vec::from_iter(
+        obstacles
+            .iter()
+            .map(|(why, names)| format!("{} ({why})", names.join(", "))),
+    );
+    let lines = [
+        (!untested.is_empty())
+            .then(|| format!("Neither promised nor tested: {}.", untested.join(", "))),
+        (!obstacles.is_empty()).then(|| format!("Cannot apply: {}.", obstacles.join("; "))),
+    ];
+    lines.into_iter().flatten().collect()
+}
+
 fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
-    let numbers = Vec::from_iter(row.findings.iter().map(usize::to_string));
+    let numbers = row
+        .findings
+        .iter()
+        .map(|number| match campaign.findings.0[number - 1].known {
+            Some(_) => format!("{number} (known)"),
+            None => number.to_string(),
+        });
+    let numbers = Vec::from_iter(numbers);
     let noun = if numbers.len() == 1 { "finding" } else { "findings" };
     let findings = format!("{noun} {}", numbers.join(", "));
     let answer = match row.answer {
-        Answer::Holds => holds(row),
+        Answer::Holds => passed("holds", row),
+        Answer::BarelyTested => passed("barely tested", row),
+        Answer::Open => format!("a run has failed, and the cause is open: {findings}"),
         Answer::Fails => format!("{}: {findings}", harm(row, campaign)),
-        Answer::Hidden => format!("no answer; its runs fail as without it: {findings}"),
-        Answer::NotTested => row
-            .obstacle
-            .clone()
-            .unwrap_or("no run with it had a verdict".to_owned()),
+        Answer::Hidden => format!("no answer; its runs fail for another cause: {findings}"),
+        Answer::NotTested => {
+            let why = row
+                .obstacle
+                .as_deref()
+                .unwrap_or("no run had it after a write, and a verdict");
+            format!("not tested: {why}")
+        }
     };
     Line {
         row,
         title: &row.title,
-        promise: match row.answer {
-            Answer::NotTested => "not tested",
-            _ if row.is_promised => "promised",
-            _ => "not promised",
-        },
+        promise: if row.is_promised { "promised" } else { "not promised" },
         answer,
     }
 }
 
-fn holds(row: &Row) -> String {
-    let mut text = format!("holds ({})", counted(row.faults as usize, "fault"));
+fn passed(answer: &str, row: &Row) -> String {
+    let faults = counted(row.faults as usize, "fault");
+    let points = (row.points > 0).then(|| {
+        format!(
+            "; {} of {}",
+            row.points_tried,
+            counted(row.points, "crash point")
+        )
+    });
+    let mut text = format!(
+        "{answer} ({faults} in {}{})",
+        counted(row.runs, "run"),
+        points.unwrap_or_default()
+    );
     let reactions = BTreeSet::from_iter(row.reactions.iter().filter_map(|it| match it {
         Reaction::Exited | Reaction::NeededRestart => Some("stops, and recovers after a restart"),
         Reaction::RefusedToRun | Reaction::RefusedToServe => Some("the node may refuse to serve"),
@@ -112,6 +160,9 @@ pub fn text(campaign: &Campaign) -> String {
             "  {:width$}  {:12}  {}",
             line.title, line.promise, line.answer
         );
+    }
+    for line in left_out(campaign) {
+        let _ = writeln!(out, "  {line}");
     }
     let rows = campaign.tolerance.0.iter();
     if let Some(row) = rows

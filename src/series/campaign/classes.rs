@@ -4,7 +4,7 @@
 pub mod known;
 mod promises;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::{Index, IndexMut};
 
@@ -13,7 +13,7 @@ use crate::faults::choice::{ALL, MAJORITY, NodeChoice};
 use crate::faults::places::Aim;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{FAMILIES, Outage, Scope, crash_states};
+use crate::faults::{FAMILIES, Scope, crash_states};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
 use crate::targets::description::{Description, Survives};
@@ -42,6 +42,8 @@ pub struct Class {
     pub only: Option<Request>,
     /// Why the class cannot be tested.
     pub obstacle: Option<String>,
+    /// The obstacle is the host, and not the target.
+    pub is_refused_here: bool,
     /// What is missing if the target cannot have its faults.
     pub needs: Option<&'static str>,
     implied_by: Option<&'static str>,
@@ -122,6 +124,7 @@ impl Class {
             setting: None,
             only: None,
             obstacle: None,
+            is_refused_here: false,
             needs: known.needs,
             implied_by: known.implied_by,
         }
@@ -281,32 +284,12 @@ impl Classes {
         let cut = action.crash_states().map(|it| it.variant.power_cut());
         let hit = Hit {
             what: cut.as_ref().map_or(action as &dyn Display, |it| it),
-            nodes: &record.map_or_else(|| planned.fault.nodes(), |it| it.nodes.clone()),
+            nodes: &record
+                .filter(|it| it.was_injected())
+                .map_or_else(|| planned.fault.nodes(), |it| it.nodes.clone()),
             topology: run.topology,
         };
         self.of_hit(&hit, run.options)
-    }
-
-    /// The classes of the faults that a run has had, or that it had planned if it left no records.
-    pub fn of_run(
-        &self,
-        planned: &[PlannedFault],
-        records: Option<&[FaultRecord]>,
-        run: &Cluster<'_>,
-    ) -> BTreeSet<ClassId> {
-        let mut classes = BTreeSet::from([self.named(known::LOAD)]);
-        for fault in planned {
-            let record = records.and_then(|all| all.iter().find(|it| it.id == fault.id));
-            if records.is_none() || record.is_some_and(FaultRecord::was_injected) {
-                let class = self.of_fault(fault, record, run);
-                let action = &fault.fault.action;
-                let is_crash = class.is_some_and(|it| self[it].nature.is_instant)
-                    && (action.outage() == Outage::Nodes || action.crash_states().is_some());
-                classes.extend(class);
-                classes.extend(is_crash.then(|| self.named(known::KILL)));
-            }
-        }
-        classes
     }
 }
 

@@ -105,7 +105,11 @@ impl CrashPoints {
         let is_open = |it: &&CrashPoint| {
             let row = &tolerance.0[it.class.0];
             it.is_untried()
-                && (row.is_promised || matches!(row.answer, Answer::Holds | Answer::NotTested))
+                && (row.is_promised
+                    || matches!(
+                        row.answer,
+                        Answer::Holds | Answer::BarelyTested | Answer::NotTested
+                    ))
         };
         self.all.iter().filter(is_open)
     }

@@ -5,12 +5,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::findings::{Finding, Status};
 use super::{Campaign, Strategy, is_decided};
+use crate::series::judge::{EarlierFinding, Fault, Purpose, Removal, Standing, Status};
 use crate::verdict::Symptom;
 
-/// A finding is gone if this many replays lack it.
-pub(super) const REPLAYS: usize = 3;
 /// A finding is forgotten when it was gone in this many campaigns in a row.
 const CAMPAIGNS_GONE_MAX: u32 = 3;
 /// A larger plan is not kept. The finding is then replayed from its options and its seed.
@@ -34,6 +32,14 @@ pub struct Remembered {
     pub since: String,
     /// The class of faults that it is blamed on.
     pub class: String,
+    /// The fault that it is blamed on, and all that came before it. Older files lack both.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) cause: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) faults: Option<Vec<Fault>>,
+    /// The faults that its best run has left out of the plan that its options make.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) without: Vec<Removal>,
     /// The options and the seed of its best run.
     pub args: Vec<String>,
     pub seed: u64,
@@ -41,6 +47,9 @@ pub struct Remembered {
     pub smallest: Option<String>,
     /// The number of campaigns in a row that found it gone.
     pub gone: u32,
+    /// It has never counted, but only awaited a contrast run.
+    #[serde(default, rename = "open", skip_serializing_if = "std::ops::Not::not")]
+    is_open: bool,
 }
 
 /// What has become of an earlier finding.
@@ -49,7 +58,43 @@ pub struct Recalled {
     pub title: String,
     pub since: String,
     pub status: Status,
+    /// The replays that have passed with its faults.
     pub replays: usize,
+    /// It is one of the campaign's own findings.
+    #[serde(skip)]
+    pub(crate) is_listed: bool,
+    /// Its plan runs, but no longer gets to the point of the failure.
+    #[serde(skip)]
+    pub(crate) is_out_of_reach: bool,
+}
+
+/// How a run's plan differs from the one that its options make.
+pub(super) struct Origin<'a> {
+    pub replayed: Option<&'a Remembered>,
+    pub without: Vec<Removal>,
+}
+
+impl Remembered {
+    fn is_like(&self, other: &Remembered) -> bool {
+        self.symptom.has_same_cause(&other.symptom)
+            && self.class == other.class
+            && self
+                .cause
+                .as_ref()
+                .zip(other.cause.as_ref())
+                .is_none_or(|(own, other)| own == other)
+    }
+
+    fn untried(&self) -> Recalled {
+        Recalled {
+            title: self.title.clone(),
+            since: self.since.clone(),
+            status: Status::NotReplayed,
+            replays: 0,
+            is_listed: false,
+            is_out_of_reach: false,
+        }
+    }
 }
 
 impl Memory {
@@ -59,76 +104,132 @@ impl Memory {
 }
 
 impl Campaign {
-    /// Whether a finding is the earlier one at this position.
-    fn is_same(&self, finding: &Finding, at: usize) -> bool {
-        let earlier = &self.memory.findings[at];
-        finding.runs.iter().any(|it| {
-            let has_class = self.tolerance.0[it.blamed.0].name == earlier.class;
-            it.symptom.has_same_cause(&earlier.symptom) && (has_class || it.replays == Some(at))
-        })
+    /// Keeps the findings of the memory that this campaign is going to replace, if it has not begun
+    /// with them. They come from runs that a resume leaves out, or from before a merge.
+    pub(crate) fn inherit(&mut self, replaced: &Memory) {
+        for finding in &replaced.findings {
+            let mut own = self.memory.findings.iter().chain(&self.carried);
+            if !own.any(|it| it.is_like(finding)) {
+                self.carried.push(finding.clone());
+            }
+        }
     }
 
-    fn earlier_of(&self, finding: &Finding) -> Option<&Remembered> {
-        let at = (0..self.memory.findings.len()).find(|at| self.is_same(finding, *at))?;
-        Some(&self.memory.findings[at])
-    }
-
-    /// Brings the status of each earlier and each present finding up to date.
-    pub(super) fn recall(&mut self) {
-        let recalled = self
+    pub(super) fn earlier_findings(&self) -> Vec<EarlierFinding> {
+        let rows = &self.tolerance.0;
+        let all = self
             .memory
             .findings
             .iter()
             .enumerate()
-            .map(|(at, earlier)| {
-                let own = self.combinations.iter().filter(|it| it.replays == Some(at));
-                let replays = own
-                    .filter(|it| it.runs.iter().any(|run| run.harness.is_empty()))
-                    .count();
-                let status = if self.findings.0.iter().any(|it| self.is_same(it, at)) {
-                    Status::StillThere
-                } else if replays >= REPLAYS || earlier.gone > 0 && replays > 0 {
-                    Status::Gone
-                } else {
-                    Status::NotReplayed
-                };
-                Recalled {
-                    title: earlier.title.clone(),
-                    since: earlier.since.clone(),
-                    status,
-                    replays,
-                }
+            .map(|(at, it)| EarlierFinding {
+                symptom: it.symptom.clone(),
+                classes: (0..rows.len())
+                    .filter(|class| rows[*class].name == it.class)
+                    .collect(),
+                word: it.cause.clone(),
+                faults: it.faults.clone(),
+                was_gone: it.gone > 0,
+                is_own: self.shard.has(at),
             });
-        self.earlier = recalled.collect();
+        all.collect()
+    }
+
+    /// The earlier finding that is the present one at this position.
+    fn earlier_of(&self, finding: usize) -> Option<&Remembered> {
+        let at = self
+            .judgement
+            .earlier
+            .iter()
+            .position(|it| it.finding == Some(finding))?;
+        Some(&self.memory.findings[at])
+    }
+
+    /// The carried findings whose runs this campaign has not judged itself.
+    fn still_carried(&self) -> impl Iterator<Item = &Remembered> {
+        self.carried.iter().filter(|carried| {
+            !self.judgement.sightings.iter().any(|it| {
+                let record = &self.accounts[it.run].record;
+                let row = &self.tolerance.0[it.class()];
+                // What was open may be excused now. What counted must outlast a weaker promise.
+                let is_kept = it.standing != Standing::Unpromised || carried.is_open;
+                let is_its = row.name == carried.class && it.word() == carried.cause.as_deref()
+                    || record.seed == carried.seed && record.args == carried.args;
+                is_kept && is_its && it.failure.symptom.as_ref() == Some(&carried.symptom)
+            })
+        })
+    }
+
+    /// Brings the status of each earlier and each present finding up to date.
+    pub(super) fn recall(&mut self) {
+        let replayed = self.memory.findings.iter().zip(&self.judgement.earlier);
+        let replayed = replayed.map(|(earlier, now)| Recalled {
+            status: now.status,
+            replays: now.passes,
+            is_listed: now.finding.is_some(),
+            is_out_of_reach: now.is_out_of_reach,
+            ..earlier.untried()
+        });
+        self.earlier = replayed
+            .chain(self.still_carried().map(Remembered::untried))
+            .collect();
         for at in 0..self.findings.0.len() {
-            let finding = &self.findings.0[at];
-            let status = self
-                .earlier_of(finding)
-                .map_or(Status::New, |_| Status::StillThere);
-            self.findings.0[at].status = finding.is_promised.then_some(status);
+            let is_unpromised = self.judgement.findings[at].best().standing == Standing::Unpromised;
+            self.findings.0[at].status = match self.earlier_of(at) {
+                earlier if is_unpromised && earlier.is_none_or(|it| it.is_open) => None,
+                Some(_) => Some(Status::StillThere),
+                None => Some(Status::New),
+            };
         }
     }
 
-    fn remembered(&self, finding: &Finding) -> Remembered {
-        let best = &finding.runs[0];
-        let earlier = self.earlier_of(finding);
-        let smallest = best
+    pub(super) fn origin_of(&self, run: usize) -> Origin<'_> {
+        let replayed = match &self.evidence[run].purpose {
+            Purpose::Replay(at) => self.memory.findings.get(*at),
+            _ => None,
+        };
+        let mut origin = Origin {
+            replayed,
+            without: replayed.map(|it| it.without.clone()).unwrap_or_default(),
+        };
+        if let Purpose::Contrast(contrast) = &self.evidence[run].purpose {
+            let failed = self.evidence[..run]
+                .iter()
+                .position(|it| it.key == contrast.of);
+            origin = failed.map_or(origin, |it| self.origin_of(it));
+            origin.without.extend(&contrast.without);
+        }
+        origin
+    }
+
+    fn remembered(&self, at: usize) -> Remembered {
+        let finding = &self.findings.0[at];
+        let best = self.judgement.findings[at].best();
+        let account = &self.accounts[best.run];
+        let origin = self.origin_of(best.run);
+        let smallest = finding.runs[0]
             .smallest()
             .and_then(|it| std::fs::read_to_string(it).ok());
-        let replayed = best
-            .replays
-            .and_then(|at| self.memory.findings[at].smallest.clone());
+        let replayed = origin.replayed.and_then(|it| it.smallest.clone());
+        let suspects = self.evidence[best.run].suspects(&best.failure);
         Remembered {
-            symptom: best.symptom.clone(),
+            symptom: finding.symptom.clone(),
             title: finding.title.clone(),
-            since: earlier.map_or(&best.record.started, |it| &it.since).clone(),
-            class: self.tolerance.0[best.blamed.0].name.to_owned(),
-            args: best.record.args.clone(),
-            seed: best.record.seed,
+            since: self
+                .earlier_of(at)
+                .map_or(&account.record.started, |it| &it.since)
+                .clone(),
+            class: self.tolerance.0[best.class()].name.to_owned(),
+            cause: finding.cause.clone(),
+            faults: Some(suspects.into_iter().cloned().collect()),
+            without: origin.without,
+            args: account.record.args.clone(),
+            seed: account.record.seed,
             smallest: smallest
                 .filter(|it| it.len() <= PLAN_BYTES_MAX)
                 .or(replayed),
             gone: 0,
+            is_open: finding.is_open && self.earlier_of(at).is_none_or(|it| it.is_open),
         }
     }
 
@@ -157,15 +258,20 @@ impl Campaign {
                 .open(&self.tolerance)
                 .all(|it| it.earlier > 0);
         }
-        let promised = self
-            .findings
-            .distinct()
-            .into_iter()
-            .filter(|it| it.is_promised);
-        next.findings = promised.map(|it| self.remembered(it)).collect();
+        let distinct = self.findings.distinct().len();
+        let kept = (0..self.findings.0.len()).filter(|at| match self.findings.0[*at].status {
+            Some(Status::New) => *at < distinct,
+            status => status.is_some(),
+        });
+        next.findings = kept.map(|at| self.remembered(at)).collect();
+        next.findings.extend(self.still_carried().cloned());
         for (earlier, now) in self.memory.findings.iter().zip(&self.earlier) {
-            let gone = earlier.gone + u32::from(now.status == Status::Gone);
-            if now.status != Status::StillThere && gone < CAMPAIGNS_GONE_MAX {
+            let gone = match now.status {
+                Status::Gone => earlier.gone.saturating_add(1),
+                Status::NotReplayed => earlier.gone,
+                Status::New | Status::StillThere => 0,
+            };
+            if !now.is_listed && gone < CAMPAIGNS_GONE_MAX {
                 next.findings.push(Remembered {
                     gone,
                     ..earlier.clone()

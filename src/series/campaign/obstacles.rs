@@ -35,12 +35,23 @@ impl Space {
                 }
                 _ => None,
             };
+            let is_refused = |kind: &Kind| {
+                self.excluded.contains(&kind.request.family()) && self.size_for(kind).is_some()
+            };
+            let is_refused_here = class.kinds.iter().any(is_refused)
+                || class.name == START_UP && self.excluded.contains(&POWER.name);
             let class = &mut self.classes[id];
+            class.is_refused_here = is_refused_here;
             for (kind, problem) in class.kinds.iter_mut().zip(problems) {
                 kind.is_possible = problem.is_none() && obstacle.is_none();
             }
             class.obstacle = obstacle;
         }
+    }
+
+    fn size_for(&self, kind: &Kind) -> Option<usize> {
+        let fits = |nodes: &usize| !kind.groups(&self.target.topology(*nodes)).is_empty();
+        self.sizes().into_iter().find(fits)
     }
 
     /// Makes a plan with one such fault.
@@ -51,12 +62,7 @@ impl Space {
                 false => NOT_HERE.to_owned(),
             });
         }
-        let fits = |nodes: &usize| !kind.groups(&self.target.topology(*nodes)).is_empty();
-        let nodes = self
-            .sizes()
-            .into_iter()
-            .find(fits)
-            .ok_or("it needs more nodes")?;
+        let nodes = self.size_for(kind).ok_or("it needs more nodes")?;
         let workload = self
             .matrix
             .workloads

@@ -8,6 +8,7 @@ use super::Memory;
 use super::matrix::{SingleFault, own_faults};
 use super::{Campaign, Combination, Space, Strategy, Tolerance, cores, crash_states};
 use crate::backend::{self, Backend, Parallelism, RunError};
+use crate::faults::trigger::START_UP;
 use crate::faults::{POWER, REQUEST};
 use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
@@ -124,21 +125,21 @@ impl Selection {
             return Err(refused("the target file needs `workloads`"));
         }
         space.matrix.workloads.retain(has_workload);
-        campaign.known = self
-            .known
-            .of_target(planned[0].case.outline()?.setting.target_name());
+        let setting = planned[0].case.outline()?.setting;
+        campaign.known = self.known.of_target(setting.target_name());
+        let unmatched = self.known.unmatched(&[setting.target_name()]).into_iter();
+        campaign
+            .notes
+            .extend(unmatched.map(|it| format!("Warning: {it}.")));
         campaign.memory = self.memory.clone();
-        campaign.memory.findings.retain(|it| {
+        let unfit = campaign.memory.findings.extract_if(.., |it| {
             let problem = space.replay(it).err();
-            let note = |problem| {
-                format!(
-                    "Forgotten, as it cannot be replayed: {}: {problem}",
-                    it.title
-                )
-            };
+            let note = |problem| format!("Cannot be replayed: {}: {problem}", it.title);
             campaign.notes.extend(problem.as_ref().map(note));
-            problem.is_none()
+            problem.is_some()
         });
+        campaign.carried = unfit.collect();
+        campaign.judge();
         Ok((campaign, space))
     }
 
@@ -197,6 +198,7 @@ impl Selection {
         if !self.faults.is_empty() {
             campaign.tolerance = Tolerance::of(&space.classes);
             campaign.has_named_faults = true;
+            campaign.named_promises = self.named_promises(space, &campaign.tolerance, false);
             return Ok(vec![Strategy::Single]);
         }
         space.excluded = excluded();
@@ -236,7 +238,51 @@ impl Selection {
             campaign.only.clone_from(&strategies);
         }
         campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
+        let tries_each = strategies.contains(&Strategy::Swarm);
+        campaign.named_promises = self.named_promises(space, &campaign.tolerance, tries_each);
         Ok(strategies)
+    }
+
+    /// The classes that need a test, in groups of which one will do. If the strategies try each
+    /// class, those are all that --survives or the user's own target file names. Otherwise the user
+    /// has narrowed the search, and only each word of --survives needs one.
+    fn named_promises(
+        &self,
+        space: &Space,
+        table: &Tolerance,
+        tries_each: bool,
+    ) -> Vec<Vec<usize>> {
+        let target = &space.target;
+        let of_options = target
+            .options
+            .values()
+            .flat_map(|it| it.survives.values().flatten());
+        let is_own = tries_each && !crate::targets::is_built_in(self.given.target());
+        let in_file = target.survives.iter().chain(of_options).filter(|_| is_own);
+        let mut groups = Vec::new();
+        for word in self.survives.iter().chain(in_file) {
+            let promise = target
+                .promises_in(std::slice::from_ref(word))
+                .unwrap_or_default();
+            let named = space
+                .classes
+                .ids()
+                .filter(|it| space.classes[*it].is_named_by(&promise));
+            let named = Vec::from_iter(named.map(|it| it.0));
+            let is_tried = |at: usize| self.strategies.is_empty() || table.0[at].name != START_UP;
+            let due = Vec::from_iter(
+                named
+                    .iter()
+                    .copied()
+                    .filter(|it| table.0[*it].applies() && is_tried(*it)),
+            );
+            match due.is_empty() {
+                true => groups.extend(self.survives.contains(word).then_some(named)),
+                false if tries_each => groups.extend(due.into_iter().map(|it| vec![it])),
+                false => groups.push(due),
+            }
+        }
+        groups
     }
 
     /// Whether to try faults on requests. Nodes that are all alike get them only on demand.

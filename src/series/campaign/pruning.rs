@@ -116,14 +116,20 @@ mod tests {
 
     use super::*;
     use crate::seed::Seed;
-    use crate::series::campaign::Space;
+    use crate::series::campaign::tests::loss;
+    use crate::series::campaign::tests::night::{Night, Process};
     use crate::series::record::tests::record;
+    use crate::series::tests::model::Store;
     use crate::verdict::Exit;
 
     #[test]
     fn what_a_finding_needs_goes_last() {
         let files = ["history.jsonl", "nodes/n1/data/log"];
-        let combination = &Space::of_built_in("raft").singles(&[1])[0];
+        let model = Store::new(vec![loss(&[])], 0.0, 1);
+        let process = Process {
+            runs_max: 1,
+            ..Process::default()
+        };
         let mut bytes = vec![0; 200_000];
         Seed(1).stream("test", 0).fill_bytes(&mut bytes);
         for (bytes_max, expected) in [
@@ -134,7 +140,9 @@ mod tests {
         ] {
             let store = tempfile::tempdir().unwrap();
             let dirs = ["best", "repeated", "passed"].map(|it| store.path().join(it));
-            let mut campaign = Campaign::default();
+            let mut campaign = Night::new(1, &[]).search(&model, process);
+            campaign.findings.0[0].runs[0].dir = Some(dirs[0].display().to_string());
+            campaign.notes.clear();
             let mut pruning = Pruning::default();
             for (dir, exit) in dirs.iter().zip([Exit::Safety, Exit::Safety, Exit::Valid]) {
                 fs::create_dir_all(dir.join("nodes/n1/data")).unwrap();
@@ -145,11 +153,6 @@ mod tests {
                     dir: Some(dir.display().to_string()),
                     ..record(exit, &["lost"])
                 };
-                if exit == Exit::Safety {
-                    campaign
-                        .findings
-                        .add(combination, (&run, None), 0.0, &campaign.known);
-                }
                 pruning.keep_within(bytes_max, &run, &mut campaign);
             }
             let kept = dirs.map(|dir| files.iter().filter(|it| dir.join(it).exists()).count());

@@ -54,9 +54,9 @@ fn pairs(spec: &RunSpec) -> Vec<[Choice; 2]> {
 }
 
 impl Repeats {
-    /// A run whose findings the user has listed as known counts twice.
-    pub fn learn(&mut self, spec: &RunSpec, run: &Record, is_listed: bool) {
-        let weight = 1 + u32::from(is_listed);
+    /// A run whose findings do not fail the campaign counts twice.
+    pub fn learn(&mut self, spec: &RunSpec, run: &Record, is_excused: bool) {
+        let weight = 1 + u32::from(is_excused);
         for pair in pairs(spec).into_iter().filter(|_| is_decided(run)) {
             let outcomes = self.0.entry(pair).or_default();
             outcomes.runs += weight;

@@ -1,4 +1,5 @@
 //! Decides which runs of an earlier campaign count for this one: those with the same options.
+//! The report says how many others there are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,7 +13,6 @@ use super::{Campaign, Combination, Strategy};
 use crate::plan::schedule::PlannedFault;
 use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
-use crate::series::journal::Records;
 use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
 use crate::text::names::counted;
@@ -31,6 +31,9 @@ pub struct Worker {
     pub given: Vec<String>,
     /// The fault families that its host lacks.
     pub excluded: Vec<String>,
+    /// Whether it has done all its work with this run; `None` for an older version.
+    #[serde(default)]
+    has_ended: Option<bool>,
 }
 
 /// What a campaign adds to a run's line in the journal, which is all that a pod sends home.
@@ -48,7 +51,6 @@ pub(super) struct Note {
 #[derive(Default)]
 pub struct Earlier {
     pub journal: Vec<Record>,
-    /// Only the drawn ones are needed.
     pub combinations: Vec<Combination>,
     /// No run will be made again, so those without a verdict count too.
     pub is_final: bool,
@@ -60,9 +62,18 @@ impl Worker {
             campaigns: campaign.memory.campaigns,
             shard: campaign.shard,
             build,
+            has_ended: Some(false),
             given: space.given.args(),
             excluded: space.excluded.iter().map(ToString::to_string).collect(),
         }
+    }
+
+    pub(super) fn mark_end(mut run: Record) -> Option<Record> {
+        *run.campaign
+            .as_mut()?
+            .get_mut("worker")?
+            .get_mut("has_ended")? = true.into();
+        Some(run)
     }
 
     /// `None` for a run of an older version.
@@ -83,15 +94,14 @@ impl Earlier {
         store: &Path,
     ) -> Result<Earlier, String> {
         let mut seen = BTreeSet::new();
+        let is_marked = |run: &Record| Worker::of(run).is_some_and(|it| it.has_ended == Some(true));
+        journal.sort_by_cached_key(|it| (it.started.clone(), !is_marked(it)));
         journal.retain_mut(|run| {
             let dir = run
                 .place()
                 .and_then(|it| store.join(it).canonicalize().ok());
             run.dir = dir.map(|it| it.display().to_string());
-            // A pass without its results would hide what its assertions have shown.
-            let is_whole =
-                run.campaign.is_some() || run.is_finding() || results_in_dir(run).is_some();
-            is_whole && seen.insert((run.case.clone(), run.seed, run.started.clone()))
+            seen.insert((run.key(), run.exit_code))
         });
         let mut combinations: Vec<Combination> = Vec::new();
         let mut positions = BTreeMap::new();
@@ -122,75 +132,143 @@ impl Earlier {
         })
     }
 
-    /// Adds the drawn combinations that still count to the campaign. Returns the runs that do, each
-    /// with the position of its combination.
-    pub(super) fn adopt(
-        self,
-        campaign: &mut Campaign,
-        space: &Space,
-        strategies: &[Strategy],
-    ) -> Vec<(usize, Record)> {
-        let mut runs = Vec::new();
-        let mut with_other_options = 0;
-        let is_usable = |run: &Record| self.is_final || is_usable(run);
-        let is_alike =
-            |run: &Record| Worker::of(run).is_some_and(|it| it.given == space.given.args());
-        for (at, single) in campaign.combinations.iter().enumerate() {
-            let case = &single.case;
-            let mut records = Records::default();
-            for run in self.journal.iter().filter(|run| run.case == case.name) {
-                if is_alike(run) && case.seeds.has(run.seed) && is_usable(run) {
-                    runs.push((at, run.clone()));
-                } else if stored(run, space).is_some_and(|spec| spec == case.spec) {
-                    let args = case.args.clone();
-                    records.add(Record {
-                        args,
-                        ..run.clone()
-                    });
-                }
-            }
-            let usable = records.of(case).into_iter().filter(|run| is_usable(run));
-            runs.extend(usable.map(|run| (at, run.clone())));
-        }
-        let remembered = campaign.memory.findings.len();
-        let is_wanted = |it: &Combination| {
-            it.is_drawn()
-                && (strategies.contains(&it.strategy)
-                    || it.replays.is_some_and(|at| at < remembered))
-                && space.matrix.workloads.contains(&it.workload)
+    /// The shards that have reported runs, but not their end.
+    pub(super) fn interrupted_shards(&self) -> Vec<Shard> {
+        let workers = Vec::from_iter(self.journal.iter().filter_map(Worker::of));
+        let count = workers.last().map_or(1, |it| it.shard.count());
+        let has_ended = |shard: &Shard| {
+            workers
+                .iter()
+                .filter(|it| it.shard == *shard)
+                .filter_map(|it| it.has_ended)
+                .max()
         };
-        for mut drawn in self.combinations.into_iter().filter(is_wanted) {
-            let before = runs.len();
-            for run in std::mem::take(&mut drawn.runs)
-                .into_iter()
-                .filter(is_usable)
-            {
-                let Some(spec) = stored(&run, space)
-                    .filter(|it| is_alike(&run) || could_draw(space, &drawn, it))
-                else {
-                    with_other_options += 1;
-                    continue;
-                };
-                drawn.case = Case::new(run.case.clone(), spec, &[run.seed]);
-                runs.push((campaign.combinations.len(), run));
+        Shard::all(count)
+            .filter(|it| count > 1 && has_ended(it) == Some(false))
+            .collect()
+    }
+
+    /// Adds the combinations that the campaign lacks. Returns the runs that count, each with the
+    /// position of its combination. Fewer strategies or other seeds leave none out.
+    pub(super) fn adopt(self, campaign: &mut Campaign, space: &Space) -> Vec<(usize, Record)> {
+        let told = self
+            .combinations
+            .iter()
+            .flat_map(|it| it.runs.iter().map(move |run| (run.key(), it)));
+        let told = BTreeMap::from_iter(told);
+        let mut runs: Vec<(usize, Record)> = Vec::new();
+        let mut left_out = Vec::new();
+        for run in self
+            .journal
+            .into_iter()
+            .filter(|it| self.is_final || is_usable(it))
+        {
+            let failed = run.contrast.as_ref();
+            let has_failed_run =
+                failed.is_none_or(|of| runs.iter().any(|(_, it)| it.key() == of.of));
+            // A pass without its results would hide what its assertions have shown.
+            let is_whole =
+                run.campaign.is_some() || has_failure(&run) || results_in_dir(&run).is_some();
+            let is_wanted =
+                is_whole && (has_failed_run || has_failure(&run) && !campaign.has_named_faults);
+            let place =
+                is_wanted.then(|| place(&run, told.get(&run.key()).copied(), campaign, space));
+            match place.flatten() {
+                Some(at) => runs.push((at, run)),
+                None => left_out.push(run),
             }
-            campaign
-                .combinations
-                .extend((runs.len() > before).then_some(drawn));
         }
-        if with_other_options > 0 {
-            let runs = counted(with_other_options, "earlier run");
-            campaign
-                .notes
-                .insert(format!("Left out: {runs} with other options."));
+        if !left_out.is_empty() {
+            campaign.notes.insert(format!(
+                "Left out: {} with other options or without results, of which {} had failed.",
+                counted(left_out.len(), "earlier run"),
+                left_out.iter().filter(|it| has_failure(it)).count()
+            ));
         }
         runs
     }
 }
 
+fn has_failure(run: &Record) -> bool {
+    run.suspect || !run.symptoms().is_empty()
+}
+
+/// The others are made again.
 fn is_usable(run: &Record) -> bool {
-    let has_evidence = run.is_finding() || run.suspect || run.has_exited_at_start();
-    has_evidence || run.harness.is_empty() && run.ok_ops > 0
+    has_failure(run) || run.harness.is_empty() && run.ok_ops > 0
+}
+
+/// The position of the run's combination, which is added if it is missing. `None` if the run had
+/// other options. `told` is what the journal or the report says of it.
+fn place(
+    run: &Record,
+    told: Option<&Combination>,
+    campaign: &mut Campaign,
+    space: &Space,
+) -> Option<usize> {
+    let is_alike = Worker::of(run).is_some_and(|it| it.given == space.given.args());
+    let is_its = |it: &Combination| {
+        it.case.name == run.case && (!it.is_drawn() || it.case.seeds.has(run.seed))
+    };
+    let position = campaign.combinations.iter().position(is_its);
+    if is_alike && position.is_some() {
+        return position;
+    }
+    let spec = stored(run, space)?;
+    if let Some(at) = position {
+        let own = &campaign.combinations[at];
+        let may_differ = own.is_drawn() || has_failure(run);
+        return position
+            .filter(|_| spec == own.case.spec || may_differ && could_draw(space, own, &spec));
+    }
+    let case = Case::new(run.case.clone(), spec, &[run.seed]);
+    let mut own = match told {
+        Some(told) => Combination {
+            case,
+            runs: Vec::new(),
+            ..told.clone()
+        },
+        None => untold(case, space),
+    };
+    // With another memory, the position means another finding.
+    own.replays = own.replays.filter(|at| {
+        campaign
+            .memory
+            .findings
+            .get(*at)
+            .is_some_and(|it| it.seed == run.seed)
+    });
+    // Faults that the user names count as promised, so no others may join them.
+    let is_named = !campaign.has_named_faults || own.replays.is_some() || run.contrast.is_some();
+    let fits = is_named
+        && space.matrix.workloads.contains(&own.workload)
+        && (is_alike || could_draw(space, &own, &own.case.spec));
+    campaign.combinations.extend(fits.then_some(own));
+    fits.then(|| campaign.combinations.len() - 1)
+}
+
+/// The combination of a run that only an older version makes, and that no report lists.
+fn untold(case: Case, space: &Space) -> Combination {
+    let chosen = case
+        .spec
+        .options
+        .iter()
+        .filter(|(name, _)| !space.given.options.contains_key(*name));
+    let chosen = Vec::from_iter(chosen.map(|(name, value)| OptionValue::new(name, value)));
+    let is_weak = |it: &OptionValue| {
+        space
+            .target
+            .options
+            .get(&it.name)
+            .is_some_and(|option| option.weak.contains(&it.value))
+    };
+    let strategy = if chosen.iter().any(is_weak) { Strategy::Control } else { Strategy::Single };
+    let fault = case.name.rsplit(", ").next().unwrap_or_default().to_owned();
+    let label = Vec::from_iter(chosen.iter().map(OptionValue::to_string)).join(" ");
+    Combination {
+        setting: Some(label).filter(|it| !it.is_empty()),
+        ..Combination::of(strategy, fault, case)
+    }
 }
 
 /// The options of a stored run, however they were spelled. `None` if they no longer fit the target.
@@ -265,6 +343,7 @@ mod tests {
             it.runs.push(Record {
                 case: it.case.name.clone(),
                 args: it.case.args.clone(),
+                campaign: Some(serde_json::Value::Null),
                 ..record(Exit::Valid, &[])
             });
         }
@@ -282,9 +361,7 @@ mod tests {
             combinations: space.singles(&[1]),
             ..Campaign::default()
         };
-        earlier
-            .adopt(&mut campaign, &space, &[Strategy::Swarm])
-            .len()
+        earlier.adopt(&mut campaign, &space).len()
     }
 
     #[test]
@@ -308,6 +385,7 @@ mod tests {
     fn the_spelling_of_stored_options_does_not_matter() {
         let mut earlier = earlier("--nodes=5");
         earlier.combinations.clear();
+        earlier.journal.truncate(1);
         let args = "--target=etcd|-n|5|--workload=set|--time-limit=9000ms|--rate=40|\
                     --schedule=partition on leader for 5s at 2000ms";
         earlier.journal[0].args = args.split('|').map(str::to_owned).collect();

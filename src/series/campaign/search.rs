@@ -2,7 +2,8 @@
 
 mod drawing;
 mod learning;
-mod replays;
+mod needs;
+mod time;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
@@ -14,8 +15,8 @@ use super::classes::ClassId;
 use super::crash_points::Rounds;
 use super::pruning::Pruning;
 use super::repeats::Repeats;
-use super::space::{Draft, REPEAT_FACTOR, Space, weight};
-use super::swarm::{Swarm, without};
+use super::space::{Draft, Space, weight};
+use super::swarm::Swarm;
 use super::{Campaign, Earlier, Strategy, Worker};
 use crate::backend::RunError;
 use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
@@ -24,13 +25,14 @@ use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
 use crate::series::gate::file::Case;
+use crate::series::judge::{Contrast, Need, Removal};
 use crate::series::record::Record;
 use crate::series::spec::RunSpec;
-use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
+use crate::series::{Ending, Job, Next, Ran, Series, Source, contrast};
 use crate::verdict::results::Results;
-use crate::verdict::{Cause, Exit};
 use drawing::Queue;
 use learning::Seen;
+use time::{SHRINKING_SHARE, TimeLeft};
 
 /// This many single faults come on top of their share. A slow store has time for few runs, and
 /// these find the most.
@@ -38,9 +40,6 @@ const FIRST_SINGLES: usize = 6;
 
 /// What the crash states of a server take of the machine, relative to the load that they are of.
 const SERVER_STATES_COST: f64 = 24.0;
-
-/// After the first finding, this share of the time limit is reserved for shrinking.
-const SHRINKING_SHARE: f64 = 0.2;
 
 /// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
 const FAILED_STARTS_MAX: usize = 3;
@@ -79,29 +78,38 @@ struct Attempt {
     is_repeat: bool,
     is_exclusive: bool,
     first_case_of: Option<ClassId>,
-    /// `None` unless the search has drawn it.
-    draft: Option<Draft>,
     rounds: Option<Rounds>,
     /// The failed combination from which it takes one crash.
     part_of: Option<usize>,
     /// Runs in place of the plan that its options make.
     plan: Option<Plan>,
+    /// The faults to leave out of either plan.
+    without: Vec<Removal>,
+    contrast: Option<Contrast>,
 }
 
-struct Search<'a> {
+pub(super) struct Search<'a> {
     of: Exploration<'a>,
+    /// The time since this process began.
+    elapsed: Box<dyn Fn() -> Duration + 'a>,
+    /// A run was left out for lack of time, so no other is drawn.
+    is_time_up: bool,
+    /// What the judge has asked for, and has got or is about to get.
+    met: BTreeSet<Need>,
+    /// The last line of its journal.
+    last: Option<Record>,
     /// Each seed with the position of each single fault.
     singles: Box<dyn Iterator<Item = (u64, usize)> + 'a>,
     swarm: Swarm,
     swarms_left: usize,
     /// The classes that still need their first case.
     first_cases: VecDeque<ClassId>,
-    /// Those whose first case has had its second try.
-    retried: BTreeSet<ClassId>,
+    /// How many first cases each class has had.
+    first_tries: BTreeMap<ClassId, u32>,
     repeats: Repeats,
     /// `None` if the user keeps all data.
     pruning: Option<Pruning>,
-    /// The runs that follow up on results. They come first.
+    /// The parts of failed runs, and a run that waits to have the machine to itself.
     due: VecDeque<Attempt>,
     running: Vec<Attempt>,
     /// The [`cost`] of the runs so far.
@@ -117,34 +125,29 @@ struct Search<'a> {
 impl<'a> Exploration<'a> {
     /// Continues after the `earlier` runs that had the same options.
     pub fn carry_out(self, series: &mut Series, earlier: Earlier) -> Result<Ending, RunError> {
-        let mut search = self.search();
+        let started = self.started;
+        let mut search = self.search(earlier, move || started.elapsed());
         search.pruning = (!series.options.keep_data).then(Pruning::default);
-        search.resume(earlier);
-        (0..search.of.campaign.earlier.len()).for_each(|at| search.replay(at));
-        let ending = series.run(&mut search);
-        let leaves_time = search.will_shrink() && matches!(ending, Ok(Ending::TimeIsUp));
-        let campaign = search.of.campaign;
-        campaign
-            .combinations
-            .retain(|it| !it.is_drawn() || !it.runs.is_empty());
-        if leaves_time {
-            let percent = 100.0 * SHRINKING_SHARE;
-            campaign.stopped = Some(format!(
-                "the last {percent} % of --time-limit are for shrinking."
-            ));
-        }
-        ending
+        let ending = series.run(&mut search)?;
+        search
+            .last_line(ending)
+            .iter()
+            .try_for_each(|it| series.append(it))?;
+        Ok(search.end(ending))
     }
 
     /// Takes in the runs of shards, and makes none.
-    pub fn sum_up(self, shards: Earlier) {
-        self.search().resume(Earlier {
-            is_final: true,
-            ..shards
-        });
+    pub fn sum_up(self, mut shards: Earlier) {
+        shards.is_final = true;
+        self.campaign.interrupted_shards = shards.interrupted_shards();
+        self.search(shards, || Duration::ZERO);
     }
 
-    fn search(self) -> Search<'a> {
+    pub(super) fn search(
+        self,
+        earlier: Earlier,
+        elapsed: impl Fn() -> Duration + 'a,
+    ) -> Search<'a> {
         let all = &self.campaign.combinations;
         let count = all.len();
         let shard = self.campaign.shard;
@@ -155,14 +158,18 @@ impl<'a> Exploration<'a> {
             .iter()
             .flat_map(move |&seed| order.clone().into_iter().map(move |at| (seed, at)));
         let singles = singles.skip(shard.position(0)).step_by(shard.count());
-        Search {
+        let mut search = Search {
+            elapsed: Box::new(elapsed),
+            is_time_up: false,
+            met: BTreeSet::new(),
+            last: earlier.journal.last().cloned(),
             swarms_left: self.passes.map_or(usize::MAX, |passes| {
                 (count * passes).div_ceil(shard.count())
             }),
             first_cases: VecDeque::new(),
             singles_begun: 0,
             earlier_s: 0.0,
-            retried: BTreeSet::new(),
+            first_tries: BTreeMap::new(),
             repeats: Repeats::default(),
             pruning: None,
             of: self,
@@ -173,17 +180,38 @@ impl<'a> Exploration<'a> {
             spent: BTreeMap::new(),
             failed_starts: BTreeMap::new(),
             broken_in_a_row: 0,
-        }
+        };
+        search.resume(earlier);
+        search
     }
 }
 
 impl Search<'_> {
-    fn will_shrink(&self) -> bool {
-        self.of.shrinks && self.of.campaign.findings.has_promised()
+    /// A shard that was not interrupted says so by repeating its last line, with a mark.
+    pub(super) fn last_line(&mut self, ending: Ending) -> Option<Record> {
+        let is_due = self.of.campaign.shard.count() > 1 && ending != Ending::Interrupted;
+        self.last
+            .take()
+            .filter(|_| is_due)
+            .and_then(Worker::mark_end)
     }
 
-    fn after_s(&self) -> f64 {
-        self.earlier_s + self.of.started.elapsed().as_secs_f64()
+    /// Takes the ending of the series, which does not know of the time limit.
+    pub(super) fn end(self, ending: Ending) -> Ending {
+        let is_late = self.is_time_up
+            || self.of.passes.is_none()
+                && self.time_left() < TimeLeft::Enough
+                && !self.of.campaign.has_named_faults;
+        let is_time_up = ending == Ending::Finished && is_late && !self.of.campaign.has_ended_early;
+        if is_time_up && self.will_shrink() {
+            let percent = 100.0 * SHRINKING_SHARE;
+            self.of.campaign.stopped = Some(format!(
+                "the last {percent} % of --time-limit are for shrinking."
+            ));
+        }
+        let combinations = &mut self.of.campaign.combinations;
+        combinations.retain(|it| !it.is_drawn() || !it.runs.is_empty());
+        if is_time_up { Ending::TimeIsUp } else { ending }
     }
 
     /// The position of a run among those in progress.
@@ -210,7 +238,9 @@ impl Search<'_> {
         }
         // The first runs double as a smoke test, so no separate probe is needed. A failure may well
         // come sooner than the success of an earlier run.
-        let is_waiting = self.due.iter().chain(&self.running).any(|it| it.is_repeat);
+        let is_due = |it: &Need| matches!(it, Need::Retry { .. }) && !self.met.contains(it);
+        let is_waiting = self.running.iter().any(|it| it.is_repeat)
+            || campaign.judgement.needs.iter().any(is_due);
         let own = campaign
             .tests()
             .filter(|it| it.replays.is_none())
@@ -252,17 +282,20 @@ impl Search<'_> {
         spec.outline(seed).is_ok().then_some(spec)
     }
 
+    /// The number in the name of the next combination that is drawn.
+    fn next_number(&self) -> usize {
+        let campaign = &*self.of.campaign;
+        let drawn = campaign.combinations.iter().filter(|it| it.is_drawn());
+        campaign.shard.position(drawn.count()) + 1
+    }
+
     fn add(&mut self, draft: &Draft, rounds: Option<Rounds>) -> Attempt {
-        let (seed, combinations) = (self.next_seed(), &mut self.of.campaign.combinations);
-        let (at, number) = (
-            combinations.len(),
-            combinations.iter().filter(|it| it.is_drawn()).count(),
-        );
-        let number = self.of.campaign.shard.position(number);
-        combinations.push(self.of.space.combination(draft, number + 1, seed));
+        let seed = self.next_seed();
+        let combination = self.of.space.combination(draft, self.next_number(), seed);
+        let at = self.of.campaign.combinations.len();
+        self.of.campaign.combinations.push(combination);
         Attempt {
             is_exclusive: draft.is_exclusive,
-            draft: Some(draft.clone()),
             ..self.attempt(at, seed, rounds)
         }
     }
@@ -275,54 +308,44 @@ impl Search<'_> {
             is_repeat: false,
             is_exclusive: false,
             first_case_of: None,
-            draft: None,
+            without: Vec::new(),
+            contrast: None,
             part_of: None,
             plan: None,
             rounds,
         }
     }
 
-    /// Queues a run again if it had too few calls, or too little time to start.
-    fn repeat_if_thin(&mut self, at: usize, run: &Record, results: Option<&Results>) {
-        let Some(setting) = results.map(|results| &results.setting) else {
-            return;
+    /// What the judge needs comes first. Once the time is up, only a contrast run can begin.
+    fn next_attempt(&mut self) -> Option<Attempt> {
+        let left = self.time_left();
+        let is_urgent = |it: &Need| {
+            matches!(
+                it,
+                Need::Contrast {
+                    is_optional: false,
+                    ..
+                }
+            )
         };
-        let is_late = results.is_some_and(|it| it.times_ms.ready.is_none()) && !run.is_finding();
-        let mut spec = self.of.campaign.combinations[at].case.spec.clone();
-        // What the user has chosen stays as it is.
-        let given = &self.of.space.given;
-        match (run.exit(), run.cause) {
-            // If it starts this time, the settings are not to blame.
-            _ if is_late && run.has_exited_at_start() => {}
-            (Exit::Liveness | Exit::Unknown, _) if is_late && given.recovery_deadline.is_none() => {
-                spec.recovery_deadline = Some(setting.recovery_deadline() * REPEAT_FACTOR);
-            }
-            (
-                Exit::Coverage,
-                Some(Cause::TooFewReads | Cause::FunctionNeverSucceeded | Cause::OneSideNotCalled),
-            ) if given.rate.is_none() => {
-                spec.rate = Some(setting.rate_per_s.saturating_mul(REPEAT_FACTOR));
-            }
-            _ => return,
+        let urgent = self.needed(|it| is_urgent(it) && left > TimeLeft::None);
+        if urgent.is_some() || self.is_time_up {
+            return urgent;
         }
-        self.due.push_back(Attempt {
-            case: Case::new(run.case.clone(), spec, &[run.seed]),
-            is_repeat: true,
-            ..self.attempt(at, run.seed, None)
-        });
-    }
-
-    /// Tries a sequence again without the class that it is the first to be blamed on. If it still
-    /// fails, the blame moves to the milder faults.
-    fn contrast(&mut self, at: usize, draft: &Draft, run: &Record) {
-        let campaign = &*self.of.campaign;
-        let class = campaign.findings.first_blamed_by(run);
-        let milder = class.and_then(|class| without(self.of.space, draft, class));
-        let milder = milder.filter(|it| self.planned(it).is_some());
-        if let Some(draft) = milder.filter(|_| campaign.combinations[at].during.is_none()) {
-            let attempt = self.add(&draft, None);
-            self.due.push_back(attempt);
+        // The parts of a run take turns, because one that fails makes the others needless.
+        let is_free = |due: &Attempt| {
+            let mut running = self.running.iter();
+            due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
+        };
+        let due = self.due.iter().position(is_free);
+        let attempt = self.needed(|_| true).or_else(|| self.due.remove(due?));
+        let attempt = attempt.or_else(|| self.draw())?;
+        self.is_time_up = left < TimeLeft::OneRun;
+        if attempt.is_exclusive && self.of.headroom.is_some() && !self.running.is_empty() {
+            self.due.push_front(attempt);
+            return None;
         }
+        Some(attempt).filter(|_| !self.is_time_up)
     }
 
     /// Tries each crash of a failed run by itself, until one of them fails too.
@@ -354,21 +377,13 @@ impl Source for Search<'_> {
         if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
             return None;
         }
-        // The parts of a run take turns, because one that fails makes the others needless.
-        let is_free = |due: &Attempt| {
-            let mut running = self.running.iter();
-            due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
-        };
-        let due = self.due.iter().position(is_free);
-        let mut attempt = due
-            .and_then(|at| self.due.remove(at))
-            .or_else(|| self.draw())?;
+        let mut attempt = self.next_attempt()?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let strategy = self.of.campaign.combinations[attempt.at].strategy;
         let queue = match strategy {
             Strategy::Swarm if attempt.first_case_of.is_some() => Queue::FirstCases,
             Strategy::Swarm => Queue::Swarm,
-            Strategy::Replay => Queue::Replays,
+            Strategy::Replay | Strategy::Contrast => Queue::Needs,
             Strategy::Single | Strategy::Control => Queue::Singles,
             Strategy::CrashPoints => Queue::CrashPoints,
             Strategy::Requests => Queue::Requests,
@@ -390,61 +405,60 @@ impl Source for Search<'_> {
             _ => 1.0,
         };
         *self.spent.entry(queue).or_default() += cost(&attempt.case.spec) * factor;
-        let job = match attempt.plan.take() {
-            Some(plan) => Job::drawn(attempt.case.run_id(attempt.seed), |_| Ok(plan)),
-            None => attempt.case.job(attempt.seed),
-        };
+        let plan = attempt.plan.take();
+        let spec = attempt.case.spec.clone();
+        let without = std::mem::take(&mut attempt.without);
+        let job = Job::drawn(attempt.case.run_id(attempt.seed), move |seed| {
+            Ok(contrast::without(
+                plan.map_or_else(|| spec.plan(seed), Ok)?,
+                &without,
+            ))
+        });
         self.running.push(attempt);
         Some(job)
     }
 
     fn annotate(&mut self, ran: &mut Ran) {
-        let note = self.note(&self.running[self.position(&ran.record)], ran);
+        let attempt = &self.running[self.position(&ran.record)];
+        let note = self.note(attempt, ran);
+        ran.record.contrast.clone_from(&attempt.contrast);
         ran.record.campaign = serde_json::to_value(note).ok();
     }
 
     fn take(&mut self, ran: Ran) -> Next {
         let at = self.position(&ran.record);
         let attempt = self.running.remove(at);
-        if ran.is_interrupted() {
+        if ran.is_void() {
             return Ok(ControlFlow::Continue(()));
         }
         let seen = Seen::from(self.note(&attempt, &ran));
+        self.last = Some(ran.record.clone());
         let run = Record {
             campaign: None,
             ..ran.record
         };
         let results = seen.results.as_ref();
-        if !attempt.is_repeat
-            && self.of.campaign.combinations[attempt.at].strategy != Strategy::Control
-        {
-            self.repeat_if_thin(attempt.at, &run, results);
-        }
         if run.is_finding() && attempt.part_of.is_some() {
             self.due.retain(|other| other.part_of != attempt.part_of);
         }
-        if self.learn(attempt.at, run.clone(), &seen)
+        self.learn(attempt.at, run.clone(), &seen);
+        self.of.campaign.judge();
+        if self.weigh_up(attempt.at, &run)
             && let Some((rounds, results)) = attempt.rounds.zip(results)
         {
             self.separate(attempt.at, &rounds, results);
         }
-        self.of.campaign.answer();
-        if let Some(earlier) = self.of.campaign.combinations[attempt.at]
-            .replays
-            .filter(|_| !attempt.is_repeat)
-        {
-            self.replay(earlier);
-        }
-        if let Some(draft) = attempt.draft.as_ref().filter(|_| run.is_finding()) {
-            self.contrast(attempt.at, draft, &run);
-        }
-        self.retry_if_untested(attempt.first_case_of);
+        attempt
+            .first_case_of
+            .into_iter()
+            .for_each(|it| self.retry_if_untested(it));
         let campaign = &mut *self.of.campaign;
         self.pruning
             .iter_mut()
             .for_each(|it| it.after(&run, campaign));
         (self.of.watch)(campaign, &run)?;
         self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);
+        self.of.campaign.has_ended_early = self.of.campaign.stopped.is_some();
         Ok(match self.of.campaign.stopped {
             Some(_) => ControlFlow::Break(()),
             None => ControlFlow::Continue(()),
@@ -453,20 +467,5 @@ impl Source for Search<'_> {
 
     fn needs_order(&self) -> bool {
         false
-    }
-
-    /// Assumes that the next run takes no longer than nine in ten of those that passed.
-    fn deadline(&self) -> Deadline {
-        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
-        let passed = self
-            .of
-            .campaign
-            .runs()
-            .filter(|run| run.exit() == Exit::Valid);
-        let mut times = Vec::from_iter(passed.map(|run| run.seconds));
-        times.sort_by(f64::total_cmp);
-        let longest = times.get(times.len() * 9 / 10).unwrap_or(&0.0);
-        let seconds = share * self.of.time_limit.as_secs_f64() - longest;
-        Deadline::ToStart(self.of.started + Duration::from_secs_f64(seconds.max(0.0)))
     }
 }

@@ -1,5 +1,6 @@
 //! Divides the rest of a campaign's time among its findings, to shrink one run of each.
 
+use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
@@ -71,16 +72,12 @@ impl Shrinker<'_> {
     }
 }
 
-/// The directory of each finding's best run, the smallest first.
+/// For each symptom that counts, the directory of its best run, the smallest first.
 fn unshrunk(campaign: &Campaign) -> Vec<String> {
-    let findings = campaign.findings.distinct();
-    let mut best = Vec::from_iter(
-        findings
-            .into_iter()
-            .filter(|it| it.counts())
-            .map(|it| &it.runs[0]),
-    );
-    best.retain(|run| run.is_promised && run.is_main);
+    let mut symptoms = BTreeSet::new();
+    let mut findings = campaign.findings.distinct();
+    findings.retain(|it| it.counts() && it.runs[0].is_main && symptoms.insert(&it.symptom));
+    let mut best = Vec::from_iter(findings.into_iter().map(|it| &it.runs[0]));
     best.sort_by_key(|run| run.calls);
     let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
     dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());

@@ -1,6 +1,6 @@
 //! What the runs of a campaign can vary, and how a choice becomes a [`RunSpec`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use faultbench_workloads::{Pace, Paces};
@@ -330,18 +330,10 @@ impl Space {
         }
         let name = format!("{label}, {}, {}", cell.workload, cell.fault.name);
         let seeds = if cell.strategy == Strategy::Control { &seeds[..1] } else { seeds };
+        let case = Case::new(name, self.given.clone().over(chosen), seeds);
         Combination {
-            strategy: cell.strategy,
             setting,
-            workload: cell.workload.to_owned(),
-            fault: cell.fault.name.clone(),
-            during: None,
-            case: Case::new(name, self.given.clone().over(chosen), seeds),
-            is_promised: true,
-            classes: BTreeSet::new(),
-            struck: Vec::new(),
-            replays: None,
-            runs: Vec::new(),
+            ..Combination::of(cell.strategy, cell.fault.name.clone(), case)
         }
     }
 
@@ -377,18 +369,11 @@ impl Space {
         let (workload, fault) = (draft.workload.clone(), draft.fault.clone());
         let nodes = crate::text::names::counted(draft.nodes, "node");
         let name = format!("#{number} {nodes}, {workload}, {fault}");
+        let case = Case::new(name, self.given.clone().over(chosen), &[seed]);
         Combination {
-            strategy: draft.strategy,
             setting,
-            workload,
-            fault,
             during: draft.during.clone(),
-            case: Case::new(name, self.given.clone().over(chosen), &[seed]),
-            is_promised: true,
-            classes: BTreeSet::new(),
-            struck: Vec::new(),
-            replays: None,
-            runs: Vec::new(),
+            ..Combination::of(draft.strategy, fault, case)
         }
     }
 }

@@ -15,12 +15,10 @@ use rand_chacha::ChaCha8Rng;
 use super::classes::known::{self, Trace};
 use super::classes::{ClassId, NODES_WITH_COPIES};
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
-use super::space::{Draft, Load, Space};
+use super::space::{Draft, Load, REPEAT_FACTOR, Space};
 use super::{Campaign, Strategy};
-use crate::faults::KILL;
 use crate::faults::link::conditions::{Conditions, Delay, Distribution};
-use crate::faults::request::Request;
-use crate::plan::script::{Entry, Script};
+use crate::plan::script::Script;
 use crate::seed::Seed;
 use episodes::{Episodes, Stage};
 use schedule::{Episode, Schedule};
@@ -122,18 +120,21 @@ fn draft(workload: &str, nodes: usize, load: Load, settings: Vec<OptionValue>) -
 fn finish(mut draft: Draft, schedule: Schedule<'_>, space: &Space, seed: u64) -> Draft {
     draft.length_ms = space.length_ms(schedule.at_ms);
     draft.schedule = schedule.finish(draft.length_ms, seed);
-    named(draft)
-}
-
-fn named(mut draft: Draft) -> Draft {
     let families = draft.schedule.entries.iter().map(|it| it.request.family());
     let families = Vec::from_iter(BTreeSet::from_iter(families));
     draft.fault = if families.is_empty() { "no fault".to_owned() } else { families.join("+") };
     draft
 }
 
-/// The run that is most likely to show whether the store survives a class of faults.
-pub fn first_case(space: &Space, lessons: &Lessons, class: ClassId, seed: u64) -> Option<Draft> {
+/// The run that is most likely to show whether the store survives a class of faults. Each
+/// further try strikes later, because a slow store may not have acknowledged a write yet.
+pub fn first_case(
+    space: &Space,
+    lessons: &Lessons,
+    class: ClassId,
+    tries_before: u32,
+    seed: u64,
+) -> Option<Draft> {
     let rng = &mut Seed(seed).stream("campaign", 0);
     let mut sizes = lessons.sizes(space).into_iter();
     let (nodes, episode) =
@@ -143,6 +144,7 @@ pub fn first_case(space: &Space, lessons: &Lessons, class: ClassId, seed: u64) -
     settings.retain(|it| lessons.allows(it));
     settings.extend(space.classes[class].setting.clone());
     let mut schedule = Schedule::new(space, nodes, rng);
+    schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(tries_before));
     schedule.add(&episode);
     Some(finish(
         draft(workload, nodes, Load::Modest, settings),
@@ -150,34 +152,6 @@ pub fn first_case(space: &Space, lessons: &Lessons, class: ClassId, seed: u64) -
         space,
         seed,
     ))
-}
-
-/// The same run without a class that leaves traces. A kill takes the place of a fault that includes
-/// one. `None` if nothing but a kill would remain.
-pub fn without(space: &Space, draft: &Draft, id: ClassId) -> Option<Draft> {
-    let class = Some(&space.classes[id]).filter(|it| it.nature.trace != Trace::Nothing)?;
-    let is_its = |it: &Entry| {
-        class
-            .kinds
-            .iter()
-            .any(|kind| kind.request.covers(&it.request))
-    };
-    let mut milder = draft
-        .schedule
-        .entries
-        .iter()
-        .any(is_its)
-        .then(|| draft.clone())?;
-    milder.is_exclusive = false;
-    milder
-        .schedule
-        .entries
-        .retain(|it| class.nature.is_instant || !is_its(it));
-    for entry in milder.schedule.entries.iter_mut().filter(|it| is_its(it)) {
-        let places = entry.request.places()?.clone();
-        entry.request = Request::of(&KILL).on(places);
-    }
-    (milder.schedule.entries.len() > 1).then(|| named(milder))
 }
 
 impl Swarm {
@@ -263,7 +237,7 @@ impl Swarm {
             draft.settings.retain(|it| it.name != setting.name);
             draft.settings.push(setting.clone());
         }
-        // A fault that is not promised would make the run count for nothing.
+        // A fault that is not promised would call for a contrast run after any failure.
         open.retain(|id| {
             let class = &classes[*id];
             let mut twins = classes.iter().filter(|it| it.name == class.name);

@@ -1,189 +1,236 @@
-//! Tests of a campaign's exit code, and of what it passes on.
+//! Whole campaigns on the model store.
+
+mod laws;
+pub(super) mod night;
 
 use super::*;
-use crate::series::known::tests::{LOSS, under};
-use crate::series::record::tests::record;
+use crate::series::tests::model::{Bug, Store, known};
+use crate::verdict::Symptom;
+use night::{Night, Process};
 
-/// A campaign in which each of the first combinations has runs with these verdicts.
-fn campaign(exits: &[&[Exit]]) -> Campaign {
-    let mut combinations = Space::of_built_in("raft").singles(&[1]);
-    for (combination, exits) in combinations.iter_mut().zip(exits) {
-        combination.runs = exits.iter().map(|exit| record(*exit, &[])).collect();
-    }
-    Campaign {
-        combinations,
-        ..Campaign::default()
+pub(super) fn loss(needs: &[&'static str]) -> Bug {
+    Bug {
+        needs: needs.to_vec(),
+        symptom: Symptom::anomaly("lost", None),
+        odds: 1.0,
+        is_prompt: false,
     }
 }
 
-#[test]
-fn a_fault_that_was_named_must_be_run() {
-    let mut campaign = campaign(&[&[Exit::Valid]]);
-    campaign.asked.push("partition:leader".to_owned());
-    assert_eq!(campaign.exit(), Exit::Valid);
-    campaign.asked.push("kill:all".to_owned());
-    assert_eq!(campaign.exit(), Exit::Coverage);
+fn search(night: &mut Night, bugs: &[Bug]) -> Campaign {
+    night.search(&Store::new(bugs.to_vec(), 0.0, 1), Process::default())
 }
 
-#[test]
-fn an_assertion_must_hold_in_some_run() {
-    let mut campaign = campaign(&[&[Exit::Valid]]);
-    for (has_held, expected) in [(false, Exit::Coverage), (true, Exit::Valid)] {
-        let listed = vec![assertions::tests::sometimes("m", has_held)];
-        campaign.assertions.add(0, listed);
-        assert_eq!(campaign.exit(), expected);
+fn runs(count: usize) -> Process {
+    Process {
+        jobs: 1,
+        runs_max: count,
+        ..Process::default()
     }
 }
 
-#[test]
-fn runs_without_faults_are_not_enough() {
-    let mut campaign = campaign(&[&[Exit::Valid]]);
-    campaign.combinations[0].runs[0].faults_observed = 0;
-    assert_eq!(campaign.exit(), Exit::Coverage);
-}
-
-#[test]
-fn a_strategy_that_was_named_must_be_run() {
-    let mut campaign = campaign(&[&[Exit::Valid]]);
-    for (strategy, expected) in [
-        (Strategy::Single, Exit::Valid),
-        (Strategy::Swarm, Exit::Coverage),
-        (Strategy::CrashPoints, Exit::Coverage),
-    ] {
-        campaign.only = vec![strategy];
-        assert_eq!(campaign.exit(), expected, "{strategy:?}");
+#[track_caller]
+fn expect(campaign: &Campaign, exit: Exit, texts: &[&str]) {
+    let report = crate::report::campaign::text(campaign, "".as_ref());
+    let words = Vec::from_iter(report.split_whitespace()).join(" ");
+    assert_eq!(campaign.exit(), exit, "{report}");
+    for text in texts {
+        assert!(words.contains(text), "no {text:?} in\n{report}");
     }
 }
 
 #[test]
-fn a_cluster_that_twice_fails_to_start_spoils_a_pass() {
-    use Exit::*;
-    let mut campaign = campaign(&[&[Valid], &[Valid], &[Valid], &[Unknown, Unknown]]);
-    assert_eq!(campaign.exit(), Valid);
-    for run in &mut campaign.combinations[3].runs {
-        run.ok_ops = 0;
-    }
-    assert_eq!(campaign.exit(), Unknown);
-    // A store may be unable to serve with some number of nodes.
-    campaign.combinations[3].case.spec.nodes = Some(1);
-    assert_eq!(campaign.exit(), Valid);
-}
-
-#[test]
-fn most_attempts_need_a_verdict() {
-    use Exit::*;
-    for (exits, expected) in [
-        (&[][..], Coverage),
-        (&[&[Coverage, Valid][..]], Valid),
-        (&[&[Valid], &[Valid], &[Unknown]], Valid),
-        (&[&[Valid], &[Unknown]], Unknown),
-        (&[&[Valid], &[Valid], &[Harness]], Harness),
-        (&[&[Valid], &[Valid], &[Liveness]], Liveness),
-    ] {
-        assert_eq!(campaign(exits).exit(), expected, "{exits:?}");
+fn what_was_asked_for_must_be_done() {
+    let mut night = Night::new(1, &[]);
+    night.selection.faults = vec!["kill".to_owned()];
+    let changes: [fn(&mut Campaign); 6] = [
+        |it| it.asked.push("pause".to_owned()),
+        |it| it.only.push(Strategy::Swarm),
+        |it| it.only.push(Strategy::CrashPoints),
+        |it| it.is_interrupted = true,
+        |it| it.silent_shards.push(Shard::default()),
+        |it| {
+            it.assertions
+                .add(0, vec![assertions::tests::sometimes("m", false)])
+        },
+    ];
+    for change in changes {
+        let mut campaign = search(&mut night, &[]);
+        expect(&campaign, Exit::Valid, &["holds (3 faults in 3 runs)"]);
+        change(&mut campaign);
+        campaign.judge();
+        assert_eq!(campaign.exit(), Exit::Coverage);
     }
 }
 
 #[test]
 fn a_control_neither_accuses_nor_clears_the_target() {
-    let mut campaign = campaign(&[&[Exit::Safety], &[Exit::Valid]]);
-    campaign.combinations[0].strategy = Strategy::Control;
-    assert_eq!(campaign.exit(), Exit::Valid);
-    campaign.combinations[1].strategy = Strategy::Control;
-    assert_eq!(campaign.exit(), Exit::Coverage);
-}
-
-#[test]
-fn only_promised_faults_set_the_exit_code() {
-    let mut campaign = campaign(&[&[Exit::Safety], &[Exit::Valid]]);
-    assert_eq!(campaign.exit(), Exit::Safety);
-    campaign.combinations[0].is_promised = false;
-    assert_eq!(
-        (campaign.exit(), campaign.excused().count()),
-        (Exit::Valid, 1)
+    let mut night = Night::new(1, &[]);
+    let file = night.selection.given.target();
+    let option = "options.sync = { default = 'on', choices = ['on', 'off'], weak = ['off'] }\n";
+    let text = std::fs::read_to_string(file)
+        .unwrap()
+        .replace("'true'", "'true', '{sync}'");
+    std::fs::write(file, option.to_owned() + &text).unwrap();
+    night.selection.faults = vec!["kill".to_owned()];
+    assert_eq!(search(&mut night, &[loss(&[])]).exit(), Exit::Safety);
+    night.journal.retain(|it| it.case.starts_with("sync=off"));
+    expect(
+        &night.merge(),
+        Exit::Coverage,
+        &["sync=off failed, as expected"],
     );
 }
 
 #[test]
-fn an_interrupt_spoils_a_pass_but_not_a_violation() {
-    let interrupted = |first: Exit| Campaign {
-        is_interrupted: true,
-        ..campaign(&[&[first]])
-    };
-    assert_eq!(interrupted(Exit::Valid).exit(), Exit::Coverage);
-    assert_eq!(interrupted(Exit::Safety).exit(), Exit::Safety);
-}
-
-#[test]
-fn neither_a_crash_nor_an_unread_assertion_is_outvoted() {
-    use Exit::*;
-    let mut campaign = campaign(&[&[Valid], &[Valid], &[Unknown, Valid]]);
-    campaign.combinations[2].runs[0].suspect = true;
-    assert_eq!(campaign.exit(), Unknown);
-    campaign.combinations[2].runs[0] = Record {
-        cause: Some(crate::verdict::Cause::Crashed),
-        ok_ops: 0,
-        faults_observed: 0,
-        ..record(Liveness, &[])
-    };
-    assert_eq!(campaign.exit(), Liveness);
-}
-
-/// A campaign with one valid run, and these runs of single faults or of replays.
-fn night(memory: Memory, runs: &[Record], replays: Option<usize>) -> Campaign {
-    let mut campaign = Campaign {
-        memory,
-        known: Known::parse(LOSS).unwrap(),
-        tolerance: Tolerance::of(&Space::of_built_in("raft").classes),
-        ..campaign(&[&[Exit::Valid]])
-    };
-    for (combination, run) in campaign.combinations[1..].iter_mut().zip(runs) {
-        combination.replays = replays;
-        combination.runs.push(run.clone());
-        campaign
-            .findings
-            .add(combination, (run, None), 0.0, &campaign.known);
-    }
-    campaign.answer();
-    campaign
-}
-
-#[test]
-fn a_known_loss_does_not_hide_a_new_one() {
-    let runs = [
-        under("power:clean", &["lost"]),
-        under("partition", &["lost"]),
+fn the_title_the_row_and_the_entry_name_one_cause() {
+    let campaign = search(&mut Night::new(1, &[]), &[loss(&["power"])]);
+    let texts = [
+        "1 finding (1 not promised) in",
+        "power cut of all nodes not promised LOSES acknowledged writes: finding 1",
+        "Finding 1: lost, under power",
+        "faults = [\"power\"]",
+        "Cannot apply: partition, ",
     ];
-    assert_eq!(
-        night(Memory::default(), &runs[..1], None).exit(),
-        Exit::Valid
+    expect(&campaign, Exit::Valid, &texts);
+    let campaign = search(
+        &mut Night::new(1, &["power", "disk:full"]),
+        &[loss(&["kill"])],
     );
-    let both = night(Memory::default(), &runs, None);
-    assert_eq!(both.exit(), Exit::Safety);
-    assert_eq!(
-        Vec::from_iter(both.findings.0.iter().map(Finding::counts)),
-        [true, false]
+    let texts = [
+        "1 finding in",
+        "lost, under kill",
+        "all nodes promised no answer",
+        "faults = [\"kill\"]",
+    ];
+    expect(&campaign, Exit::Safety, &texts);
+    let campaign = search(&mut Night::new(1, &["disk:full"]), &[loss(&["disk:full"])]);
+    expect(
+        &campaign,
+        Exit::Safety,
+        &["lost, under disk:full", "full disk promised LOSES"],
+    );
+}
+
+#[test]
+fn a_promise_is_tested_first_or_is_not_covered() {
+    let store = Store::new(Vec::new(), 0.0, 1);
+    let hurried = Process {
+        time_limit_s: 1,
+        ..runs(9)
+    };
+    let texts = [
+        "all nodes promised barely tested (1 fault in 1 run)",
+        "valid. Not tested: kills",
+    ];
+    expect(
+        &Night::new(1, &["power"]).search(&store, hurried),
+        Exit::Valid,
+        &texts,
+    );
+    let mut night = Night::new(1, &["power"]);
+    night.excluded = vec!["power"];
+    let texts = [
+        "Not tested: power cut of all nodes",
+        "all nodes promised not tested: it cannot be",
+    ];
+    expect(&search(&mut night, &[]), Exit::Coverage, &texts);
+    night.selection.survives.clear();
+    expect(&night.merge(), Exit::Valid, &[]);
+}
+
+#[test]
+fn a_cause_stays_open_until_its_contrast_has_run() {
+    let mut night = Night::new(1, &["power"]);
+    night.selection.known = known(&[loss(&["power"])]);
+    let store = Store::new(vec![loss(&["power"])], 0.0, 1);
+    night.search(&store, runs(1));
+    expect(
+        &night.merge(),
+        Exit::Coverage,
+        &["(cause open)", "the cause is open"],
+    );
+    let resumed = night.search(
+        &store,
+        Process {
+            time_limit_s: 0,
+            ..runs(9)
+        },
+    );
+    expect(&resumed, Exit::Valid, &["1 finding (1 known) in 2 runs"]);
+}
+
+#[test]
+fn a_merge_names_an_interrupted_shard() {
+    let mut night = Night::new(1, &[]);
+    let store = Store::new(Vec::new(), 0.0, 1);
+    for (shard, runs_max) in Shard::all(2).zip([99, 1]) {
+        night.search(
+            &store,
+            Process {
+                shard,
+                ..runs(runs_max)
+            },
+        );
+    }
+    expect(&night.merge(), Exit::Valid, &["was interrupted: shard 2/2"]);
+}
+
+#[test]
+fn a_narrower_resume_keeps_the_finding() {
+    let mut night = Night::new(1, &["power"]);
+    let store = Store::new(vec![loss(&["power"])], 0.0, 1);
+    night.search(&store, runs(1));
+    night.selection.strategies = vec![Strategy::Single];
+    expect(
+        &night.search(&store, runs(99)),
+        Exit::Safety,
+        &["lost, under power"],
+    );
+    night.selection.survives.clear();
+    expect(
+        &night.search(&store, runs(99)),
+        Exit::Valid,
+        &["(not promised)"],
+    );
+    assert_eq!(night.saved.findings.len(), 1);
+}
+
+#[test]
+fn a_new_cause_is_a_new_finding() {
+    let mut night = Night::new(1, &["power"]);
+    search(&mut night, &[loss(&["power"])]);
+    night.begin_next();
+    let second = search(&mut night, &[loss(&["power"]), loss(&["clock"])]);
+    expect(
+        &second,
+        Exit::Safety,
+        &["under clock (new)", "under power (still there)"],
     );
 }
 
 #[test]
 fn a_finding_is_remembered_until_it_has_long_been_gone() {
-    let lost = [under("kill", &["lost"])];
-    let first = night(Memory::default(), &lost, None);
-    assert_eq!(first.findings.0[0].status, Some(Status::New));
-    let second = night(first.passed_on(), &lost, Some(0));
-    assert_eq!(second.findings.0[0].status, Some(Status::StillThere));
-    let passes = vec![under("kill", &[]); 3];
-    let hurried = night(second.passed_on(), &passes[..2], Some(0));
-    assert_eq!(hurried.exit(), Exit::Coverage);
-    let mut memory = hurried.passed_on();
-    for replays in [3, 1, 1] {
-        let fixed = night(memory, &passes[..replays], Some(0));
-        assert_eq!(
-            (fixed.exit(), fixed.earlier[0].status),
-            (Exit::Valid, Status::Gone)
+    let mut night = Night::new(1, &[]);
+    night.selection.faults = vec!["kill".to_owned()];
+    night.selection.known = known(&[loss(&["kill"])]);
+    expect(
+        &search(&mut night, &[]),
+        Exit::Valid,
+        &["lost under kill: not tried"],
+    );
+    night.begin_next();
+    search(&mut night, &[loss(&["kill"])]);
+    night.begin_next();
+    let hurried = night.search(&Store::new(Vec::new(), 0.0, 1), runs(2));
+    expect(&hurried, Exit::Coverage, &["not tried often enough"]);
+    for gone in ["gone in 3 replays", "gone in 1 replay", "gone in 1 replay"] {
+        night.begin_next();
+        expect(
+            &search(&mut night, &[]),
+            Exit::Valid,
+            &[gone, "no longer shows"],
         );
-        memory = fixed.passed_on();
     }
-    assert_eq!((memory.campaigns, memory.findings.len()), (6, 0));
+    assert_eq!(night.saved.findings, []);
 }

@@ -1,18 +1,17 @@
 //! What the store tolerates: one row for each class of fault.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::Serialize;
 
-use super::classes::known::{self, Trace};
-use super::classes::{ClassId, Classes, Cluster};
+use super::classes::known::{self, Sequel, Trace};
+use super::classes::{ClassId, Classes};
 use super::matrix::OptionValue;
 use super::space::Space;
 use super::swarm::Lessons;
 use super::{Campaign, Combination, Strategy, is_decided};
-use crate::faults::crash_states;
-use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
+use crate::series::judge::{Answer, Fault, Standing};
 use crate::series::record::Record;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -23,16 +22,6 @@ const UNPROMISED_SHARE: f64 = 0.25;
 const LOST_SHARE: f64 = 0.02;
 /// A setting is given up if no cluster has served with it in this many runs.
 const FAILED_STARTS_MAX: u32 = 2;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Answer {
-    Holds,
-    Fails,
-    /// Its runs have met only findings that milder faults cause too.
-    Hidden,
-    NotTested,
-}
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Row {
@@ -45,8 +34,13 @@ pub struct Row {
     /// Why the class cannot be tested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<String>,
-    /// Its observed faults in valid runs.
+    /// Its observed faults in valid runs, after an acknowledged write.
     pub faults: u64,
+    /// The runs that had those faults.
+    pub(crate) runs: usize,
+    /// Its crash points, and those of them that were tried.
+    pub(crate) points: usize,
+    pub(crate) points_tried: usize,
     /// The numbers of the findings that it causes, or else of those that hide its result.
     pub findings: Vec<usize>,
     /// How nodes have reacted to its I/O errors or damage in valid runs.
@@ -55,6 +49,10 @@ pub struct Row {
     /// The controls that have run under its faults, and have failed under none at all.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub silent_controls: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) needs_power_cut: bool,
+    #[serde(skip)]
+    is_refused_here: bool,
     #[serde(skip)]
     setting: Option<OptionValue>,
     /// The runs with its setting that served no call; `None` once one has.
@@ -69,6 +67,13 @@ pub struct Tolerance(pub Vec<Row>);
 impl Row {
     fn is_unusable(&self) -> bool {
         self.failed_starts >= Some(FAILED_STARTS_MAX)
+    }
+
+    /// Whether the target can have its faults. A promise applies even if this host cannot test it.
+    pub(crate) fn applies(&self) -> bool {
+        self.is_of_faults()
+            && (self.obstacle.is_none()
+                || self.is_promised && (self.is_refused_here || self.is_unusable()))
     }
 
     /// Whether it is worth a line even though nothing has failed.
@@ -86,6 +91,11 @@ impl Tolerance {
             answer: Answer::NotTested,
             obstacle: class.obstacle.clone(),
             faults: 0,
+            runs: 0,
+            points: 0,
+            points_tried: 0,
+            needs_power_cut: class.nature.sequel == Sequel::PowerCut,
+            is_refused_here: class.is_refused_here,
             findings: Vec::new(),
             reactions: BTreeSet::new(),
             silent_controls: BTreeSet::new(),
@@ -95,8 +105,8 @@ impl Tolerance {
         Tolerance(rows.collect())
     }
 
-    /// The untested classes that sequences can try. Those that lose most come first, and among them
-    /// the promised ones.
+    /// The untested classes that sequences can try. The promised ones come first, and among them
+    /// those that lose most.
     pub(super) fn first_cases(&self, classes: &Classes) -> VecDeque<ClassId> {
         let is_due =
             |id: &ClassId| classes[*id].is_drawn() && self.0[id.0].answer == Answer::NotTested;
@@ -105,22 +115,18 @@ impl Tolerance {
             let class = &classes[*id];
             let trace = class.nature.trace;
             (
+                !class.is_promised,
                 trace == Trace::Nothing,
                 trace != Trace::Unsynced,
-                !class.is_promised,
             )
         });
         due.into()
     }
 
-    pub(super) fn learn(
-        &mut self,
-        classes: &Classes,
-        cluster: &Cluster<'_>,
-        (run, results, faults): (&Record, Option<&Results>, &[PlannedFault]),
-    ) {
+    /// Notes whether the store starts with the settings that promise more.
+    pub(super) fn learn_start(&mut self, options: &BTreeMap<String, String>, run: &Record) {
         for row in &mut self.0 {
-            let is_set = |it: &OptionValue| cluster.options.get(&it.name) == Some(&it.value);
+            let is_set = |it: &OptionValue| options.get(&it.name) == Some(&it.value);
             if row.setting.as_ref().is_some_and(is_set) && !run.is_finding() {
                 let failed = row.failed_starts.filter(|_| run.ok_ops == 0);
                 row.failed_starts = failed.map(|it| it + 1);
@@ -129,21 +135,24 @@ impl Tolerance {
                     .then(|| "the store does not start with it".to_owned()));
             }
         }
-        let Some(results) = results.filter(|_| run.exit() == Exit::Valid) else {
-            return;
-        };
-        for record in results.faults.iter().filter(|it| it.observed()) {
-            let planned = faults.iter().find(|it| it.id == record.id);
-            if let Some(id) = planned.and_then(|it| classes.of_fault(it, Some(record), cluster)) {
-                let states = results
-                    .crash_states
-                    .as_ref()
-                    .filter(|_| record.family == crash_states::FAMILY.name);
-                self.0[id.0].faults += states.map_or(1, |it| it.tried);
-                if classes[id].nature.trace == Trace::Wound {
-                    self.0[id.0].reactions.extend(&results.disk_reactions);
-                }
-            }
+    }
+
+    pub(super) fn learn_reactions(
+        &mut self,
+        classes: &Classes,
+        faults: &[Fault],
+        results: &Results,
+    ) {
+        let is_wound =
+            |it: &&Fault| it.tests > 0 && classes[ClassId(it.class)].nature.trace == Trace::Wound;
+        for fault in faults
+            .iter()
+            .filter(is_wound)
+            .filter(|_| results.verdict.exit() == Exit::Valid)
+        {
+            self.0[fault.class]
+                .reactions
+                .extend(&results.disk_reactions);
         }
     }
 
@@ -158,24 +167,17 @@ impl Tolerance {
 }
 
 impl Campaign {
-    /// Brings the answer of each row up to date.
-    pub(super) fn answer(&mut self) {
+    pub(super) fn fill_rows(&mut self) {
         let mut rows = std::mem::take(&mut self.tolerance.0);
         for (id, row) in (0..).map(ClassId).zip(&mut rows) {
-            let numbers = |is_meant: &dyn Fn(&super::findings::Sighting) -> bool| {
-                let all = (1..).zip(self.findings.distinct());
-                let meant = all.filter(|(_, finding)| finding.runs.iter().any(is_meant));
-                Vec::from_iter(meant.map(|(number, _)| number))
-            };
-            row.findings = numbers(&|it| it.blamed == id);
-            row.answer = if !row.findings.is_empty() {
-                Answer::Fails
-            } else if row.faults > 0 {
-                Answer::Holds
-            } else {
-                row.findings = numbers(&|it| it.classes.contains(&id) && it.harshest() == id);
-                if row.findings.is_empty() { Answer::NotTested } else { Answer::Hidden }
-            };
+            let judged = &self.judgement.rows[id.0];
+            row.answer = judged.answer;
+            row.faults = judged.faults;
+            row.runs = judged.runs;
+            row.findings = judged.findings.iter().map(|at| at + 1).collect();
+            let points = self.crash_points.all.iter().filter(|it| it.class == id);
+            row.points = points.clone().count();
+            row.points_tried = points.filter(|it| it.crashes > 0).count();
             let silent = self.combinations.iter().filter(|it| {
                 it.strategy == Strategy::Control
                     && it.classes.last() == Some(&id)
@@ -185,21 +187,15 @@ impl Campaign {
             row.silent_controls = silent.map(|it| it.weakness().to_owned()).collect();
         }
         self.tolerance.0 = rows;
-        self.tallies = self
-            .known
-            .0
-            .iter()
-            .map(|it| it.tally(self.runs()))
-            .collect();
-        self.recall();
     }
 
     /// The more of a class's runs end in known findings, the less time it deserves.
     fn novelty(&self, id: ClassId) -> f64 {
-        let known = self.findings.0.iter().filter(|it| it.known.is_some());
-        let wasted = known
-            .flat_map(|it| &it.runs)
-            .filter(|it| it.is_main && it.blamed == id);
+        let wasted = self.judgement.sightings.iter().filter(|it| {
+            matches!(it.standing, Standing::Known(_))
+                && it.is_main(&self.evidence)
+                && it.class() == id.0
+        });
         let runs = self
             .tests()
             .filter(|it| it.classes.contains(&id))
@@ -211,7 +207,12 @@ impl Campaign {
     /// What the runs so far mean for the next ones.
     pub(super) fn lessons(&self, space: &Space) -> Lessons {
         let rows = &self.tolerance.0;
-        let is_broken = |id: &ClassId| matches!(rows[id.0].answer, Answer::Fails | Answer::Hidden);
+        let is_broken = |id: &ClassId| {
+            matches!(
+                rows[id.0].answer,
+                Answer::Fails | Answer::Hidden | Answer::Open
+            )
+        };
         let appeal = |id: ClassId| {
             let class = &space.classes[id];
             let share = match class.is_promised {

@@ -125,6 +125,7 @@ impl Source for Conducted<'_, '_> {
         Some(tries::followed_up(
             (self.gate.job)(case, seed),
             case.clone(),
+            self.gate.records.get(case, seed),
         ))
     }
 
@@ -146,7 +147,7 @@ impl Source for Conducted<'_, '_> {
 
     fn take(&mut self, ran: Ran) -> Next {
         let case = self.started.pop_front().expect("each run was started");
-        if ran.is_interrupted() {
+        if ran.is_void() {
             return Ok(ControlFlow::Continue(()));
         }
         let run = RunOutcome::of(case, &ran.record);

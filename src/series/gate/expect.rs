@@ -1,13 +1,17 @@
-//! Compares the runs of a case with its expected result.
+//! The expected result of a case as a policy for the judge, and its judgement in words.
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::series::judge::Minimum;
+use crate::series::judge::{Gap, Guard, Judgement, Policy, Purpose, Sighting, Standing, judge};
 use crate::series::known::Known;
 use crate::series::record::Record;
 use crate::targets::version::parts;
-use crate::text::typed::whole;
 use crate::verdict::symptom::Named;
-use crate::verdict::{Cause, Exit, Symptom};
+use crate::verdict::{Exit, Symptom};
+
+/// How often a run with bad luck is tried again.
+const RETRIES_MAX: usize = 2;
 
 /// The expected result of a case.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -23,31 +27,14 @@ pub struct Expectation {
     /// The target version that fixed the anomalies. Runs of this or a later version must be valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fixed_in: Option<String>,
-    /// The case is a plan that once failed. After the fix, its faults may find nothing to act on.
+    /// The case is a plan that once failed. Its trigger is also aimed at other events.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub regression: bool,
+    /// The symptom that the plan failed with, if the case says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) guards: Option<Named>,
     #[serde(default, skip_serializing_if = "Known::is_empty")]
     pub known: Known,
-}
-
-/// The minimum activity required of a run. The thresholds are counts rather than rates, so that a
-/// gate also passes on a slow machine.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Minimum {
-    /// Operations that succeeded.
-    #[serde(default, deserialize_with = "whole")]
-    pub ok: u64,
-    /// Faults that were observed.
-    #[serde(default, deserialize_with = "whole")]
-    pub faults: u64,
-    /// Leader changes.
-    #[serde(default, deserialize_with = "whole")]
-    pub failovers: u64,
-    /// Operations that started during a fault and were served.
-    #[serde(default, deserialize_with = "whole", alias = "served_under_faults")]
-    pub served_under_faults: u64,
 }
 
 /// An unexpected result.
@@ -82,7 +69,7 @@ impl Surprise {
         let main = run
             .symptoms()
             .into_iter()
-            .next()
+            .find(Symptom::is_of_liveness)
             .filter(|_| exit == Exit::Liveness);
         Surprise::new(
             exit,
@@ -116,37 +103,32 @@ impl Expectation {
         }
     }
 
+    /// Judges a run with its follow-ups, which have the positions from 1.
+    pub(crate) fn judge(&self, run: &Record) -> Judgement {
+        let guard = self.guards.clone().map_or(Guard::Any, Guard::Only);
+        let policy = Policy {
+            known: &self.known.0,
+            expected: if self.is_fixed(run.version.as_deref()) {
+                Named::default()
+            } else {
+                self.named()
+            },
+            minimum: self.minimum,
+            guard: self.regression.then_some(guard),
+            retries_max: RETRIES_MAX,
+            ..Policy::default()
+        };
+        let mut runs = vec![run.for_judge(Purpose::Test)];
+        runs.extend(run.follow_ups.iter().map(|it| it.for_judge(Purpose::Aim)));
+        judge(&runs, &policy)
+    }
+
     /// Whether the run has failed in one of the expected ways.
     pub fn is_shown_by(&self, run: &Record) -> bool {
-        let has_anomaly = run.anomalies.iter().any(|it| self.anomalies.contains(it));
-        let is_expected = |it: &Symptom| it.is_of_liveness() && self.named().has(it);
-        run.exit() == Exit::Safety && has_anomaly || run.symptoms().iter().any(is_expected)
-    }
-
-    fn narrows(&self, anomaly: &str) -> bool {
-        self.symptoms.iter().any(|it| it.is_named(anomaly))
-    }
-
-    /// Names the first violation of the run that is not expected.
-    fn unexpected(&self, run: &Record) -> Option<String> {
-        let symptoms = run.symptoms();
-        let is_new = |symptom: &Symptom| self.known.find(symptom, run).is_none();
-        let mut anomalies = run
-            .anomalies
+        self.judge(run)
+            .sightings
             .iter()
-            .filter(|it| is_new(&Symptom::anomaly(it, None)));
-        anomalies.find_map(|anomaly| {
-            let mut shown = symptoms
-                .iter()
-                .filter(|it| it.is_named(anomaly) && is_new(it));
-            let other = shown
-                .find(|it| !self.symptoms.contains(it))
-                .map(Symptom::to_string);
-            match self.anomalies.contains(anomaly) {
-                true => other.filter(|_| self.narrows(anomaly)),
-                false => other.or_else(|| Some(anomaly.clone())),
-            }
-        })
+            .any(|it| it.standing == Standing::Expected)
     }
 
     /// Whether this version of the target should no longer show the anomalies.
@@ -155,70 +137,63 @@ impl Expectation {
         versions.is_some_and(|(fixed, version)| parts(version) >= parts(fixed))
     }
 
+    /// What sets the exit code of the run, unless it passes.
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
-        let exit = run.exit();
-        match exit {
-            _ if self.known.accepts(run) => return None,
-            Exit::Liveness if self.is_shown_by(run) && !self.is_fixed(run.version.as_deref()) => {}
-            Exit::Coverage
-                if self.regression
-                    && !run.suspect
-                    && run.cause == Some(Cause::FaultNotObserved) => {}
-            Exit::Safety if self.anomalies.is_empty() || self.is_fixed(run.version.as_deref()) => {
-                let anomaly = run.anomalies.first().map_or(exit.word(), String::as_str);
-                let kind = with_detail(anomaly, run.symptoms().first());
-                return Some(Surprise::new(exit, kind, &run.sentence));
-            }
-            Exit::Safety => {
-                if let Some(other) = self.unexpected(run) {
-                    let problem = format!("found {other}, but expected only {}", self.text());
-                    return Some(Surprise::new(exit, other, problem));
-                }
-                if !run.harness.is_empty() {
-                    return Some(Surprise::of_problem(
-                        Exit::Harness,
-                        run,
-                        run.harness.join("; "),
-                    ));
-                }
-            }
-            Exit::Valid => {}
-            _ => return Some(Surprise::of_problem(exit, run, run.problem())),
+        let judgement = self.judge(run);
+        let exit = Some(judgement.exit()).filter(|it| *it != Exit::Valid)?;
+        if let Some(worst) = judgement.sightings.iter().find(|it| it.exit() == exit) {
+            let follow_up = worst.run.checked_sub(1).map(|at| &run.follow_ups[at]);
+            return Some(self.of_failure(worst, follow_up.unwrap_or(run)));
         }
-        self.too_little(run)
+        Some(match judgement.gaps.iter().find(|it| it.exit() == exit) {
+            Some(Gap::TooLittle(it)) => {
+                let problem = format!(
+                    "{} {}; the gate requires at least {}",
+                    it.happened, it.what, it.least
+                );
+                Surprise::new(exit, format!("minimum.{}", it.field), problem)
+            }
+            Some(Gap::Unaimed) => {
+                let problem = "the trigger of this regression case no longer fires, and no other \
+                               event can take its place; change it in the plan, or remove the case";
+                Surprise::new(exit, "trigger", problem)
+            }
+            _ => Surprise::of_problem(exit, run, run.problem()),
+        })
     }
 
-    fn too_little(&self, run: &Record) -> Option<Surprise> {
-        let least = self.minimum;
-        let service = run.service.clone().unwrap_or_default();
-        let counts = [
-            ("ok", run.ok_ops, least.ok, "operations succeeded"),
-            (
-                "faults",
-                run.faults_observed,
-                least.faults,
-                "faults were observed",
-            ),
-            (
-                "failovers",
-                service.failovers,
-                least.failovers,
-                "failovers occurred",
-            ),
-            (
-                "served-under-faults",
-                service.served_under_faults,
-                least.served_under_faults,
-                "operations were served under faults",
-            ),
-        ];
-        let short = counts
+    fn of_failure(&self, sighting: &Sighting, run: &Record) -> Surprise {
+        let exit = sighting.exit();
+        let Some(symptom) = &sighting.failure.symptom else {
+            return Surprise::of_problem(exit, run, run.problem());
+        };
+        if sighting.standing == Standing::Open {
+            let problem = format!(
+                "the cause of `{symptom}` is open: it may be a known finding, but no run without \
+                 that finding's faults has a verdict; continue with --resume"
+            );
+            return Surprise::new(exit, "open", problem);
+        }
+        if symptom.is_of_liveness() {
+            return Surprise::of_problem(exit, run, run.problem());
+        }
+        let mut variants = run
+            .anomalies
             .iter()
-            .find(|(_, happened, least, _)| happened < least);
-        short.map(|(field, happened, least, what)| {
-            let problem = format!("{happened} {what}; the gate requires at least {least}");
-            Surprise::new(Exit::Coverage, format!("minimum.{field}"), problem)
-        })
+            .filter(|it| !self.anomalies.contains(it));
+        let variant = variants.find(|it| symptom.is_named(Symptom::anomaly(it, None).name()));
+        let kind = with_detail(
+            variant.map_or(symptom.name(), String::as_str),
+            Some(symptom),
+        );
+        let problem = if !self.anomalies.is_empty() && !self.is_fixed(run.version.as_deref()) {
+            format!("found {kind}, but expected only {}", self.text())
+        } else if run.symptoms().first() == Some(symptom) {
+            run.sentence.clone()
+        } else {
+            format!("found {kind}, beside this known finding: {}", run.sentence)
+        };
+        Surprise::new(exit, kind, problem)
     }
 
     /// Checks that an expected anomaly occurred in enough of a case's runs.
@@ -257,6 +232,7 @@ mod tests {
             shown_min,
             fixed_in: None,
             regression: false,
+            guards: None,
             known: Known::default(),
             minimum: Minimum {
                 ok: 10,

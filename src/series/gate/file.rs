@@ -125,9 +125,11 @@ struct RawCase {
     at_least: Option<Whole>,
     /// The version of the target from which all runs must be valid.
     fixed_in: Option<String>,
-    /// The plan once failed. Its runs also pass if a fault no longer finds anything to act on.
+    /// The plan once failed. Its trigger is also aimed at other events of the present build.
     #[serde(default)]
     regression: bool,
+    /// The symptom that a regression case is for. Known findings excuse only its other symptoms.
+    guards: Option<String>,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
@@ -278,7 +280,12 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
         shown_min,
         minimum: raw.minimum,
         fixed_in: raw.fixed_in.clone(),
-        regression: raw.regression,
+        regression: raw.regression || raw.guards.is_some(),
+        guards: raw
+            .guards
+            .clone()
+            .map(|it| Named::parse(&[it]))
+            .transpose()?,
         known: Known::default(),
     })
 }

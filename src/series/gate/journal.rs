@@ -11,7 +11,7 @@
 use std::collections::HashMap;
 use std::ffi::OsStr;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use super::file::Case;
@@ -63,7 +63,7 @@ impl Folder {
         fs::create_dir_all(&self.0)?;
         // The gate file may be a pipe, which has no canonical path.
         let file = file.canonicalize().unwrap_or_default();
-        fs::write(self.0.join(OWNER), file.as_os_str().as_encoded_bytes())
+        self.write(OWNER, file.as_os_str().as_encoded_bytes())
     }
 
     /// Locks the gate's directory until the returned file is dropped. Shards share the lock.
@@ -133,22 +133,7 @@ impl Folder {
 
     /// Replaces a file atomically, because other workers may be reading it.
     pub fn write(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        let (new, mut file) = self.fresh(name, "half")?;
-        file.write_all(bytes)?;
-        fs::rename(new, self.0.join(name))
-    }
-
-    /// Creates a file whose name has the first unused number. A process id would not make the name
-    /// unique, because shards start concurrently on different machines.
-    fn fresh(&self, name: &str, ending: &str) -> io::Result<(PathBuf, File)> {
-        let mut number = 1;
-        loop {
-            let path = self.0.join(format!("{name}-{number}.{ending}"));
-            match File::create_new(&path) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-                file => return file.map(|file| (path, file)),
-            }
-        }
+        crate::text::file::replace(&self.0.join(name), bytes)
     }
 
     /// All cases of the gate, across all shards.
@@ -181,10 +166,17 @@ impl Folder {
         Ok(journals)
     }
 
-    /// Creates a journal for a worker that runs this shard.
+    /// Creates a journal for a worker that runs this shard. Its name has the first unused number. A
+    /// process id would not make it unique, because shards start at once on different machines.
     pub fn journal(&self, part: Option<Shard>) -> io::Result<Journal> {
         let part = part.map_or_else(|| ALL.to_owned(), Shard::text);
-        self.fresh(&part, "jsonl").map(|(_, file)| Journal(file))
+        let mut number = 1;
+        loop {
+            match File::create_new(self.0.join(format!("{part}-{number}.jsonl"))) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                file => return file.map(Journal),
+            }
+        }
     }
 }
 
@@ -269,6 +261,7 @@ fn invalid(path: &Path, problem: String) -> io::Error {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
     use std::slice;
     use std::thread;
 

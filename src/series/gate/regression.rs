@@ -11,10 +11,13 @@ use toml::Value;
 use super::file::{self, GateFileError};
 use super::seeds::Seeds;
 use crate::backend::{self, RunError};
-use crate::plan::Plan;
 use crate::plan::portable::{DIR, dir_of};
+use crate::plan::{Plan, edit};
+use crate::series::record::record_of;
 use crate::series::{Ending, Job, Keep, Series};
 use crate::verdict::Symptom;
+use crate::verdict::results::Results;
+use crate::verdict::symptom::Named;
 
 /// The share of builds in which a case may miss its bug.
 pub const MISSED_MAX: f64 = 0.01;
@@ -183,11 +186,16 @@ impl Addition {
             rate.shown, rate.runs
         );
         let name = self.name;
+        let guards = Named::parse(&[symptom.to_string()])
+            .ok()
+            .filter(|it| it.has(&symptom));
+        let guards = guards.map(|_| format!("guards = {}\n", Value::from(symptom.to_string())));
         let case = format!(
             "[[case]]\nname = \"{name}\"\nabout = {}\nplan = \"{DIR}/{PLANS}/{name}.json\"\n\
-             seeds = \"{}\"\nregression = true\n",
+             seeds = \"{}\"\nregression = true\n{}",
             Value::from(about),
             Seeds::These(seeds),
+            guards.unwrap_or_default(),
         );
         let gap = match self.text.chars().last() {
             None => "",
@@ -196,6 +204,7 @@ impl Addition {
         };
         let newline = if self.text.contains("\r\n") { "\r\n" } else { "\n" };
         append(&self.gate, &format!("{gap}{case}").replace('\n', newline))
+            .inspect_err(|_| drop(fs::remove_file(&file)))
             .map_err(|error| format!("cannot write {}: {error}", self.gate.display()))?;
         Ok(Added {
             gate: self.gate,
@@ -210,9 +219,26 @@ impl Addition {
     }
 }
 
+/// Reads the file again, because the user may have edited it while the plan was measured.
 fn append(file: &Path, text: &str) -> std::io::Result<()> {
-    let mut file = fs::File::options().create(true).append(true).open(file)?;
-    std::io::Write::write_all(&mut file, text.as_bytes())
+    let before = if file.exists() { fs::read_to_string(file)? } else { String::new() };
+    crate::text::file::replace(file, before + text)
+}
+
+/// Keeps the faults that the failed run has had. Each run of the case must then have them too.
+pub(crate) fn with_needed_faults(plan: &Plan, failed: &Results) -> Plan {
+    let mut faults = plan.faults.clone();
+    faults.retain(|it| record_of(it, failed).is_some_and(|it| it.was_injected()));
+    let mut needed = if faults == plan.faults {
+        plan.clone()
+    } else {
+        edit::with_faults(plan, &faults)
+    };
+    needed.setting.mixed &= !faults
+        .iter()
+        .flat_map(|it| record_of(it, failed))
+        .all(|it| it.observed());
+    needed
 }
 
 /// The Git repository around the plans, or else the working directory, or else the gate's.

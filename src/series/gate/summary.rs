@@ -1,5 +1,6 @@
 //! The result of a gate: every case with its runs, and the exit code.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
@@ -7,7 +8,8 @@ use serde::Serialize;
 use super::expect::Surprise;
 use super::file::Case;
 use super::records::Records;
-use crate::series::known::{Entry, Tally};
+use crate::series::judge::{self, Standing};
+use crate::series::known::Tally;
 use crate::series::record::Record;
 use crate::series::spec::RunSpec;
 use crate::text::names::counted;
@@ -55,7 +57,10 @@ impl RunOutcome {
         record.dir = record.dir.filter(|dir| Path::new(dir).exists());
         RunOutcome {
             surprise: case.expectation.surprise(&record),
-            is_known: case.expectation.known.accepts(&record),
+            is_known: matches!(
+                case.expectation.judge(&record).standing_of(0),
+                Some(Standing::Known(_))
+            ),
             record,
         }
     }
@@ -94,7 +99,7 @@ impl CaseOutcome {
         of_runs.chain(&self.missing)
     }
 
-    /// What a reader should know of runs that were tried again, or passed without coverage.
+    /// What a reader should know of runs that were tried again, or aimed again.
     pub fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
         for RunOutcome { record, .. } in &self.runs {
@@ -103,12 +108,14 @@ impl CaseOutcome {
                 reasons.map(|it| format!("seed {} was tried again after: {it}", record.seed)),
             );
         }
-        let is_idle =
-            |it: &&RunOutcome| it.surprise.is_none() && it.record.exit() == Exit::Coverage;
-        remarks.extend(self.runs.iter().find(is_idle).map(|it| {
+        let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
+        let aims = follow_ups
+            .filter(|it| it.contrast.is_none() && it.exit() == Exit::Valid)
+            .count();
+        remarks.extend((aims > 0).then(|| {
             format!(
-                "passes as a regression test, although {}",
-                it.record.problem()
+                "passed {} with its trigger aimed again from a new recording",
+                counted(aims, "more run")
             )
         }));
         remarks
@@ -173,32 +180,41 @@ impl Summary {
             all().filter(|it| it.record.retried.is_some()).count(),
             "tried again",
         );
-        format!("gate: {runs}, {surprises}{known}{retried}{stopped}")
+        let has_ended_early = |it: &&RunOutcome| {
+            it.surprise.is_none() && it.record.facts.as_ref().is_some_and(|it| it.ended_early)
+        };
+        let early = part(
+            all().filter(has_ended_early).count(),
+            "whose search of crash states ended early",
+        );
+        format!("gate: {runs}, {surprises}{known}{retried}{early}{stopped}")
     }
 
     /// The exit code of the worst unexpected result. An incomplete gate never passes.
     pub fn exit(&self) -> Exit {
-        let least = if self.complete() { Exit::Valid } else { Exit::Coverage };
         let surprises = self.surprises();
         let exits = surprises.map(|s| Exit::from_code(s.exit_code).unwrap_or(Exit::Harness));
-        exits.fold(least, Exit::worse)
+        judge::overall(exits, self.complete())
     }
 }
 
 fn tallies(cases: &[Case], records: &Records) -> Vec<Tally> {
-    let mut entries: Vec<&Entry> = Vec::new();
-    for entry in cases.iter().flat_map(|it| &it.expectation.known.0) {
-        if !entries.contains(&entry) {
-            entries.push(entry);
+    let mut tallies: Vec<Tally> = Vec::new();
+    let mut positions = BTreeMap::new();
+    for case in cases.iter().filter(|it| !it.expectation.known.is_empty()) {
+        let runs = records.of(case).into_iter();
+        let judged = Vec::from_iter(runs.map(|it| case.expectation.judge(it).known));
+        for (number, entry) in case.expectation.known.0.iter().enumerate() {
+            let new = Tally::of(entry);
+            let key = (new.finding.clone(), &entry.why, &entry.target);
+            let at = *positions.entry(key).or_insert(tallies.len());
+            tallies.extend((at == tallies.len()).then_some(new));
+            // A seed counts once, whatever its follow-ups.
+            tallies[at].runs += judged.iter().filter(|it| it[number].runs > 0).count();
+            tallies[at].shown += judged.iter().filter(|it| it[number].shown > 0).count();
         }
     }
-    let tally = |entry: &Entry| {
-        let own = cases
-            .iter()
-            .filter(|it| it.expectation.known.0.contains(entry));
-        entry.tally(own.flat_map(|it| records.of(it)))
-    };
-    entries.into_iter().map(tally).collect()
+    tallies
 }
 
 /// What a gate reports while it runs.

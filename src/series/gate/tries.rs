@@ -1,114 +1,187 @@
-//! Follows up on a gate's run that has left a doubt. A failure is never tried again.
+//! Makes the runs that the judge needs for one seed of a gate's case. They end up in one record.
 
+use std::collections::BTreeSet;
+
+use super::aims::Aiming;
 use crate::backend;
-use crate::plan::edit;
+use crate::plan::{Plan, Setting};
 use crate::series::gate::file::Case;
-use crate::series::record::Retried;
+use crate::series::judge::{Contrast, Need, Standing};
+use crate::series::record::{Record, Retried};
 use crate::series::source::Tries;
-use crate::series::{Job, Ran};
-use crate::verdict::{Cause, Exit};
+use crate::series::spec::RunSpec;
+use crate::series::{Job, Ran, contrast};
 
-/// By how much the second and the third try are longer than the first.
-const FACTORS: [u32; 2] = [2, 4];
-
-/// The ways in which a correct store can miss coverage.
-const BY_CHANCE: [Cause; 5] = [
-    Cause::TooFewReads,
-    Cause::FunctionNeverSucceeded,
-    Cause::FaultNotObserved,
-    Cause::OneSideNotCalled,
-    Cause::NoFailover,
-];
-
-pub(super) fn followed_up(mut job: Job, case: Case) -> Job {
+/// `earlier` is the journal's record of the run. It is continued if the cause of a failure is open.
+pub(super) fn followed_up(mut job: Job, case: Case, earlier: Option<&Record>) -> Job {
+    let is_open = |it: &&Record| case.expectation.judge(it).standing_of(0) == Some(Standing::Open);
+    job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {
-        let covered = until_covered(&case, first, tries);
-        without_known_faults(&case, covered, tries)
+        let mut seed = Seed::new(&case, first, tries);
+        while seed.next().and_then(|need| seed.meet(need)).is_some() {}
+        seed.ran
     }));
     job
 }
 
-fn is_unlucky(ran: &Ran) -> bool {
-    let Some(results) = ran.fresh().map(|it| &it.results) else {
-        return false;
-    };
-    let has_findings = results
-        .report
-        .as_ref()
-        .is_some_and(|it| !it.findings.is_empty());
-    let is_by_chance = match ran.record.exit() {
-        Exit::Coverage => ran.record.cause.is_some_and(|it| BY_CHANCE.contains(&it)),
-        Exit::Unknown => results.verdict.is_overloaded() && !has_findings,
-        _ => false,
-    };
-    is_by_chance && !results.interrupted && !ran.record.suspect
+struct Seed<'a> {
+    case: &'a Case,
+    tries: &'a Tries<'a>,
+    /// The run that stands for the seed, and its options.
+    ran: Ran,
+    spec: RunSpec,
+    /// That of the first try.
+    setting: Option<Setting>,
+    /// The plan of each of the record's follow-ups.
+    plans: Vec<Plan>,
+    met: BTreeSet<Need>,
 }
 
-fn until_covered(case: &Case, mut ran: Ran, tries: &Tries<'_>) -> Ran {
-    let Some(setting) = ran.fresh().map(|it| it.results.setting.clone()) else {
-        return ran;
-    };
-    for factor in FACTORS {
-        if !is_unlucky(&ran) || case.expectation.surprise(&ran.record).is_none() {
-            break;
+impl<'a> Seed<'a> {
+    fn new(case: &'a Case, mut ran: Ran, tries: &'a Tries<'a>) -> Seed<'a> {
+        let record = &mut ran.record;
+        let longer = record.retried.as_ref().filter(|it| !it.args.is_empty());
+        let longer = longer.and_then(|it| RunSpec::parse(&it.args).ok());
+        let spec = longer.unwrap_or_else(|| case.spec.clone());
+        record.follow_ups.clear();
+        if record.facts.is_none() {
+            let plan = spec.outline(record.seed);
+            record.facts = plan.ok().map(|it| record.work_out(&it.faults, None));
         }
-        let spec = match case.spec.file {
-            Some(_) if backend::of(&setting).repeats() => break,
-            Some(_) => case.spec.clone(),
-            None => case.spec.extended(&setting, factor),
+        Seed {
+            setting: ran.fresh().map(|it| it.results.setting.clone()),
+            case,
+            tries,
+            ran,
+            spec,
+            plans: Vec::new(),
+            met: BTreeSet::new(),
+        }
+    }
+
+    /// `None` once a failure counts, since no run could change that.
+    fn next(&mut self) -> Option<Need> {
+        let judgement = self.case.expectation.judge(&self.ran.record);
+        let counts = judgement
+            .sightings
+            .iter()
+            .any(|it| it.standing == Standing::Counts);
+        let mut needs = judgement
+            .needs
+            .into_iter()
+            .filter(|_| !counts && !self.ran.is_interrupted());
+        needs.find(|it| self.met.insert(it.clone()))
+    }
+
+    /// Returns `None` if no further run is to be made.
+    fn meet(&mut self, need: Need) -> Option<()> {
+        match need {
+            Need::Contrast { run, contrast, .. } => {
+                let plan = contrast::without(self.plan_of(run)?, &contrast.without);
+                self.follow_with(plan, Some(contrast), |_| ())
+            }
+            Need::Aims { .. } => self.aim(),
+            Need::Retry { .. } => self.retry(),
+            Need::Replay { .. } => None,
+        }
+    }
+
+    fn plan_of(&self, run: usize) -> Option<Plan> {
+        match run.checked_sub(1) {
+            None => self.spec.plan(self.ran.record.seed).ok(),
+            Some(follow_up) => self.plans.get(follow_up).cloned(),
+        }
+    }
+
+    /// Each try is twice as long as the last.
+    fn retry(&mut self) -> Option<()> {
+        let setting = self.setting.as_ref()?;
+        let record = &self.ran.record;
+        let retries = record.retried.as_ref().map_or(0, |it| it.reasons.len());
+        self.spec = match self.case.spec.file {
+            Some(_) if backend::of(setting).repeats() => return None,
+            Some(_) => self.case.spec.clone(),
+            None => self.case.spec.extended(setting, 2 << retries),
         };
+        let reason = format!("{}: {}", record.exit().word(), record.problem());
         // The longer plan may exceed a limit.
-        let Ok(plan) = spec.plan(setting.seed) else {
-            break;
+        let later = (self.tries.run)(Ok(self.plan_of(0)?));
+        self.replace_by(later, reason, self.spec.args());
+        Some(())
+    }
+
+    fn aim(&mut self) -> Option<()> {
+        let results = self.ran.fresh()?.results.clone();
+        let Some(aiming) = Aiming::of(&self.plan_of(0)?, &results) else {
+            return Some(());
         };
-        let reason = format!("{}: {}", ran.record.exit().word(), ran.record.problem());
-        ran = in_place_of(ran, reason, (tries.run)(Ok(plan)), spec.args(), tries);
+        let recording = match aiming.recording() {
+            Some(plan) => {
+                self.follow_with(plan, None, |it| Some(it.fresh()?.results.clone()))??
+            }
+            None => results,
+        };
+        let seeds = self.case.seeds.count().filter(|_| !self.case.is_part);
+        let mut plans = aiming
+            .plans(&recording, seeds.unwrap_or(usize::MAX))
+            .into_iter();
+        plans.try_for_each(|plan| self.follow_with(plan, None, |_| ()))
     }
-    ran
+
+    /// Adds a run to the record. If its failure counts, it takes the record's place instead, so
+    /// that its files are kept.
+    fn follow_with<T>(
+        &mut self,
+        plan: Plan,
+        contrast: Option<Contrast>,
+        look: impl Fn(&Ran) -> T,
+    ) -> Option<T> {
+        let reason = match contrast {
+            Some(_) => "a known finding, so the faults that it needs were left out",
+            None => "no failure, so its trigger was aimed at other events",
+        };
+        let other = (self.tries.run)(Ok(plan.clone()));
+        // A failure stays in the journal as open, but a pass must not without all its runs.
+        if other.is_void() && self.ran.record.is_finding() {
+            (self.tries.discard)(other);
+            return None;
+        }
+        self.plans.push(plan);
+        self.ran.record.follow_ups.push(Record {
+            contrast,
+            dir: None,
+            ..other.record.clone()
+        });
+        let standing = self
+            .case
+            .expectation
+            .judge(&self.ran.record)
+            .standing_of(self.plans.len());
+        if standing == Some(Standing::Counts) || other.is_void() {
+            self.replace_by(other, reason.to_owned(), Vec::new());
+            return None;
+        }
+        self.ran.record.seconds += other.record.seconds;
+        let seen = look(&other);
+        (self.tries.discard)(other);
+        Some(seen)
+    }
+
+    fn replace_by(&mut self, later: Ran, reason: String, args: Vec<String>) {
+        let mut earlier = std::mem::replace(&mut self.ran, later);
+        let mut reasons = earlier
+            .record
+            .retried
+            .take()
+            .map_or(Vec::new(), |it| it.reasons);
+        reasons.push(reason);
+        self.ran.record.retried = Some(Retried { reasons, args });
+        self.ran.record.seconds += earlier.record.seconds;
+        self.plans.clear();
+        self.met.clear();
+        (self.tries.discard)(earlier);
+    }
 }
 
-/// A known finding may cover up a new one with the same symptom, which the other faults cause.
-fn without_known_faults(case: &Case, ran: Ran, tries: &Tries<'_>) -> Ran {
-    let known = &case.expectation.known;
-    if !known.accepts(&ran.record) || ran.is_interrupted() {
-        return ran;
-    }
-    let Ok(mut plan) = case.spec.plan(ran.record.seed) else {
-        return ran;
-    };
-    let mut others = plan.faults.clone();
-    for entry in known.0.iter().filter(|it| it.shows_in(&ran.record)) {
-        others.retain(|fault| !entry.needs(fault));
-    }
-    if others.is_empty() || others.len() == plan.faults.len() {
-        return ran;
-    }
-    plan.setting.asked.clear();
-    let other = (tries.run)(Ok(edit::with_faults(&plan, &others)));
-    let is_harmless = other.record.exit() == Exit::Valid || is_unlucky(&other);
-    if is_harmless || known.accepts(&other.record) {
-        (tries.discard)(other);
-        return ran;
-    }
-    let reason = "a known finding, so the faults that it needs were left out".to_owned();
-    in_place_of(ran, reason, other, Vec::new(), tries)
-}
-
-fn in_place_of(
-    mut earlier: Ran,
-    reason: String,
-    mut later: Ran,
-    args: Vec<String>,
-    tries: &Tries<'_>,
-) -> Ran {
-    let mut reasons = earlier
-        .record
-        .retried
-        .take()
-        .map_or(Vec::new(), |it| it.reasons);
-    reasons.push(reason);
-    later.record.retried = Some(Retried { reasons, args });
-    later.record.seconds += earlier.record.seconds;
-    (tries.discard)(earlier);
-    later
-}
+#[cfg(test)]
+mod tests;

@@ -119,6 +119,25 @@ fn promises_for<'a>(class: &Class, survives: &'a Survives) -> Vec<&'a Request> {
     survives.faults.iter().filter(is_meant).collect()
 }
 
+impl Class {
+    /// Whether it is promised, and one of these promises names it.
+    pub fn is_named_by(&self, survives: &Survives) -> bool {
+        let is_named = match self.name {
+            known::LOAD => false,
+            _ if survives.all => true,
+            START_UP => survives.start_up,
+            _ => {
+                !promises_for(self, survives).is_empty()
+                    || self
+                        .only
+                        .as_ref()
+                        .is_some_and(|it| survives.faults.contains(it))
+            }
+        };
+        is_named && self.is_promised
+    }
+}
+
 fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
     let is_usual = |kind: &Kind| {
         let family = FAMILIES.iter().find(|it| kind.request.is_of(it));

@@ -42,7 +42,7 @@ pub struct CrashPoint {
     /// The earlier campaigns that have tried it.
     pub earlier: u32,
     #[serde(skip)]
-    pub(super) class: ClassId,
+    pub(in super::super) class: ClassId,
     /// It is more likely than others of its class to reveal a bug.
     #[serde(skip)]
     pub(super) is_telling: bool,

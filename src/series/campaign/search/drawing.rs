@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::time::TimeLeft;
 use super::{Attempt, FAILED_STARTS_MAX, Search};
 use crate::seed::Seed;
 use crate::series::campaign::classes::ClassId;
@@ -18,8 +19,8 @@ pub enum Queue {
     CrashPoints,
     CrashStates,
     Requests,
-    /// These are due from the start, and have no share.
-    Replays,
+    /// What the judge needs has no share.
+    Needs,
 }
 
 /// The shares of the time while all queues have runs left. The swarm begins, because its first run
@@ -36,8 +37,12 @@ const SHARES: [(Queue, Strategy, f64); 6] = [
 /// The most sequences that are drawn for one run, to find one that avoids the known findings.
 const DRAWS_MAX: u64 = 8;
 
+/// The most tries of the first case of a class that is promised, and of one that is not.
+const PROMISED_TRIES_MAX: u32 = 3;
+const UNPROMISED_TRIES_MAX: u32 = 2;
+
 impl Search<'_> {
-    /// The next run of the queue that is furthest behind its share.
+    /// The first case of a promised class, or else a run of the queue that is furthest behind its share.
     pub(super) fn draw(&mut self) -> Option<Attempt> {
         let mut order = Vec::from_iter(
             SHARES
@@ -52,6 +57,13 @@ impl Search<'_> {
         if self.of.campaign.crash_points.has_urgent() {
             order.sort_by_key(|(queue, ..)| *queue != Queue::Requests);
         }
+        if self
+            .first_cases
+            .front()
+            .is_some_and(|it| self.of.space.classes[*it].is_promised)
+        {
+            order.sort_by_key(|(queue, ..)| *queue != Queue::FirstCases);
+        }
         order
             .into_iter()
             .find_map(|(queue, strategy, _)| match queue {
@@ -60,7 +72,7 @@ impl Search<'_> {
                 Queue::Swarm => self.sequence(),
                 Queue::CrashPoints | Queue::Requests => self.crashes(*strategy),
                 Queue::CrashStates => self.states(),
-                Queue::Replays => None,
+                Queue::Needs => None,
             })
     }
 
@@ -78,10 +90,20 @@ impl Search<'_> {
     fn lessons(&self) -> Lessons {
         let sizes = self.failed_starts.iter();
         let failing = sizes.filter(|(_, failed)| **failed >= Some(FAILED_STARTS_MAX));
-        Lessons {
+        let mut lessons = Lessons {
             sizes: BTreeSet::from_iter(failing.map(|(size, _)| *size)),
             ..self.of.campaign.lessons(self.of.space)
+        };
+        // A pass through the strategies must not skip anything, so it relies on overtime.
+        if self.time_left() == TimeLeft::OneRun && self.of.passes.is_none() {
+            let classes = &self.of.space.classes;
+            let may_need_contrast =
+                |it: &ClassId| !classes[*it].is_promised || lessons.broken.contains(it);
+            for class in classes.ids().filter(may_need_contrast) {
+                lessons.appeal[class.0] = 0.0;
+            }
         }
+        lessons
     }
 
     fn first_case(&mut self) -> Option<Attempt> {
@@ -89,20 +111,30 @@ impl Search<'_> {
         let seed = self.next_seed();
         let classes = std::iter::from_fn(|| self.first_cases.pop_front());
         let mut classes = classes.filter(|it| lessons.appeal[it.0] > 0.0);
-        let (class, draft) =
-            classes.find_map(|it| Some((it, first_case(self.of.space, &lessons, it, seed)?)))?;
+        let tries_before = |class| self.first_tries.get(&class).copied().unwrap_or_default();
+        let (class, draft) = classes.find_map(|it| {
+            Some((
+                it,
+                first_case(self.of.space, &lessons, it, tries_before(it), seed)?,
+            ))
+        })?;
         Some(Attempt {
             first_case_of: Some(class),
             ..self.add(&draft, None)
         })
     }
 
-    /// A class that is not promised would otherwise wait long for its next run.
-    pub(super) fn retry_if_untested(&mut self, class: Option<ClassId>) {
-        let rows = &self.of.campaign.tolerance.0;
-        let untested = class.filter(|it| rows[it.0].answer == Answer::NotTested);
-        self.first_cases
-            .extend(untested.filter(|it| self.retried.insert(*it)));
+    /// The class would otherwise wait long for its next run.
+    pub(super) fn retry_if_untested(&mut self, class: ClassId) {
+        let row = &self.of.campaign.tolerance.0[class.0];
+        let tries = self.first_tries.entry(class).or_default();
+        *tries += 1;
+        match row.is_promised {
+            _ if row.answer != Answer::NotTested => {}
+            true if *tries < PROMISED_TRIES_MAX => self.first_cases.push_front(class),
+            false if *tries < UNPROMISED_TRIES_MAX => self.first_cases.push_back(class),
+            _ => {}
+        }
     }
 
     fn sequence(&mut self) -> Option<Attempt> {

@@ -1,18 +1,17 @@
 //! Adds a run to the campaign, whether it has just ended or comes from a journal.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 
 use super::{Attempt, Search};
 use crate::plan::schedule::PlannedFault;
 use crate::series::Ran;
-use crate::series::campaign::classes::Cluster;
-use crate::series::campaign::findings::Struck;
+use crate::series::campaign::classes::{ClassId, Cluster, known};
+use crate::series::campaign::findings::{Account, describe};
 use crate::series::campaign::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
 use crate::series::gate::shard::Shard;
-use crate::series::record::Record;
+use crate::series::judge::{Purpose, Reach, Run, Standing};
+use crate::series::record::{Record, record_of};
 use crate::verdict::results::Results;
 
 /// After this many sequences, the swarm begins again with its first kinds of run.
@@ -94,23 +93,20 @@ impl Search<'_> {
     pub(super) fn resume(&mut self, earlier: Earlier) {
         let space = self.of.space;
         let mut runs = Vec::new();
-        let mut tries = BTreeMap::<_, usize>::new();
-        for (at, mut run) in earlier.adopt(self.of.campaign, space, self.of.strategies) {
-            *tries.entry((at, run.seed)).or_default() += 1;
+        for (at, mut run) in earlier.adopt(self.of.campaign, space) {
             let seen = Seen::of_stored(&mut run, &self.of.campaign.combinations[at]);
             runs.push((at, run, seen));
         }
         runs.sort_by(|(.., a), (.., b)| a.after_s.total_cmp(&b.after_s));
-        for (at, run, seen) in runs {
-            let is_single = !self.of.campaign.combinations[at].is_drawn();
-            if (is_single || run.has_exited_at_start()) && tries[&(at, run.seed)] == 1 {
-                self.repeat_if_thin(at, &run, seen.results.as_ref());
-            }
-            self.learn(at, run, &seen);
+        for (at, run, seen) in &runs {
+            self.learn(*at, run.clone(), seen);
             self.earlier_s = seen.after_s;
         }
+        self.of.campaign.judge();
+        for (at, run, _) in &runs {
+            self.weigh_up(*at, run);
+        }
         let campaign = &mut *self.of.campaign;
-        campaign.answer();
         self.first_cases = campaign.tolerance.first_cases(&space.classes);
         self.first_cases.retain(|class| campaign.shard.has(class.0));
         let count = |strategy| {
@@ -134,27 +130,45 @@ impl Search<'_> {
         self.swarm.skip(space, before + swarms);
     }
 
-    /// Returns whether the run shows a promised symptom in a new activity.
-    pub(super) fn learn(&mut self, at: usize, run: Record, seen: &Seen) -> bool {
-        self.classify(at, &run, seen);
-        let counts = self.of.campaign.combinations[at].strategy != Strategy::Control;
+    /// Adds a run, which the judge has yet to see.
+    pub(super) fn learn(&mut self, at: usize, mut run: Record, seen: &Seen) {
         let results = seen.results.as_ref();
-        if let Some(results) = results.filter(|_| counts) {
-            self.count(at, &run, results, seen);
+        run.facts = run
+            .facts
+            .take()
+            .or_else(|| Some(run.work_out(&seen.faults, results)));
+        let evidence = self.classify(at, &run, seen);
+        run.facts = None;
+        let campaign = &mut *self.of.campaign;
+        let combination = &campaign.combinations[at];
+        if combination.strategy != Strategy::Control {
+            campaign
+                .tolerance
+                .learn_start(&combination.case.spec.options, &run);
+            let symptoms = evidence.facts.failures.iter().flat_map(|it| &it.symptom);
+            campaign.accounts.push(Account {
+                record: run.clone(),
+                combination: at,
+                circumstances: format!("{}, {}", combination.workload, combination.fault),
+                during: combination.during.clone(),
+                texts: symptoms
+                    .map(|it| (it.clone(), describe(it, &run, results)))
+                    .collect(),
+                after_s: seen.after_s,
+                has_smallest_plan: results.is_some_and(|it| it.setting.origin.is_some()),
+            });
+            if let Some(results) = results {
+                campaign.tolerance.learn_reactions(
+                    &self.of.space.classes,
+                    &evidence.facts.faults,
+                    results,
+                );
+                self.count(at, &run, results, seen);
+            }
+            self.of.campaign.evidence.push(evidence);
         }
         let campaign = &mut *self.of.campaign;
-        let combination = &mut campaign.combinations[at];
-        let is_new = counts
-            && run.is_finding()
-            && campaign
-                .findings
-                .add(combination, (&run, results), seen.after_s, &campaign.known);
-        if !is_new && run.is_finding() {
-            campaign.crash_points.note_repeat(combination);
-        }
-        combination.runs.push(run);
-        self.blame_exits_at_start(at, seen.after_s);
-        let campaign = &mut *self.of.campaign;
+        campaign.combinations[at].runs.push(run);
         campaign.progress.push(Progress {
             after_s: seen.after_s,
             runs: campaign.runs().count(),
@@ -166,48 +180,96 @@ impl Search<'_> {
                 .copied()
                 .unwrap_or_default(),
         });
-        is_new && campaign.combinations[at].is_promised
     }
 
-    fn classify(&mut self, at: usize, run: &Record, seen: &Seen) {
+    /// Learns from the judgement of a run what to avoid. Returns whether a symptom that counts has
+    /// shown in a new activity.
+    pub(super) fn weigh_up(&mut self, at: usize, run: &Record) -> bool {
+        let campaign = &mut *self.of.campaign;
+        let combination = &campaign.combinations[at];
+        if [Strategy::Control, Strategy::Contrast].contains(&combination.strategy) {
+            return false;
+        }
+        let standing = campaign.standing_of(run);
+        self.repeats.learn(
+            &combination.case.spec,
+            run,
+            standing > Some(Standing::Counts),
+        );
+        let key = run.key();
+        let is_new = campaign.judgement.findings.iter().any(|finding| {
+            let runs = finding.sightings.iter().map(|it| it.run);
+            let first = runs
+                .filter(|it| campaign.accounts[*it].during == combination.during)
+                .min();
+            finding.best().standing == Standing::Counts
+                && first.is_some_and(|it| campaign.evidence[it].key == key)
+        });
+        if !is_new && run.is_finding() {
+            campaign.crash_points.note_repeat(combination);
+        }
+        is_new
+    }
+
+    /// Gives each fault its class, and returns the run as the judge sees it.
+    fn classify(&mut self, at: usize, record: &Record, seen: &Seen) -> Run {
         let classes = &self.of.space.classes;
         let target = &self.of.space.target;
-        let campaign = &mut *self.of.campaign;
-        let combination = &mut campaign.combinations[at];
+        let combination = &mut self.of.campaign.combinations[at];
         let spec = &combination.case.spec;
         let results = seen.results.as_ref();
-        let nodes = results.map(|it| it.setting.nodes).or(spec.nodes);
+        let nodes = results
+            .map(|it| it.setting.nodes)
+            .or(spec.nodes)
+            .unwrap_or(target.nodes.default);
         let cluster = Cluster {
-            topology: &target.topology(nodes.unwrap_or(target.nodes.default)),
+            topology: &target.topology(nodes),
             options: &spec.options,
         };
-        let records = results.map(|it| &it.faults[..]);
-        combination.classes = classes.of_run(&seen.faults, records, &cluster);
+        let mut run = record.for_judge(match combination.replays {
+            Some(earlier) => Purpose::Replay(earlier),
+            None if combination.records_requests() => Purpose::Recording,
+            None => Purpose::Test,
+        });
+        run.tries_before = combination
+            .runs
+            .iter()
+            .filter(|it| it.seed == record.seed)
+            .count();
+        run.has_one_node = nodes == 1;
+        // An older version of the store may lack a setting that promises more.
+        let settings = classes.iter().flat_map(|it| &it.setting);
+        let settings = settings.filter(|it| spec.options.get(&it.name) == Some(&it.value));
+        run.choices = settings
+            .map(ToString::to_string)
+            .chain([nodes.to_string()])
+            .collect();
+        let kill = classes.named(known::KILL);
+        combination.classes = [classes.named(known::LOAD)].into();
+        for (fault, planned) in run.facts.faults.iter_mut().zip(&seen.faults) {
+            let class = classes.of_fault(
+                planned,
+                results.and_then(|it| record_of(planned, it)),
+                &cluster,
+            );
+            fault.planned_class = class.unwrap_or(ClassId(0)).0;
+            fault.class = if fault.word == known::KILL && planned.fault.family() != known::KILL {
+                kill.0
+            } else {
+                fault.planned_class
+            };
+            if fault.reach > Reach::Skipped {
+                combination.classes.extend(class);
+                combination
+                    .classes
+                    .extend(fault.includes(known::KILL).then_some(kill));
+            }
+        }
         combination.is_promised = combination
             .classes
             .iter()
             .all(|it| classes[*it].is_promised);
-        let struck = seen.faults.iter().filter_map(|planned| {
-            let record = records?
-                .iter()
-                .find(|it| it.id == planned.id && it.was_injected())?;
-            Some(Struck::of(
-                planned,
-                classes.of_fault(planned, Some(record), &cluster),
-                cluster.topology,
-            ))
-        });
-        combination.struck = struck.collect();
-        if combination.strategy != Strategy::Control {
-            // The fault with which a run records requests proves nothing.
-            let is_recording = combination.records_requests();
-            campaign.tolerance.learn(
-                classes,
-                &cluster,
-                (run, results.filter(|_| !is_recording), &seen.faults),
-            );
-            self.repeats.learn(spec, run, campaign.known.accepts(run));
-        }
+        run
     }
 
     /// Adds to what the campaign has exercised.
@@ -237,38 +299,6 @@ impl Search<'_> {
             points.learn(space, seen.shard, combination, (run, results, &seen.faults));
             for point in &mut points.all[before..] {
                 point.earlier = campaign.memory.tries_of(&point.name());
-            }
-        }
-    }
-
-    /// A node may refuse its settings. Once they have served, an exit at the start is a finding.
-    fn blame_exits_at_start(&mut self, at: usize, after_s: f64) {
-        let campaign = &mut *self.of.campaign;
-        let spec = campaign.combinations[at].case.spec.clone();
-        let is_alike = |it: &Combination| {
-            let other = &it.case.spec;
-            it.strategy != Strategy::Control
-                && other.nodes == spec.nodes
-                && other.options == spec.options
-                && other.workload == spec.workload
-        };
-        let alike = Vec::from_iter(campaign.combinations.iter_mut().filter(|it| is_alike(it)));
-        let has_served = alike.iter().flat_map(|it| &it.runs).any(|it| it.ok_ops > 0);
-        let is_open = |it: &&mut Record| it.has_exited_at_start() && !it.is_finding();
-        for combination in alike.into_iter().filter(|_| has_served) {
-            while let Some(run) = combination.runs.iter_mut().find(is_open) {
-                run.should_have_started = true;
-                let run = run.clone();
-                // No fault had come yet, whatever its other runs had.
-                let unharmed = Combination {
-                    is_promised: true,
-                    classes: combination.classes.first().copied().into_iter().collect(),
-                    struck: Vec::new(),
-                    ..combination.clone()
-                };
-                campaign
-                    .findings
-                    .add(&unharmed, (&run, None), after_s, &campaign.known);
             }
         }
     }

@@ -62,7 +62,7 @@ fn every_class_has_a_first_case_without_other_unpromised_faults() {
         [""; 0]
     );
     for id in classes.ids().filter(|it| classes[*it].is_drawn()) {
-        let draft = first_case(&space, &lessons(&space), id, 1).unwrap();
+        let draft = first_case(&space, &lessons(&space), id, 0, 1).unwrap();
         draft.outline(&space, 1);
         let drawn = Vec::from_iter(
             faults(&space, &draft, 1)

@@ -1,0 +1,183 @@
+//! Aims the trigger of a regression case again. In a new build, a file may have another name, or a
+//! count may reach another event, while the bug is still there.
+
+use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Trigger};
+use crate::faults::{DISK, REQUEST};
+use crate::plan::Plan;
+use crate::plan::schedule::PlannedFault;
+use crate::series::record::record_of;
+use crate::text::pattern::matches_path;
+use crate::verdict::results::Results;
+
+/// The most events that are tried with one seed.
+const AIMS_MAX: usize = 10;
+/// The events are dealt out to this many seeds, which is the least that `gate add` writes.
+const HANDS: usize = 3;
+/// A new build may have up to this many events in the place of one.
+const GROWTH_MAX: u32 = 3;
+
+/// The trigger to aim: the first that did not fire, or else the last.
+pub(super) struct Aiming {
+    plan: Plan,
+    fault: PlannedFault,
+    trigger: Trigger,
+    has_fired: bool,
+}
+
+/// A class of events in a recording.
+struct Recorded {
+    event: Event,
+    count: u32,
+    /// It has the trigger's operation.
+    is_alike: bool,
+    /// The trigger's pattern names it.
+    is_named: bool,
+}
+
+impl Aiming {
+    /// `None` unless a trigger waits for a file operation or a request. Only these are recorded.
+    pub fn of(plan: &Plan, results: &Results) -> Option<Aiming> {
+        let is_recorded = |it: &Trigger| matches!(it.event, Event::File(_) | Event::Request(_));
+        let mut aimed = plan
+            .faults
+            .iter()
+            .filter(|it| it.when.as_ref().is_some_and(is_recorded));
+        let has_fired =
+            |it: &PlannedFault| record_of(it, results).is_some_and(|it| it.was_injected());
+        let fault = aimed
+            .clone()
+            .find(|it| !has_fired(it))
+            .or(aimed.next_back())?;
+        Some(Aiming {
+            plan: plan.clone(),
+            fault: fault.clone(),
+            trigger: fault.when.clone()?,
+            has_fired: has_fired(fault),
+        })
+    }
+
+    /// The plan with a trigger that never fires. `None` if the run was such a recording itself.
+    pub fn recording(&self) -> Option<Plan> {
+        self.has_fired
+            .then(|| self.aimed_at(&self.trigger.event, u32::MAX))
+    }
+
+    /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.
+    pub fn plans(&self, recording: &Results, seeds: usize) -> Vec<Plan> {
+        let mut aims = Vec::new();
+        for class in self.recorded(recording) {
+            let counts = self.counts(&class).into_iter().enumerate();
+            aims.extend(counts.map(|(rank, nth)| Aim {
+                rank: rank + if class.is_alike { 0 } else { HANDS },
+                event: class.event.clone(),
+                nth,
+            }));
+        }
+        aims.retain(|it| it.event != self.trigger.event || it.nth != self.trigger.nth);
+        aims.sort_by_key(|it| it.rank);
+        // Unless the trigger has fired, each seed needs an event that does come.
+        let is_dealt = seeds >= HANDS && (self.has_fired || aims.len() > AIMS_MAX);
+        let hands = if is_dealt { HANDS } else { 1 };
+        let own = aims.iter().take(HANDS * AIMS_MAX);
+        let own = own
+            .skip((self.plan.setting.seed % hands as u64) as usize)
+            .step_by(hands);
+        own.map(|it| self.aimed_at(&it.event, it.nth)).collect()
+    }
+
+    fn recorded(&self, recording: &Results) -> Vec<Recorded> {
+        let is_armed = |during: &str| (during == START_UP) == self.trigger.at_start_up;
+        let mut classes: Vec<Recorded> = Vec::new();
+        let mut add = |more: Recorded| match classes.iter_mut().find(|it| it.event == more.event) {
+            Some(class) => class.count = class.count.saturating_add(more.count),
+            None => classes.push(more),
+        };
+        match &self.trigger.event {
+            Event::File(own) => {
+                let seen = recording
+                    .file_operations
+                    .iter()
+                    .filter(|it| is_armed(&it.during));
+                for it in seen
+                    .filter(|it| it.operation != Operation::Read || own.operation == it.operation)
+                {
+                    add(Recorded {
+                        event: Event::File(FileEvent {
+                            side: own.side,
+                            operation: it.operation,
+                            pattern: it.files.clone(),
+                        }),
+                        count: it.count,
+                        is_alike: it.operation == own.operation,
+                        is_named: matches_path(&own.pattern, &it.files)
+                            || matches_path(&it.files, &own.pattern),
+                    });
+                }
+            }
+            own => {
+                let side = |it: &Event| it.request().map(|it| it.side);
+                let seen = recording.requests.iter().filter(|it| is_armed(&it.during));
+                for it in seen.filter(|it| side(&it.event) == side(own)) {
+                    add(Recorded {
+                        event: it.event.clone(),
+                        count: it.count,
+                        is_alike: true,
+                        is_named: true,
+                    });
+                }
+            }
+        }
+        // These faults fail the operation itself, so at another one they would be other faults.
+        let needs_operation = [DISK.name, REQUEST.name].contains(&self.fault.fault.family());
+        classes.retain(|it| it.is_alike || !self.has_fired && !needs_operation);
+        classes
+    }
+
+    /// Which events of a class to try. After the first and the last come those that are nearest to
+    /// a multiple of the trigger's count.
+    fn counts(&self, class: &Recorded) -> Vec<u32> {
+        let nth = self.trigger.nth;
+        let is_near = class.is_alike && (class.is_named || !self.has_fired);
+        let most = if is_near { nth.saturating_mul(GROWTH_MAX).min(class.count) } else { 1 };
+        let mut counts = Vec::from_iter(1..=most);
+        counts.extend((class.count > most && !self.has_fired).then_some(class.count));
+        let distance = |count: u32| {
+            (1..=GROWTH_MAX)
+                .map(|it| count.abs_diff(nth.saturating_mul(it)))
+                .min()
+        };
+        counts.sort_by_key(|it| distance(*it).filter(|_| ![1, class.count].contains(it)));
+        counts
+    }
+
+    /// The later triggers on a file that is gone follow it to its new name.
+    fn aimed_at(&self, event: &Event, nth: u32) -> Plan {
+        let mut plan = self.plan.clone();
+        plan.setting.asked.clear();
+        for planned in plan
+            .faults
+            .iter_mut()
+            .skip_while(|it| it.id != self.fault.id)
+        {
+            let Some(trigger) = &mut planned.when else {
+                continue;
+            };
+            if planned.id == self.fault.id {
+                trigger.event = event.clone();
+                trigger.nth = nth;
+            } else if let (Event::File(other), Event::File(old), Event::File(new)) =
+                (&mut trigger.event, &self.trigger.event, event)
+                && other.pattern == old.pattern
+            {
+                other.pattern.clone_from(&new.pattern);
+            }
+        }
+        plan
+    }
+}
+
+struct Aim {
+    rank: usize,
+    event: Event,
+    nth: u32,
+}

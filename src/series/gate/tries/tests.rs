@@ -1,0 +1,71 @@
+//! What holds for every gate on the model store.
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+
+use super::followed_up;
+use crate::series::gate::file::{self, Case};
+use crate::series::gate::shard::Shard;
+use crate::series::gate::summary::Summary;
+use crate::series::journal::Records;
+use crate::series::tests::model::{self, HARSH_FAULTS, Store, USUAL_FAULTS, bug};
+use crate::verdict::Exit;
+
+/// Makes up to `runs_max` of the runs that the journal lacks, or that need more tries.
+fn conduct(store: &Store, cases: &[Case], journal: &mut Records, runs_max: usize) {
+    let runs = cases
+        .iter()
+        .flat_map(|case| case.seeds.iter().map(move |seed| (case, seed)));
+    for (case, seed) in runs.take(runs_max) {
+        let earlier = journal.get(case, seed);
+        let job = followed_up(case.job(seed), case.clone(), earlier);
+        if earlier.is_none() || job.continues.is_some() {
+            journal.add(model::journalled(&store.run(job).record));
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(model::config(100))]
+
+    /// The gate is interrupted, and then resumed in shards with a file of known findings.
+    #[test]
+    fn gates_keep_the_laws(
+        (bugs, mut listed) in vec(bug(), 0..4).prop_flat_map(|it| (Just(it.clone()), subsequence(it.clone(), 0..=it.len()))),
+        others in vec(bug(), 0..3),
+        faults in subsequence([USUAL_FAULTS, HARSH_FAULTS].concat(), 1..6).prop_shuffle(),
+        bad_luck in select(vec![0.0, 0.4]),
+        runs_before in 0..3_usize,
+        shards in 1..3_usize,
+        is_regression in proptest::bool::weighted(0.2),
+        seed in any::<u64>(),
+    ) {
+        listed.extend(others);
+        let dir = tempfile::tempdir().unwrap();
+        let schedule = Vec::from_iter((1..).zip(faults).map(|(at, it)| format!("{it}:n1 at {at}s for 100ms")));
+        let text = format!(
+            "[[case]]\ntarget = '{}'\nrate = 1\ntime-limit = '7s'\nseeds = '1-3'\nregression = {is_regression}\nschedule = '{}'",
+            model::target(dir.path(), 3),
+            schedule.join("; ")
+        );
+        let mut cases = file::parse(&text).unwrap().cases;
+        let store = Store::new(bugs, bad_luck, seed);
+        let mut journal = Records::default();
+        conduct(&store, &cases, &mut journal, runs_before);
+        prop_assert_ne!(Summary::of(&cases, &journal).exit(), Exit::Valid);
+        cases[0].expectation.known = model::known(&listed);
+        for shard in Shard::all(shards) {
+            conduct(&store, &shard.of(cases.clone()), &mut journal, usize::MAX);
+        }
+        let summary = Summary::of(&cases, &journal);
+        let report = crate::report::gate::summary(&summary);
+        let mut new = store.shown(None);
+        new.retain(|it| is_regression || !it.is_listed_in(&listed));
+        if new.is_empty() {
+            prop_assert_eq!(summary.exit(), Exit::Valid, "{}", report);
+        } else if new.iter().any(|it| it.is_certain()) {
+            prop_assert!([Exit::Safety, Exit::Liveness].contains(&summary.exit()), "{}", report);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The one judge of gates and campaigns: a pure function from runs and a policy to the exit code,
+//! the table, the findings and the runs that are still needed. The order of the runs does not
+//! matter, and no message is read. `docs/reference/judging.md` has the rules.
+
+mod excuses;
+mod findings;
+mod minimum;
+mod passes;
+mod policy;
+mod replays;
+mod ruling;
+mod run;
+mod table;
+
+use crate::verdict::Exit;
+pub(crate) use findings::Finding;
+pub use minimum::Minimum;
+pub(crate) use policy::{Class, EarlierFinding, Guard, Policy};
+pub(crate) use replays::Recall;
+pub use replays::Status;
+pub(crate) use replays::Tally;
+pub(crate) use ruling::{Gap, Need, Sighting, Standing};
+pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run};
+pub use table::Answer;
+pub(crate) use table::Row;
+
+/// Runs are named by their position.
+#[derive(Debug, Default)]
+pub(crate) struct Judgement {
+    /// Every failure of every run.
+    pub sightings: Vec<Sighting>,
+    /// The worst first.
+    pub findings: Vec<Finding>,
+    /// One for each class of the policy.
+    pub rows: Vec<Row>,
+    /// One for each earlier finding of the policy.
+    pub earlier: Vec<Recall>,
+    /// One for each known finding of the policy.
+    pub known: Vec<Tally>,
+    /// What keeps the runs from being a pass, apart from their failures.
+    pub gaps: Vec<Gap>,
+    /// The most urgent first.
+    pub needs: Vec<Need>,
+}
+
+pub(crate) fn judge(runs: &[Run], policy: &Policy<'_>) -> Judgement {
+    let sightings = excuses::weigh(runs, policy);
+    let findings = findings::group(runs, &sightings);
+    let earlier = replays::recall(runs, &findings, policy);
+    let mut judgement = Judgement {
+        rows: table::rows(runs, &findings, policy),
+        known: replays::tallies(runs, &sightings, &earlier, policy),
+        earlier,
+        needs: findings::contrasts(&sightings, &findings),
+        gaps: Vec::new(),
+        sightings,
+        findings,
+    };
+    passes::demand(runs, policy, &mut judgement);
+    judgement
+}
+
+impl Judgement {
+    pub fn exit(&self) -> Exit {
+        let of_failures = self.sightings.iter().map(Sighting::exit);
+        overall(of_failures.chain(self.gaps.iter().map(Gap::exit)), true)
+    }
+
+    /// That of the run's worst failure.
+    pub fn standing_of(&self, run: usize) -> Option<Standing> {
+        let own = self.sightings.iter().filter(|it| it.run == run);
+        own.map(|it| it.standing).min()
+    }
+}
+
+/// The exit code of results that were judged apart. Work that is not complete never passes.
+pub(crate) fn overall(exits: impl IntoIterator<Item = Exit>, is_complete: bool) -> Exit {
+    let best = if is_complete { Exit::Valid } else { Exit::Coverage };
+    exits.into_iter().fold(best, Exit::worse)
+}
+
+/// The exit code of a shard that leaves the verdict to a merge, and only says if it did its work.
+pub(crate) fn unjudged(exit: Exit, is_complete: bool) -> Exit {
+    if is_complete && exit != Exit::Harness { Exit::Valid } else { exit }
+}
+
+#[cfg(test)]
+mod tests;

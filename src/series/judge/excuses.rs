@@ -1,0 +1,312 @@
+//! A failure counts until evidence excuses it.
+//!
+//! The evidence is a contrast run: the same plan without the fault that might be the excuse. If
+//! that run fails in the same way, it is weighed in its turn, and decides for both.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::policy::Policy;
+use super::ruling::{Need, Sighting, Standing};
+use super::run::{Contrast, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run};
+use crate::verdict::{Exit, Symptom};
+
+/// The most tries of one contrast run.
+const CONTRASTS_MAX: usize = 5;
+/// If this many tries lack a fault that should have stayed, it depends on one that was removed.
+const PARTIAL_CONTRASTS_MIN: usize = 3;
+/// A power cut that is not promised often loses data by chance. So this many runs with the cut
+/// must pass before the promised fault in front of it gets the blame.
+const PASSES_WITH_CUT_MIN: usize = 2;
+
+struct Scales<'a> {
+    runs: &'a [Run],
+    policy: &'a Policy<'a>,
+    tries: BTreeMap<&'a Contrast, Vec<usize>>,
+}
+
+/// What a failure is taken for, if its contrast runs do not show it.
+struct Claim<'a> {
+    standing: Standing,
+    cause: Option<&'a Fault>,
+    contrasts: Vec<Vec<Removal>>,
+    passes_min: usize,
+    /// The standing holds even without those runs.
+    is_certain: bool,
+}
+
+/// Every failure, in the order of the runs' keys.
+pub(super) fn weigh(runs: &[Run], policy: &Policy<'_>) -> Vec<Sighting> {
+    let mut order = Vec::from_iter(0..runs.len());
+    order.sort_by_key(|at| &runs[*at].key);
+    let mut scales = Scales {
+        runs,
+        policy,
+        tries: BTreeMap::new(),
+    };
+    for &at in &order {
+        if let Purpose::Contrast(contrast) = &runs[at].purpose {
+            scales.tries.entry(contrast).or_default().push(at);
+        }
+    }
+    let served = runs.iter().filter(|it| it.has_served());
+    let accepted = BTreeSet::from_iter(served.flat_map(|it| &it.choices));
+    let mut sightings = Vec::new();
+    for at in order {
+        let run = &runs[at];
+        let is_refused = run.facts.lack == Some(Lack::Start)
+            && run.choices.iter().any(|it| !accepted.contains(it));
+        let failures = run.facts.failures.iter().filter(|_| !is_refused);
+        sightings.extend(failures.map(|it| scales.weigh(at, it, &[])));
+    }
+    let is_root = |it: &&Sighting| it.standing == Standing::Counts && !it.is_explained;
+    let mut roots = Vec::from_iter(sightings.iter().filter(is_root));
+    roots.sort_by_key(|it| harshness(it.cause.as_ref()));
+    sightings
+        .iter()
+        .map(|it| scales.by_mildest(it, &roots))
+        .collect()
+}
+
+/// Within a class, a crash is harsher than a pause.
+fn harshness(fault: Option<&Fault>) -> Option<impl Ord + use<>> {
+    fault.map(|it| (it.class, it.includes(Milder::Kill.word())))
+}
+
+fn harshest<'a>(faults: &[&'a Fault], fits: impl Fn(&Fault) -> bool) -> Option<&'a Fault> {
+    let fitting = faults.iter().copied().filter(|it| fits(it));
+    fitting.max_by_key(|it| harshness(Some(it)))
+}
+
+/// Removes the faults that have such a name, also those that came too late to be suspects.
+fn without_name(run: &Run, is_meant: impl Fn(&str) -> bool) -> Vec<Removal> {
+    let faults = run.facts.faults.iter();
+    let meant = faults.filter(|it| it.names.iter().any(|name| is_meant(name)));
+    let removal = |fault: &Fault| Removal {
+        fault: fault.id,
+        // A power cut must not stand in for a kill, since it includes one.
+        leaves: fault
+            .milder
+            .iter()
+            .rev()
+            .take_while(|it| !is_meant(it.word()))
+            .last()
+            .copied(),
+    };
+    meant.map(removal).collect()
+}
+
+fn without_class(run: &Run, class: usize) -> Vec<Removal> {
+    let meant = run.facts.faults.iter().filter(|it| it.class == class);
+    let removal = |fault: &Fault| Removal {
+        fault: fault.id,
+        leaves: fault.milder.first().copied(),
+    };
+    meant.map(removal).collect()
+}
+
+/// Whether each of these faults is one of the `others`, or is included in one.
+fn are_among(faults: &[&Fault], others: &[&Fault]) -> bool {
+    let has = |other: &Fault, it: &Fault| other.includes(&it.word) && it.class <= other.class;
+    faults
+        .iter()
+        .all(|it| others.iter().any(|other| has(other, it)))
+}
+
+impl Sighting {
+    fn explained_by(self, milder: &Sighting) -> Sighting {
+        Sighting {
+            standing: milder.standing,
+            cause: milder.cause.clone(),
+            is_confirmed: milder.is_confirmed,
+            is_explained: true,
+            needs: Vec::new(),
+            ..self
+        }
+    }
+}
+
+impl<'a> Scales<'a> {
+    fn claim(&self, run: &'a Run, failure: &Failure) -> Claim<'a> {
+        let policy = self.policy;
+        let suspects = run.suspects(failure);
+        let claim = |standing, cause, contrasts| Claim {
+            standing,
+            cause,
+            contrasts,
+            passes_min: 1,
+            is_certain: false,
+        };
+        let symptom = failure.symptom.as_ref();
+        if symptom.is_some_and(|it| policy.expects(it, run)) {
+            return claim(Standing::Expected, None, Vec::new());
+        }
+        if let Some(at) = symptom.and_then(|it| policy.entry_for(it, &suspects)) {
+            let named = policy.known[at].faults.iter();
+            let is_named = |name: &String| named.clone().any(|it| it.covers(name));
+            let cause = harshest(&suspects, |it| it.names.iter().any(is_named));
+            let contrasts = named.map(|it| without_name(run, |name| it.covers(&name)));
+            return claim(Standing::Known(at), cause, contrasts.collect());
+        }
+        let before_cut = self.promised_before_cut(&suspects, failure);
+        let is_its_cut = |it: &Fault| before_cut.is_some() && it.word == Milder::Power.word();
+        if let Some(fault) = harshest(&suspects, |it| !policy.promises(it) && !is_its_cut(it)) {
+            return claim(
+                Standing::Unpromised,
+                Some(fault),
+                vec![without_class(run, fault.class)],
+            );
+        }
+        if let Some(fault) = before_cut.filter(|_| suspects.iter().any(|it| !policy.promises(it))) {
+            return Claim {
+                passes_min: PASSES_WITH_CUT_MIN,
+                ..claim(
+                    Standing::Counts,
+                    Some(fault),
+                    vec![without_class(run, fault.class)],
+                )
+            };
+        }
+        let cause = harshest(&suspects, |_| true);
+        let contrast = cause.map(|it| without_name(run, |name| name == it.word));
+        Claim {
+            is_certain: true,
+            ..claim(Standing::Counts, cause, Vec::from_iter(contrast))
+        }
+    }
+
+    /// A promised fault that needs a power cut to show, unless some run fails so without it.
+    fn promised_before_cut(&self, suspects: &[&'a Fault], failure: &Failure) -> Option<&'a Fault> {
+        let fault = harshest(suspects, |it| {
+            let class = self.policy.classes.get(it.class);
+            class.is_some_and(|it| it.is_promised && it.needs_power_cut)
+        })?;
+        let others = Vec::from_iter(
+            suspects
+                .iter()
+                .copied()
+                .filter(|it| it.class != fault.class),
+        );
+        let fails_without = |run: &Run| {
+            let mut alike = run.facts.failures.iter().filter(|it| it.is_like(failure));
+            alike.any(|it| are_among(&run.suspects(it), &others))
+        };
+        (!self.runs.iter().any(fails_without)).then_some(fault)
+    }
+
+    /// `parents` are the runs that this one is a contrast of.
+    fn weigh(&self, at: usize, failure: &Failure, parents: &[usize]) -> Sighting {
+        let run = &self.runs[at];
+        let claim = self.claim(run, failure);
+        let mut sighting = Sighting {
+            run: at,
+            failure: failure.clone(),
+            severity: match &failure.symptom {
+                Some(symptom) if symptom.is_of_liveness() => Exit::Liveness,
+                Some(_) => Exit::Safety,
+                None if run.facts.lack == Some(Lack::Harness) => Exit::Harness,
+                None => run.exit,
+            },
+            standing: claim.standing,
+            cause: claim.cause.cloned(),
+            is_confirmed: true,
+            is_explained: false,
+            needs: Vec::new(),
+        };
+        let parents = [parents, &[at]].concat();
+        let mut repeats = Vec::new();
+        for without in claim.contrasts {
+            let contrast = Contrast {
+                of: run.key.clone(),
+                without,
+            };
+            let mut tries = self.tries.get(&contrast).cloned().unwrap_or_default();
+            // Only a damaged journal has a run that is its own contrast.
+            tries.retain(|it| !parents.contains(it));
+            for other in &tries {
+                let failures = self.runs[*other].facts.failures.iter();
+                let alike = failures.filter(|it| it.is_like(failure));
+                repeats.extend(alike.map(|it| self.weigh(*other, it, &parents)));
+            }
+            if !self.has_answer(&sighting, &contrast, &tries, claim.passes_min) {
+                sighting.is_confirmed = false;
+                sighting
+                    .needs
+                    .extend((tries.len() < CONTRASTS_MAX).then_some(Need::Contrast {
+                        is_optional: claim.is_certain,
+                        run: at,
+                        contrast,
+                        tries_before: tries.len(),
+                    }));
+            }
+        }
+        sighting.is_confirmed &= repeats.is_empty();
+        if !claim.is_certain && !sighting.is_confirmed {
+            sighting.standing = Standing::Open;
+        }
+        // An excuse for one contrast run is none for a failure that counts, or that awaits others.
+        let is_settled = !claim.is_certain && sighting.needs.is_empty();
+        match repeats.iter().min_by_key(|it| it.standing) {
+            Some(worst) if worst.standing == Standing::Counts || is_settled => {
+                sighting.explained_by(worst)
+            }
+            _ => sighting,
+        }
+    }
+
+    /// Whether these tries have shown the failure, or would have if it did not need the faults.
+    fn has_answer(
+        &self,
+        of: &Sighting,
+        contrast: &Contrast,
+        tries: &[usize],
+        passes_min: usize,
+    ) -> bool {
+        let failed = &self.runs[of.run];
+        let is_gone = |fault: u32| {
+            contrast.without.contains(&Removal {
+                fault,
+                leaves: None,
+            })
+        };
+        let mut kept = failed.suspects(&of.failure);
+        kept.retain(|it| !is_gone(it.id));
+        let mut tries = tries.iter().map(|at| &self.runs[*at]);
+        // The plan may be too short for a verdict, and yet it was long enough for the failure.
+        let checked = tries
+            .clone()
+            .filter(|it| it.has_verdict() || it.is_thin() && 2 * it.counts.ok >= failed.counts.ok);
+        let is_whole = |run: &&Run| kept.iter().all(|it| run.has_had(it, Reach::Injected));
+        checked.clone().filter(is_whole).count() >= passes_min
+            || checked.count() >= PARTIAL_CONTRASTS_MIN
+            || tries.any(|run| run.facts.failures.iter().any(|it| it.is_like(&of.failure)))
+    }
+
+    /// A fault is neither an excuse nor the cause if the failure counts in any run without it.
+    /// `roots` are the failures that count by themselves, the mildest first.
+    fn by_mildest(&self, own: &Sighting, roots: &[&Sighting]) -> Sighting {
+        let run = &self.runs[own.run];
+        let suspects = run.suspects(&own.failure);
+        let is_better = |root: &Sighting| match own.standing {
+            Standing::Expected => false,
+            Standing::Counts => {
+                !own.is_confirmed && harshness(root.cause.as_ref()) < harshness(own.cause.as_ref())
+            }
+            _ => true,
+        };
+        // A lone node takes short cuts, so only the store's own words tie it to a cluster.
+        let has_words = own
+            .failure
+            .symptom
+            .as_ref()
+            .and_then(Symptom::detail)
+            .is_some();
+        let root = roots.iter().find(|root| {
+            let other = &self.runs[root.run];
+            is_better(root)
+                && root.failure.is_like(&own.failure)
+                && (has_words || other.has_one_node == run.has_one_node)
+                && are_among(&other.suspects(&root.failure), &suspects)
+        });
+        root.map_or_else(|| own.clone(), |root| own.clone().explained_by(root))
+    }
+}

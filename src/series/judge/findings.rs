@@ -1,0 +1,118 @@
+//! Groups the failures that have one symptom, one cause and one standing.
+
+use std::collections::BTreeSet;
+
+use super::ruling::{Need, Sighting, Standing};
+use super::run::Run;
+use crate::verdict::Symptom;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Finding {
+    pub symptom: Symptom,
+    /// The one that is easiest to understand comes first.
+    pub sightings: Vec<Sighting>,
+    /// It has only ever come with the finding at this position. Such findings are the last.
+    pub implied_by: Option<usize>,
+}
+
+impl Finding {
+    pub fn best(&self) -> &Sighting {
+        &self.sightings[0]
+    }
+
+    fn runs(&self) -> BTreeSet<usize> {
+        self.sightings.iter().map(|it| it.run).collect()
+    }
+}
+
+impl Sighting {
+    /// Whether it is its run's main failure, which shrinking preserves.
+    pub fn is_main(&self, runs: &[Run]) -> bool {
+        runs[self.run].facts.failures.first() == Some(&self.failure)
+    }
+
+    fn is_ruled_like(&self, other: &Sighting) -> bool {
+        self.standing == other.standing
+            && self.class() == other.class()
+            && self.word() == other.word()
+    }
+}
+
+pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
+    let unsynced = |it: &Sighting| runs[it.run].facts.unsynced.as_ref();
+    let mut easiest_first = sightings.to_vec();
+    easiest_first.sort_by_key(|it| {
+        let size = (it.failure.after.len(), runs[it.run].counts.ok);
+        (
+            it.is_explained,
+            !it.is_main(runs),
+            !it.is_confirmed,
+            unsynced(it).is_none(),
+            size,
+        )
+    });
+    let mut findings: Vec<Finding> = Vec::new();
+    for sighting in easiest_first {
+        let Some(symptom) = sighting.failure.symptom.clone() else {
+            continue;
+        };
+        // The file that lacks a sync says more than the symptom, since a store has many ways to
+        // refuse it. A loss still differs from a refusal, because it is worse.
+        let is_same = |it: &Finding| match it
+            .sightings
+            .iter()
+            .find_map(unsynced)
+            .zip(unsynced(&sighting))
+        {
+            Some((own, other)) => {
+                own == other && it.symptom.is_of_liveness() == symptom.is_of_liveness()
+            }
+            None => it.symptom.has_same_cause(&symptom),
+        };
+        match findings
+            .iter_mut()
+            .find(|it| it.best().is_ruled_like(&sighting) && is_same(it))
+        {
+            Some(finding) => finding.sightings.push(sighting),
+            None => findings.push(Finding {
+                symptom,
+                sightings: vec![sighting],
+                implied_by: None,
+            }),
+        }
+    }
+    findings.sort_by_key(|it| {
+        (
+            it.best().standing,
+            !runs[it.best().run].has_served(),
+            it.symptom.harm(),
+        )
+    });
+    with_implied_last(findings, runs)
+}
+
+fn with_implied_last(mut findings: Vec<Finding>, runs: &[Run]) -> Vec<Finding> {
+    let implying = |all: &[Finding], own: &Finding| {
+        let implies = |it: &Finding| {
+            it.best().is_main(runs)
+                && it.best().is_ruled_like(own.best())
+                && it.runs() == own.runs()
+        };
+        all.iter()
+            .position(implies)
+            .filter(|_| !own.best().is_main(runs))
+    };
+    let before = findings.clone();
+    findings.sort_by_cached_key(|it| implying(&before, it).is_some());
+    for at in 0..findings.len() {
+        findings[at].implied_by = implying(&findings, &findings[at]);
+    }
+    findings
+}
+
+/// Each open failure needs its contrast runs. One that counts needs them once for its finding.
+pub(super) fn contrasts(sightings: &[Sighting], findings: &[Finding]) -> Vec<Need> {
+    let open = sightings.iter().filter(|it| it.standing == Standing::Open);
+    let all = open.chain(findings.iter().map(Finding::best));
+    Vec::from_iter(BTreeSet::from_iter(all.flat_map(|it| it.needs.clone())))
+}

@@ -1,0 +1,119 @@
+//! A pass needs evidence. Finds what is missing, and the runs that may bring it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Judgement;
+use super::policy::Policy;
+use super::replays::Status;
+use super::ruling::{Gap, Need};
+use super::run::{Lack, Purpose, Reach, Run};
+use super::table::Answer;
+use crate::verdict::Exit;
+
+pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
+    demand_verdicts(runs, policy, judgement);
+    let tests = runs
+        .iter()
+        .filter(|it| it.purpose == Purpose::Test && it.has_verdict());
+    let short = tests.filter_map(|it| policy.minimum.missed_by(&it.counts));
+    judgement.gaps.extend(short.map(Gap::TooLittle));
+    for classes in &policy.named {
+        if classes
+            .iter()
+            .all(|it| judgement.rows[*it].answer == Answer::NotTested)
+        {
+            judgement
+                .gaps
+                .extend(classes.iter().map(|it| Gap::Untested(*it)));
+        }
+    }
+    let has_met_a_fault =
+        |it: &Run| it.has_verdict() && it.purpose != Purpose::Recording && it.counts.faults > 0;
+    if policy.is_search && !runs.iter().any(has_met_a_fault) {
+        judgement.gaps.push(Gap::NoFault);
+    }
+    for (at, recall) in judgement.earlier.iter().enumerate() {
+        if policy.earlier[at].is_own && recall.status == Status::NotReplayed {
+            judgement
+                .gaps
+                .extend((!recall.is_out_of_reach).then_some(Gap::NotReplayed(at)));
+            judgement
+                .needs
+                .extend(recall.needs_replay.then_some(Need::Replay {
+                    earlier: at,
+                    tries_before: recall.tries,
+                }));
+        }
+    }
+    judgement
+        .gaps
+        .extend(policy.is_incomplete.then_some(Gap::Incomplete));
+}
+
+/// A run with a failure is never tried again, and no other try takes its place.
+fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
+    let failed = BTreeSet::from_iter(judgement.sightings.iter().map(|it| it.run));
+    let is_decided = |at: usize| runs[at].has_verdict() || failed.contains(&at);
+    let mut attempts = BTreeMap::<&str, Vec<usize>>::new();
+    for (at, run) in runs.iter().enumerate() {
+        if !matches!(run.purpose, Purpose::Contrast(_) | Purpose::Aim) {
+            attempts.entry(&run.attempt).or_default().push(at);
+        }
+    }
+    let last_tries = attempts.values().filter_map(|tries| {
+        tries
+            .iter()
+            .copied()
+            .max_by_key(|at| (is_decided(*at), runs[*at].tries_before))
+    });
+    let mut decided = 0;
+    let mut undecided = Vec::new();
+    for at in last_tries {
+        let run = &runs[at];
+        let is_aimed = policy.guard.is_some() && demand_aims(runs, at, judgement);
+        if is_decided(at) || is_aimed {
+            decided += 1;
+            continue;
+        }
+        let lack = run
+            .facts
+            .lack
+            .filter(|_| run.tries_before < policy.retries_max);
+        judgement
+            .needs
+            .extend(lack.map(|lack| Need::Retry { run: at, lack }));
+        // A store need not serve under a fault that it has not promised to survive.
+        let mut injected = run
+            .facts
+            .faults
+            .iter()
+            .filter(|it| it.reach > Reach::Skipped);
+        if run.purpose == Purpose::Test && injected.all(|it| policy.promises(it)) {
+            undecided.push(Gap::NoVerdict {
+                run: at,
+                exit: run.exit,
+            });
+        }
+    }
+    if !policy.is_search || undecided.len() >= decided {
+        judgement.gaps.extend(undecided);
+    }
+}
+
+/// In another build, the trigger of a regression case may fire at a harmless event, or at none.
+/// Returns whether a run with the trigger at another event makes up for one that did not fire.
+fn demand_aims(runs: &[Run], at: usize, judgement: &mut Judgement) -> bool {
+    let run = &runs[at];
+    let mut aims = runs.iter().filter(|it| it.purpose == Purpose::Aim);
+    let has_trigger = run.facts.faults.iter().any(|it| it.aimed.is_some());
+    let is_sound = run.has_verdict() || run.facts.lack == Some(Lack::Fault);
+    if has_trigger && is_sound && aims.clone().next().is_none() {
+        judgement.needs.push(Need::Aims { run: at });
+    }
+    if !run.has_missed_a_trigger() {
+        return false;
+    }
+    let is_aimed = aims.any(|it| it.exit == Exit::Valid && !it.has_missed_a_trigger());
+    judgement.gaps.extend((!is_aimed).then_some(Gap::Unaimed));
+    is_aimed
+}

@@ -1,0 +1,85 @@
+//! What runs are held to. The default excuses nothing, and needs a verdict of every run.
+
+use super::minimum::Minimum;
+use super::run::{Fault, Run};
+use crate::series::known::Entry;
+use crate::verdict::Symptom;
+use crate::verdict::symptom::Named;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Policy<'a> {
+    /// The mildest first, beginning with the load alone. Without any, every fault is promised.
+    pub classes: Vec<Class>,
+    /// The promises that the user has named. Each needs a test of one of its classes.
+    pub named: Vec<Vec<usize>>,
+    pub known: &'a [Entry],
+    pub expected: Named,
+    pub minimum: Minimum,
+    /// Set for a regression case.
+    pub guard: Option<Guard>,
+    pub earlier: Vec<EarlierFinding>,
+    /// How often a run with bad luck is tried again.
+    pub retries_max: usize,
+    /// A search draws its own runs. So it needs a verdict only of most, but of one under a fault.
+    pub is_search: bool,
+    /// Work that was asked for has not been done.
+    pub is_incomplete: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Class {
+    pub is_promised: bool,
+    /// Its harm shows only after a power cut, so its promise includes that cut.
+    pub needs_power_cut: bool,
+}
+
+/// The symptoms that a regression case is for. No known finding excuses them.
+#[derive(Debug, Clone)]
+pub(crate) enum Guard {
+    Any,
+    Only(Named),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct EarlierFinding {
+    pub symptom: Symptom,
+    /// The classes that have the name of the one that it was blamed on.
+    pub classes: Vec<usize>,
+    /// The word of the fault that it was blamed on, if that is known.
+    pub word: Option<String>,
+    /// The faults that came before it, if they are known.
+    pub faults: Option<Vec<Fault>>,
+    /// The last campaign found it gone.
+    pub was_gone: bool,
+    /// False if another shard replays it.
+    pub is_own: bool,
+}
+
+impl Policy<'_> {
+    pub(super) fn promises(&self, fault: &Fault) -> bool {
+        self.classes
+            .get(fault.class)
+            .is_none_or(|it| it.is_promised)
+    }
+
+    /// A name does not stand for the other variants of its cycle.
+    pub(super) fn expects(&self, symptom: &Symptom, run: &Run) -> bool {
+        let is_variant = |name: &&String| symptom.is_named(Symptom::anomaly(name, None).name());
+        let mut variants = run.anomalies.iter().filter(is_variant);
+        self.expected.has(symptom) && variants.all(|it| self.expected.names.contains(it))
+    }
+
+    /// The position of the entry for a symptom that came after these faults. The one with the
+    /// fewest faults needs the least evidence.
+    pub(super) fn entry_for(&self, symptom: &Symptom, suspects: &[&Fault]) -> Option<usize> {
+        let is_guarded = match &self.guard {
+            None => false,
+            Some(Guard::Any) => true,
+            Some(Guard::Only(named)) => named.has(symptom),
+        };
+        let names = suspects.iter().flat_map(|it| &it.names);
+        let fits = |it: &Entry| it.symptoms.has(symptom) && it.has_faults_among(names.clone());
+        let fitting = (0..self.known.len()).filter(|at| !is_guarded && fits(&self.known[*at]));
+        fitting.min_by_key(|at| self.known[*at].faults.len())
+    }
+}

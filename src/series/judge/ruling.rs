@@ -1,0 +1,102 @@
+//! What the judge says of single failures, and of missing evidence.
+
+use super::minimum::Shortfall;
+use super::run::{Contrast, Failure, Fault, Lack};
+use crate::verdict::Exit;
+
+/// One failure of one run.
+#[derive(Debug, Clone)]
+pub(crate) struct Sighting {
+    pub run: usize,
+    pub failure: Failure,
+    /// The exit code that it causes if it counts.
+    pub severity: Exit,
+    pub standing: Standing,
+    /// The fault that it is blamed on; `None` if it needs none.
+    pub cause: Option<Fault>,
+    /// A run without the cause did not show it.
+    pub is_confirmed: bool,
+    /// It has its standing and its cause from a run with fewer faults.
+    pub is_explained: bool,
+    /// The contrast runs that would say more.
+    pub needs: Vec<Need>,
+}
+
+/// The worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Counts,
+    /// A fault may excuse it, but no run without that fault has an answer.
+    Open,
+    /// By the entry at this position.
+    Known(usize),
+    Unpromised,
+    Expected,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Gap {
+    NoVerdict {
+        run: usize,
+        exit: Exit,
+    },
+    TooLittle(Shortfall),
+    /// No run of a regression case had its faults.
+    Unaimed,
+    /// The user has named the promise of this class.
+    Untested(usize),
+    /// No run under a fault has a verdict.
+    NoFault,
+    /// The earlier finding at this position.
+    NotReplayed(usize),
+    Incomplete,
+}
+
+/// A run to make. Once it has been made, the judge never asks for an equal one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Need {
+    Contrast {
+        /// The failure counts anyway, and the run would only make its cause more certain.
+        is_optional: bool,
+        run: usize,
+        contrast: Contrast,
+        tries_before: usize,
+    },
+    /// Runs of a regression case with its trigger at other events.
+    Aims {
+        run: usize,
+    },
+    Retry {
+        run: usize,
+        lack: Lack,
+    },
+    Replay {
+        earlier: usize,
+        tries_before: usize,
+    },
+}
+
+impl Sighting {
+    pub fn exit(&self) -> Exit {
+        match self.standing {
+            Standing::Counts => self.severity,
+            Standing::Open => Exit::Coverage,
+            Standing::Known(_) | Standing::Unpromised | Standing::Expected => Exit::Valid,
+        }
+    }
+
+    /// The class of its cause.
+    pub fn class(&self) -> usize {
+        self.cause.as_ref().map_or(0, |it| it.class)
+    }
+
+    pub fn word(&self) -> Option<&str> {
+        self.cause.as_ref().map(|it| it.word.as_str())
+    }
+}
+
+impl Gap {
+    pub fn exit(&self) -> Exit {
+        if let Gap::NoVerdict { exit, .. } = self { *exit } else { Exit::Coverage }
+    }
+}

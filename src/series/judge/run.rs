@@ -1,0 +1,190 @@
+//! A run, as the judge sees it.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::minimum::Minimum;
+use crate::verdict::{Exit, Symptom};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Run {
+    /// Tells it from all other runs, in any shard.
+    pub key: String,
+    /// The tries of one run have this in common.
+    pub attempt: String,
+    pub tries_before: usize,
+    pub purpose: Purpose,
+    pub exit: Exit,
+    pub facts: Facts,
+    /// With their suffixes, which symptoms lack.
+    pub anomalies: Vec<String>,
+    pub counts: Minimum,
+    /// What was chosen for it that a correct store may refuse, such as its number of nodes.
+    pub choices: Vec<String>,
+    pub has_one_node: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Purpose {
+    Test,
+    /// It only looks for events. Its faults prove nothing.
+    Recording,
+    /// Of the earlier finding at this position.
+    Replay(usize),
+    Contrast(Contrast),
+    /// A regression case with its trigger at another event.
+    Aim,
+}
+
+/// A failed run, repeated without some of its faults.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Contrast {
+    /// The key of the failed run.
+    pub of: String,
+    pub without: Vec<Removal>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Removal {
+    pub fault: u32,
+    /// What takes its place.
+    pub leaves: Option<Milder>,
+}
+
+/// A fault that harsher ones include.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Milder {
+    Power,
+    Kill,
+}
+
+/// What happened in a run, whatever the policy. Journals store this.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Facts {
+    /// All faults of the plan.
+    pub faults: Vec<Fault>,
+    /// The main one first.
+    pub failures: Vec<Failure>,
+    pub lack: Option<Lack>,
+    /// The class of file whose missing sync has caused the failure.
+    pub unsynced: Option<String>,
+    /// Its search of crash states has left out some that were asked for.
+    pub ended_early: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Fault {
+    pub id: u32,
+    /// Its name in titles and in known findings.
+    pub word: String,
+    /// In `--nemesis` syntax: the word, the fault in full, and the faults that it includes.
+    pub names: Vec<String>,
+    /// What can take its place in a contrast run, the harshest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub milder: Vec<Milder>,
+    /// The fault with its trigger, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aimed: Option<String>,
+    pub reach: Reach,
+    /// How often it put acknowledged writes at risk. Each crash state counts once.
+    pub tests: u64,
+    /// The position of its class in the policy.
+    #[serde(skip)]
+    pub class: usize,
+    /// Differs from `class` for a power cut that did no more than a kill.
+    #[serde(skip)]
+    pub planned_class: usize,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reach {
+    #[default]
+    Skipped,
+    Injected,
+    Observed,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    /// `None` if the harness has failed, or if the run lacks a verdict and chance is not the reason.
+    pub symptom: Option<Symptom>,
+    /// The faults that had begun when it showed.
+    pub after: BTreeSet<u32>,
+}
+
+/// Why a run may have said too little.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Lack {
+    /// Too few calls came at the right time or place.
+    Calls,
+    /// A fault was not observed, or ended before the store had noticed it.
+    Fault,
+    /// The machine was too busy for the store's deadlines.
+    Overload,
+    /// The cluster never served.
+    Start,
+    Harness,
+}
+
+impl Milder {
+    pub fn word(self) -> &'static str {
+        match self {
+            Milder::Power => "power",
+            Milder::Kill => "kill",
+        }
+    }
+}
+
+impl Fault {
+    pub fn includes(&self, word: &str) -> bool {
+        self.names.iter().any(|it| it == word)
+    }
+}
+
+impl Failure {
+    pub(super) fn is_like(&self, other: &Failure) -> bool {
+        match (&self.symptom, &other.symptom) {
+            (Some(own), Some(other)) => own.has_same_cause(other),
+            (own, other) => own == other,
+        }
+    }
+}
+
+impl Run {
+    /// The faults that may have caused one of its failures.
+    pub fn suspects(&self, failure: &Failure) -> Vec<&Fault> {
+        let faults = self.facts.faults.iter();
+        faults.filter(|it| failure.after.contains(&it.id)).collect()
+    }
+
+    pub(super) fn has_served(&self) -> bool {
+        self.counts.ok > 0
+    }
+
+    pub(super) fn has_verdict(&self) -> bool {
+        matches!(self.exit, Exit::Valid | Exit::Safety | Exit::Liveness)
+            && self.facts.lack.is_none()
+    }
+
+    /// Whether its history was checked and was right, but too little happened for a verdict.
+    pub(super) fn is_thin(&self) -> bool {
+        matches!(self.facts.lack, Some(Lack::Calls | Lack::Fault)) && self.has_served()
+    }
+
+    /// Whether it had this fault of another run of its plan. Without a trigger, a like one will do.
+    pub(super) fn has_had(&self, fault: &Fault, reach: Reach) -> bool {
+        let mut reached = self.facts.faults.iter().filter(|it| it.reach >= reach);
+        reached.any(|it| it.id == fault.id || fault.aimed.is_none() && it.includes(&fault.word))
+    }
+
+    pub(super) fn has_missed_a_trigger(&self) -> bool {
+        let mut faults = self.facts.faults.iter();
+        faults.any(|it| it.aimed.is_some() && it.reach == Reach::Skipped)
+    }
+}

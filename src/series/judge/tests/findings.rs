@@ -1,0 +1,126 @@
+//! Findings, and the table that points to them.
+
+use super::*;
+
+#[test]
+fn a_finding_has_one_symptom_and_one_cause() {
+    let all = [
+        "kill !crash:a",
+        "kill !crash:b",
+        "kill !crash:a",
+        "kill !lost",
+        "pause !lost",
+        "clock !lost",
+    ];
+    let judgement = judge(&runs(&all), &promising(&[]));
+    assert_eq!(
+        told(&judgement),
+        "lost Counts kill; lost Counts pause; lost Counts clock; crash: a Counts kill; crash: b Counts kill"
+    );
+    assert_eq!(judgement.needs.len(), 5, "one contrast run for each");
+    let open = judge(&runs(&["power !lost", "power !lost"]), &promising(&[]));
+    assert_eq!((open.findings.len(), open.needs.len()), (1, 2));
+}
+
+#[test]
+fn a_failed_start_is_listed_after_the_failures_of_a_store_that_served() {
+    let all = [lacking(Lack::Start, 0, "!crash:a"), run("!crash:b")];
+    assert_eq!(
+        told(&judge(&all, &Policy::default())),
+        "crash: b Counts -; crash: a Counts -"
+    );
+}
+
+#[test]
+fn a_frequent_anomaly_does_not_hide_a_rare_one() {
+    let all = runs(&[
+        "!lost !stale",
+        "!lost !stale !G2-item",
+        "!crash:a clock !duplicated",
+    ]);
+    let findings = judge(&all, &promising(&[])).findings;
+    assert_eq!(
+        Vec::from_iter(findings.iter().map(|it| (it.symptom.name(), it.implied_by))),
+        [
+            ("lost", None),
+            ("G2-item", None),
+            ("duplicated", None),
+            ("crash", None),
+            ("stale", Some(0))
+        ]
+    );
+    let findings = judge(&runs(&["!stale !lost", "!lost"]), &promising(&[])).findings;
+    assert_eq!(findings[0].best().run, 1);
+}
+
+#[test]
+fn a_missing_sync_joins_the_ways_to_refuse_its_file() {
+    let all = [
+        ("!crash:a", "log"),
+        ("!crash:b", "log"),
+        ("!crash:a", "index"),
+        ("!lost", "log"),
+    ];
+    let all = all.map(|(events, file)| {
+        let mut run = run(events);
+        run.facts.unsynced = Some(file.to_owned());
+        run
+    });
+    let findings = judge(&all, &Policy::default()).findings;
+    let runs = |it: &Finding| Vec::from_iter(it.sightings.iter().map(|it| it.run));
+    assert_eq!(
+        Vec::from_iter(findings.iter().map(runs)),
+        [vec![3], vec![0, 1], vec![2]]
+    );
+}
+
+#[test]
+fn a_row_says_how_much_has_passed() {
+    let recording = Run {
+        purpose: Purpose::Recording,
+        ..run("clock")
+    };
+    let all = [
+        run("kill kill power"),
+        run("kill power clock?"),
+        lacking(Lack::Calls, 1, "clock"),
+        recording,
+    ];
+    let rows = judge(&all, &promising(&[])).rows;
+    assert_eq!(
+        ["kill", "power", "clock"]
+            .map(|it| &rows[class(it)])
+            .map(|it| (it.answer, it.faults, it.runs)),
+        [
+            (Answer::Holds, 3, 2),
+            (Answer::BarelyTested, 2, 2),
+            (Answer::NotTested, 0, 0)
+        ]
+    );
+}
+
+#[test]
+fn a_row_fails_only_by_its_own_findings() {
+    let all = [
+        "kill !lost !stale",
+        "power partition clock !lost !stale",
+        "power clock",
+        "disk:full !crash:a",
+    ];
+    let rows = judge(&runs(&all), &promising(&[])).rows;
+    for (word, answer, findings) in [
+        ("kill", Answer::Fails, &[0][..]),
+        ("power", Answer::Hidden, &[0]),
+        ("partition", Answer::Hidden, &[0]),
+        ("clock", Answer::BarelyTested, &[]),
+        ("disk:full", Answer::Open, &[1]),
+        ("strict-power", Answer::NotTested, &[]),
+    ] {
+        let row = &rows[class(word)];
+        assert_eq!(
+            (row.answer, &row.findings[..]),
+            (answer, findings),
+            "{word}"
+        );
+    }
+}

@@ -1,0 +1,227 @@
+//! Turns a run's plan and results into the facts that the judge reads.
+
+use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::suite::HUNG;
+
+use super::Record;
+use crate::faults::disk_fault::Failure as DiskFailure;
+use crate::faults::trigger::START_UP;
+use crate::faults::{DISK, KILL, fail_once};
+use crate::plan::schedule::PlannedFault;
+use crate::runner::faults::FaultRecord;
+use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
+use crate::series::known::names_of;
+use crate::verdict::results::Results;
+use crate::verdict::{Cause, Exit, Symptom};
+
+/// A correct store does not decline this many calls of a function, and accept none.
+const DECLINED_MAX: u64 = 50;
+
+/// Whether the run lacks a verdict for a reason that may be the store's: an assertion could not be
+/// read, a test command has hung, updates were ignored or declined, or a failure is in doubt.
+pub(super) fn is_suspect(results: &Results) -> bool {
+    let verdict = &results.verdict;
+    let statistics = results
+        .statistics
+        .as_ref()
+        .filter(|_| verdict.exit() == Exit::Coverage);
+    let is_deaf = statistics.is_some_and(|statistics| {
+        let mut functions = statistics.overall.functions.iter();
+        match verdict.cause() {
+            Some(Cause::TooFewReads) => {
+                statistics.distinct_reads <= 1
+                    && functions.any(|it| it.f == "read" && it.ok >= DECLINED_MAX)
+            }
+            Some(Cause::FunctionNeverSucceeded | Cause::NothingTested) => {
+                functions.any(|it| it.ok == 0 && it.availability.served >= DECLINED_MAX)
+            }
+            _ => false,
+        }
+    });
+    let is_doubted =
+        verdict.overload.is_some() && (!verdict.is_overloaded() || !results.anomalies().is_empty());
+    let is_unread = |it: &Report| it.has_unread_assertions() || it.figures.contains_key(HUNG);
+    is_deaf
+        || is_doubted
+        || verdict.cause() == Some(Cause::UpdatesDeclined)
+        || results.report.as_ref().is_some_and(is_unread)
+}
+
+/// What became of a planned fault. A crash state that fails gets a number of its own.
+pub(crate) fn record_of<'a>(
+    planned: &PlannedFault,
+    results: &'a Results,
+) -> Option<&'a FaultRecord> {
+    let is_its = |it: &&FaultRecord| match planned.fault.action.crash_states() {
+        Some(_) => it.family == planned.fault.family(),
+        None => it.id == planned.id,
+    };
+    results.faults.iter().find(is_its)
+}
+
+/// The modes of `disk` are different faults, and so is the one that fails a sync.
+fn word_of(planned: &PlannedFault) -> String {
+    let action = &planned.fault.action;
+    let failed_sync = fail_once(DiskFailure::DropPages);
+    match action.crash_states() {
+        _ if planned.is_at_start_up() => START_UP.to_owned(),
+        Some(states) => states.variant.power_cut().family().to_owned(),
+        None if failed_sync.covers(action) => failed_sync.to_string(),
+        None if action.family().name == DISK.name => action
+            .to_string()
+            .chars()
+            .take_while(|it| !['=', '#'].contains(it))
+            .collect(),
+        None => action.family().name.to_owned(),
+    }
+}
+
+/// How often an observed fault has put acknowledged writes at risk.
+fn tests(planned: &PlannedFault, fault: &Fault, record: &FaultRecord, results: &Results) -> u64 {
+    if planned.fault.action.crash_states().is_some() {
+        return results.crash_states.as_ref().map_or(0, |it| it.tried);
+    }
+    let harms_until = if fault.includes(KILL.name) { record.begin_ns } else { record.end_ns };
+    u64::from(planned.is_at_start_up() || results.first_update_ns <= harms_until)
+}
+
+/// Without results, a fault may have been injected.
+fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> Fault {
+    let topology = || results.map(|it| it.setting.topology()).unwrap_or_default();
+    let mut fault = Fault {
+        id: planned.id,
+        word: word_of(planned),
+        names: names_of(planned),
+        aimed: planned.when.as_ref().map(|_| planned.in_words(&topology())),
+        ..Fault::default()
+    };
+    if !fault.includes(&fault.word) {
+        fault.names.push(fault.word.clone());
+    }
+    match results.and_then(|it| Some((it, record_of(planned, it)?))) {
+        Some((results, record)) if record.was_injected() => {
+            fault.reach = if record.observed() { Reach::Observed } else { Reach::Injected };
+            if !results.symptoms.is_empty() && results.was_only_a_kill(record) {
+                fault.word = KILL.name.to_owned();
+                fault.names = vec![fault.word.clone()];
+            }
+            if record.observed() {
+                fault.tests = tests(planned, &fault, record, results);
+            }
+        }
+        None if results.is_none() && run.faults_observed > 0 => fault.reach = Reach::Injected,
+        _ => {}
+    }
+    let is_left =
+        |it: &Milder| fault.includes(it.word()) && ![it.word(), START_UP].contains(&&*fault.word);
+    fault.milder = [Milder::Power, Milder::Kill]
+        .into_iter()
+        .filter(is_left)
+        .collect();
+    fault
+}
+
+impl Record {
+    fn lack(&self, results: Option<&Results>) -> Option<Lack> {
+        match (self.exit(), self.cause) {
+            (Exit::Harness | Exit::Usage, _) => Some(Lack::Harness),
+            _ if !self.harness.is_empty() => Some(Lack::Harness),
+            _ if self.suspect => None,
+            (Exit::Liveness, _) if !self.is_finding() => Some(Lack::Start),
+            (Exit::Unknown, _) => results?.verdict.is_overloaded().then_some(Lack::Overload),
+            (Exit::Coverage, Some(Cause::FaultNotObserved | Cause::NoFailover)) => {
+                Some(Lack::Fault)
+            }
+            (
+                Exit::Coverage,
+                Some(Cause::TooFewReads | Cause::FunctionNeverSucceeded | Cause::OneSideNotCalled),
+            ) => Some(Lack::Calls),
+            _ => None,
+        }
+    }
+
+    /// The facts of a run with these faults in its plan.
+    pub(crate) fn work_out(&self, planned: &[PlannedFault], results: Option<&Results>) -> Facts {
+        let faults = Vec::from_iter(planned.iter().map(|it| fault_of(it, self, results)));
+        let failure = |symptom: Option<Symptom>| {
+            let shown_ns = results
+                .zip(symptom.as_ref())
+                .and_then(|(it, symptom)| it.shown_ns(symptom));
+            let is_later = |planned| {
+                let begin_ns = results.and_then(|it| record_of(planned, it)?.begin_ns);
+                begin_ns
+                    .zip(shown_ns)
+                    .is_some_and(|(begin, shown)| begin > shown)
+            };
+            let before = faults.iter().zip(planned);
+            let before =
+                before.filter(|(it, planned)| it.reach > Reach::Skipped && !is_later(planned));
+            Failure {
+                symptom,
+                after: before.map(|(it, _)| it.id).collect(),
+            }
+        };
+        // An older journal knows less of a run than its results do.
+        let symptoms = results
+            .map(|it| it.symptoms.clone())
+            .filter(|it| !it.is_empty());
+        let symptoms = symptoms.unwrap_or_else(|| self.symptoms());
+        let lack = self.lack(results);
+        let is_unsound =
+            lack == Some(Lack::Harness) || self.suspect || results.is_some_and(is_suspect);
+        let failures = symptoms
+            .into_iter()
+            .map(Some)
+            .chain(is_unsound.then_some(None));
+        let states = results.and_then(|it| it.crash_states.as_ref());
+        Facts {
+            failures: failures.map(failure).collect(),
+            lack,
+            unsynced: states.and_then(|it| it.unsynced.clone()),
+            ended_early: states.is_some_and(|it| it.ended_early),
+            faults,
+        }
+    }
+
+    /// An older gate journal has only the names of the faults, as if they were of one fault.
+    fn guessed_facts(&self) -> Facts {
+        let mut facts = self.work_out(&[], None);
+        facts.faults.extend(self.faults.last().map(|word| Fault {
+            word: word.clone(),
+            names: self.faults.iter().cloned().collect(),
+            reach: Reach::Injected,
+            ..Fault::default()
+        }));
+        for failure in &mut facts.failures {
+            failure.after.extend(facts.faults.iter().map(|it| it.id));
+        }
+        facts
+    }
+
+    /// Tells it from all other runs.
+    pub(crate) fn key(&self) -> String {
+        format!("{} {} {}", self.started, self.seed, self.case)
+    }
+
+    /// The run as the judge sees it. `purpose` is for any run but a contrast run.
+    pub(crate) fn for_judge(&self, purpose: Purpose) -> Run {
+        let service = self.service.as_ref();
+        Run {
+            key: self.key(),
+            attempt: format!("{} {}", self.seed, self.case),
+            tries_before: self.retried.as_ref().map_or(0, |it| it.reasons.len()),
+            purpose: self.contrast.clone().map_or(purpose, Purpose::Contrast),
+            exit: self.exit(),
+            facts: self.facts.clone().unwrap_or_else(|| self.guessed_facts()),
+            anomalies: self.anomalies.clone(),
+            counts: Minimum {
+                ok: self.ok_ops,
+                faults: self.faults_observed,
+                failovers: service.map_or(0, |it| it.failovers),
+                served_under_faults: service.map_or(0, |it| it.served_under_faults),
+            },
+            choices: Vec::new(),
+            has_one_node: false,
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! What the tests of gates and campaigns share.
+
+pub mod model;
