@@ -192,7 +192,7 @@ fn a_campaign_reports_what_is_not_promised_without_failing() -> Outcome {
         "{lenient}"
     );
     assert!(
-        row(&lenient, "upgrade").ends_with("pass --upgrade-to"),
+        row(&lenient, "Cannot apply").contains("upgrade (pass --upgrade-to)"),
         "{lenient}"
     );
     assert!(

@@ -1,6 +1,7 @@
 //! Makes the runs that the judge needs for one seed of a gate's case. They end up in one record.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use super::aims::Aiming;
 use crate::backend;
@@ -11,10 +12,14 @@ use crate::series::record::{Record, Retried};
 use crate::series::source::Tries;
 use crate::series::spec::RunSpec;
 use crate::series::{Job, Ran, contrast};
+use crate::verdict::run_dir::RunDir;
 
 /// `earlier` is the journal's record of the run. It is continued if the cause of a failure is open.
 pub(super) fn followed_up(mut job: Job, case: Case, earlier: Option<&Record>) -> Job {
-    let is_open = |it: &&Record| case.expectation.judge(it).standing_of(0) == Some(Standing::Open);
+    let is_open = |it: &&Record| {
+        let sightings = case.expectation.judge(it).sightings;
+        sightings.iter().map(|it| it.standing).min() == Some(Standing::Open)
+    };
     job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {
         let mut seed = Seed::new(&case, first, tries);
@@ -87,8 +92,13 @@ impl<'a> Seed<'a> {
     }
 
     fn plan_of(&self, run: usize) -> Option<Plan> {
+        let record = &self.ran.record;
         match run.checked_sub(1) {
-            None => self.spec.plan(self.ran.record.seed).ok(),
+            // No options make the plan of a follow-up that has taken the record's place.
+            None if record.retried.as_ref().is_some_and(|it| it.args.is_empty()) && record.dir.is_some() => {
+                Plan::load(&RunDir::open(Path::new(record.dir.as_ref()?)).plan()).ok()
+            }
+            None => self.spec.plan(record.seed).ok(),
             Some(follow_up) => self.plans.get(follow_up).cloned(),
         }
     }
@@ -158,7 +168,13 @@ impl<'a> Seed<'a> {
             .judge(&self.ran.record)
             .standing_of(self.plans.len());
         if standing == Some(Standing::Counts) || other.is_void() {
+            // The known finding has shown all the same.
+            let mut known = Record { dir: None, ..self.ran.record.clone() };
+            let mut earlier = std::mem::take(&mut known.follow_ups);
+            earlier.push(known);
+            earlier.retain(Record::is_finding);
             self.replace_by(other, reason.to_owned(), Vec::new());
+            self.ran.record.follow_ups = earlier;
             return None;
         }
         self.ran.record.seconds += other.record.seconds;

@@ -9,8 +9,6 @@ use crate::trials::Outcome;
 
 /// The ways whose runs have no verdict, or none that is a violation.
 const SAMPLED: [&str; 2] = ["refuses-cas", "crashes-once"];
-/// A campaign cannot tell these from a slow start beside its other runs, and tries again.
-const NEVER_READY: [&str; 2] = ["hangs-at-once", "refuses-everything"];
 
 /// Gives each run its own log. Only the first run has the way that was asked for.
 const WRAPPER: &str = r#"run=$1; shift
@@ -63,7 +61,7 @@ pub fn none_passes() -> Outcome {
     {
         for is_gate in [true, false] {
             let code = exit_code(&Lab::new()?, way, is_gate);
-            let passes = way == HONEST || !is_gate && NEVER_READY.contains(&way);
+            let passes = way == HONEST;
             if (code == Some(0)) != passes || code == Some(254) {
                 wrong.push(format!("{way}, gate: {is_gate}, exit {code:?}"));
             }

@@ -37,9 +37,9 @@ const SHARES: [(Queue, Strategy, f64); 6] = [
 /// The most sequences that are drawn for one run, to find one that avoids the known findings.
 const DRAWS_MAX: u64 = 8;
 
-/// The most tries of the first case of a class that is promised, and of one that is not.
-const PROMISED_TRIES_MAX: u32 = 3;
-const UNPROMISED_TRIES_MAX: u32 = 2;
+/// The most tries of the first case of a class whose promise the user has named, and of another.
+const NAMED_TRIES_MAX: u32 = 3;
+const OTHER_TRIES_MAX: u32 = 2;
 
 impl Search<'_> {
     /// The first case of a promised class, or else a run of the queue that is furthest behind its share.
@@ -129,10 +129,10 @@ impl Search<'_> {
         let row = &self.of.campaign.tolerance.0[class.0];
         let tries = self.first_tries.entry(class).or_default();
         *tries += 1;
-        match row.is_promised {
+        match self.of.campaign.named_promises.concat().contains(&class.0) {
             _ if row.answer != Answer::NotTested => {}
-            true if *tries < PROMISED_TRIES_MAX => self.first_cases.push_front(class),
-            false if *tries < UNPROMISED_TRIES_MAX => self.first_cases.push_back(class),
+            true if *tries < NAMED_TRIES_MAX => self.first_cases.push_front(class),
+            false if *tries < OTHER_TRIES_MAX => self.first_cases.push_back(class),
             _ => {}
         }
     }
