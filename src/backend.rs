@@ -3,6 +3,7 @@
 
 pub mod cluster;
 pub mod crash_states;
+mod crashes;
 pub mod drive;
 pub mod guest;
 mod hosts;

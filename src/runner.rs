@@ -221,6 +221,8 @@ pub struct RunFacts {
     pub(crate) injections: Vec<Range<i64>>,
     /// When the first update after the setup was acknowledged.
     pub(crate) first_update_ns: Option<i64>,
+    /// For each node, the invocation time of its last successful call.
+    pub(crate) last_served_ns: Vec<Option<i64>>,
     pub(crate) lapses: Vec<Lapse>,
     /// When the first malformed reply came.
     pub(crate) malformed_ns: Option<i64>,
@@ -301,6 +303,8 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
         .map(|it| context.time_ns(it));
     facts.injections = std::mem::take(&mut context.injections.lock());
     facts.first_update_ns = context.updates.first_ns();
+    let nodes = context.topology.nodes();
+    facts.last_served_ns = nodes.map(|it| context.answers.last_made_ns(it)).collect();
     facts.lapses = context.updates.lapses();
     facts.unsupported = context.answers.unsupported();
     facts

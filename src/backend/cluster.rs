@@ -7,6 +7,7 @@ mod bring_up;
 mod clocks;
 mod command;
 pub(super) mod containers;
+mod deliberate;
 mod disks;
 mod events;
 pub mod exec;

@@ -124,9 +124,15 @@ impl Recording {
             () = self.stop.requested() => run.facts.interrupted = true,
             done = search.carry_out(&trace, &story, load) => done?,
         }
+        self.conclude(search, run)
+    }
+
+    /// Adds what the search has found to the run.
+    fn conclude(&self, search: Search<'_>, mut run: FinishedRun) -> Result<FinishedRun, String> {
         let Search {
             mut tally,
             found,
+            mut symptoms,
             mut trials,
             ..
         } = search;
@@ -141,6 +147,19 @@ impl Recording {
         drop(trials);
         tally.ended_early |= run.facts.interrupted;
         set_evidence(&mut run, &tally.evidence());
+        symptoms.retain(|it| {
+            found
+                .iter()
+                .all(|found| !found.failure.symptoms.contains(it))
+        });
+        if let Some(account) = &mut tally.account {
+            account.extend(
+                symptoms
+                    .iter()
+                    .map(|it| format!(" Another state failed with `{it}`.")),
+            );
+        }
+        run.further_symptoms = symptoms;
         run.facts.crash_states = Some(tally);
         if let Some(found) = found {
             self.adopt(found, &mut run)?;

@@ -13,6 +13,7 @@ use tokio::runtime::{Runtime, RuntimeFlavor};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::crashes::{self, Noticed};
 use super::log_watch::{LogWatch, Watching};
 use super::outcome::FinishedRun;
 use super::{Options, ProgressOf};
@@ -31,7 +32,7 @@ use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::results::Times;
 use crate::verdict::run_dir::{RunDir, cannot_write};
-use crate::verdict::shown::Shown;
+use crate::verdict::symptom::Shown;
 
 /// The nodes of one run.
 pub trait Deployment: System + Testbed {
@@ -81,12 +82,6 @@ pub trait Deployment: System + Testbed {
 
     /// Releases the nodes at the end of a run.
     fn finish(&self) -> Ending;
-}
-
-/// A crash, and when faultbench learned of it.
-pub(crate) struct Noticed {
-    pub symptom: Symptom,
-    pub at: std::time::Instant,
 }
 
 /// The state in which a run left its nodes.
@@ -156,13 +151,9 @@ pub fn drive(
     if let Some(Err(error)) = recorder.map(Recorder::close) {
         harness.push(format!("the history is incomplete: {error}"));
     }
-    let shown = noticed.into_iter().filter_map(|it| {
-        let at_ns = it.at.saturating_duration_since(facts.zero?).as_nanos() as i64;
-        Some(Shown::noticed(it.symptom, at_ns, &facts.injections))
-    });
-    let malformed = |ns| Shown::noticed(Symptom::MalformedReply, ns, &facts.injections);
     let run = FinishedRun {
-        shown: shown.chain(facts.malformed_ns.map(malformed)).collect(),
+        further_symptoms: crashes::further_symptoms(&noticed, &facts),
+        shown: shown(&noticed, &facts),
         times: Times::of(&facts, reached.ready, options.started),
         facts,
         crashes,
@@ -172,6 +163,19 @@ pub fn drive(
         target_version: None,
     };
     Ok((run, recorder.map(Recorder::take).unwrap_or_default()))
+}
+
+/// The times of the crashes, and of the first malformed reply.
+fn shown(noticed: &[Noticed], facts: &RunFacts) -> Vec<Shown> {
+    let shown = noticed.iter().filter_map(|it| {
+        Some(Shown::noticed(
+            it.symptom.clone(),
+            it.at_ns(facts)?,
+            &facts.injections,
+        ))
+    });
+    let malformed = |ns| Shown::noticed(Symptom::MalformedReply, ns, &facts.injections);
+    shown.chain(facts.malformed_ns.map(malformed)).collect()
 }
 
 /// Begins to stamp the logs, and saves what is needed to read them.

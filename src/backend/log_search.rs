@@ -1,6 +1,6 @@
 //! Searches logs for reports of a bug while they grow, because a log may be shortened later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -39,6 +39,12 @@ struct Searched {
     /// Why a part of the log was not searched.
     problem: Option<String>,
     is_over: bool,
+    /// [`LogSearch::end`] was called.
+    is_ended: bool,
+    /// The reports that were excused. A log that is shortened is searched again, and may have them.
+    excused: BTreeSet<String>,
+    is_excusing: bool,
+    was_rewritten: bool,
 }
 
 impl LogSearch {
@@ -64,6 +70,30 @@ impl LogSearch {
     /// Searches the rest of the log, and nothing that is written later.
     pub fn end(&self, log: &Path) {
         self.advance(log, true);
+        if let Some(searched) = self.logs.get(log) {
+            searched.lock().is_ended = true;
+        }
+    }
+
+    /// If the log's first report is the one that is meant, forgets it and all that has followed it
+    /// so far. The search then goes on.
+    pub(crate) fn excuse(&self, log: &Path, is_meant: impl Fn(&str) -> bool) {
+        self.catch_up(log);
+        let Some(mut searched) = self.logs.get(log).map(Mutex::lock) else {
+            return;
+        };
+        if !searched.found.first().is_some_and(|it| is_meant(it)) {
+            return;
+        }
+        *searched = Searched {
+            is_excusing: true,
+            is_ended: searched.is_ended,
+            ..Searched::default()
+        };
+        let read = File::open(log).and_then(|file| self.read(&file, &mut searched, true));
+        searched.is_excusing = false;
+        searched.is_over = searched.is_ended || read.is_err();
+        searched.problem = read.err().map(|it| it.to_string());
     }
 
     /// The lines of the log's first report, if any. Fails if a report may have been missed.
@@ -105,6 +135,7 @@ impl LogSearch {
             let is_full = file.take(BLOCK_BYTES as u64).read_to_end(&mut block)? == BLOCK_BYTES;
             let Some(new) = block.strip_prefix(&searched.overlap[..]) else {
                 searched.position = 0;
+                searched.was_rewritten = true;
                 searched.overlap.clear();
                 continue;
             };
@@ -158,6 +189,12 @@ impl LogSearch {
                 .patterns
                 .is_failure(written, searched.reports.is_failure(&line))
         {
+            let is_known =
+                !is_message && searched.was_rewritten && searched.excused.contains(&line);
+            if searched.is_excusing || is_known {
+                searched.excused.insert(line);
+                return;
+            }
             searched.is_over = is_message || !is_continued(&line);
             searched.found.push(line);
             searched.noticed = Some(Instant::now());

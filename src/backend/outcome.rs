@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use faultbench_checkers::check::assertions::{Listed, Status};
-use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet};
 use faultbench_checkers::registry::{Judged, Words};
 use faultbench_checkers::statistics::Statistics;
@@ -25,7 +25,7 @@ use crate::verdict::logs::unusual;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
-use crate::verdict::shown::Shown;
+use crate::verdict::symptom::Shown;
 use crate::verdict::{self, Symptom, Verdict, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
@@ -38,6 +38,8 @@ pub struct FinishedRun {
     pub failure_output: FailureOutput,
     /// The times of crashes and malformed replies, where they are known.
     pub(crate) shown: Vec<Shown>,
+    /// Those of later crashes and of other crash states, which the verdict's first problem hides.
+    pub(crate) further_symptoms: Vec<Symptom>,
     /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
@@ -81,10 +83,8 @@ impl FinishedRun {
             self.harness.push(problem);
             None
         });
-        if let Some(analysis) = &analysis {
-            let silent = clients::never_answered(&self.facts, &analysis.statistics);
-            self.harness.extend(silent);
-        }
+        let silent = |it: &Analysis| clients::never_answered(&self.facts, &it.statistics);
+        self.harness.extend(analysis.iter().flat_map(silent));
         self.times.analysis = millis(begun.elapsed());
         let verdict = judge(&VerdictInputs {
             report: analysis.as_ref().map(|a| &a.report),
@@ -100,7 +100,7 @@ impl FinishedRun {
             None => (None, None, Vec::new()),
         };
         warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
-        let symptoms = Symptom::all_of(&verdict, report.as_ref(), &self.failure_output);
+        let symptoms = self.symptoms(&verdict, report.as_ref());
         let first = |symptom: &Symptom| self.shown.iter().find(|it| it.symptom == *symptom);
         let mut results = Results {
             version: RESULTS_VERSION,
@@ -137,6 +137,17 @@ impl FinishedRun {
         };
         results.sentence += &sentence::evidence(&results);
         results
+    }
+
+    fn symptoms(&self, verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {
+        let mut symptoms = Symptom::all_of(verdict, report, &self.failure_output);
+        for further in &self.further_symptoms {
+            // A run whose failure is in doubt has no symptoms.
+            if !symptoms.is_empty() && !symptoms.iter().any(|it| it.has_same_cause(further)) {
+                symptoms.push(further.clone());
+            }
+        }
+        symptoms
     }
 
     fn warnings(

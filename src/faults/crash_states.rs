@@ -207,3 +207,29 @@ impl Action for CrashStates {
         }))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_that_is_mostly_undecided_shows_nothing() {
+        let counts = |undecided, failed| {
+            let states = StatesTried {
+                tried: 2,
+                undecided,
+                failed,
+                ..StatesTried::default()
+            };
+            matches!(states.evidence(), Evidence::Installed { .. })
+        };
+        assert!(counts(2, 0) && counts(3, 1));
+        assert!(!counts(3, 0));
+    }
+
+    #[test]
+    fn older_results_get_the_cautious_answers() {
+        let old: StatesTried = serde_json::from_str(r#"{"tried": 3}"#).unwrap();
+        assert!(old.ended_early && !old.fails_without_loss);
+    }
+}

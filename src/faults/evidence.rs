@@ -23,7 +23,7 @@ pub trait Injected: Send {
         Vec::new()
     }
 
-    /// Whether this is a power cut that took nothing. A simulated one does not list its losses.
+    /// Whether this is a power cut that is known to have taken nothing.
     fn lost_nothing(&self) -> bool {
         false
     }

@@ -2,7 +2,7 @@
 //! been replaced or its volume wiped.
 //!
 //! Quorums assume that members keep their state, so a store is not expected to tolerate disk loss
-//! without a membership change. However, the wiped node must not crash other nodes.
+//! without a membership change. The wiped node may refuse to run, but must not crash other nodes.
 
 use std::sync::Arc;
 
@@ -28,7 +28,13 @@ fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
             continue;
         }
         lost += testbed.disks()?.empty_disk(node)?;
-        testbed.start(node)?;
+        if let Ok(files) = testbed.files() {
+            files.note_wipe(node);
+        }
+        // The disk is lost even if the node fails to start. The heal phase tries again.
+        if let Err(error) = testbed.start(node) {
+            tracing::warn!("{error}");
+        }
         nodes.push(node);
     }
     if nodes.is_empty() {

@@ -122,7 +122,8 @@ impl Action for Cut {
             );
             down.evidence = Evidence::Indeterminate { reason };
         }
-        down.lost_nothing = !cuts.iter().any(|cut| cut.forgot);
+        // A simulated disk does not count a lost size.
+        down.lost_nothing = testbed.files().is_ok() && !cuts.iter().any(|cut| cut.forgot);
         down.discarded = cuts.into_iter().filter_map(|cut| cut.discarded).collect();
         Ok(Box::new(down))
     }

@@ -207,6 +207,9 @@ pub trait Files: Sync {
     /// From now on the node may refuse to run, because its files are damaged.
     fn note_damage(&self, node: NodeId);
 
+    /// From now on the node may refuse to run, because it is a member that has lost its disk.
+    fn note_wipe(&self, _node: NodeId) {}
+
     fn disk_report(&self, node: NodeId) -> DiskReport;
 
     /// Stops the node gracefully and starts it again. Does nothing and returns false if the node is
@@ -380,9 +383,16 @@ pub struct DiskReport {
     pub has_failed: bool,
     pub has_exited_after_error: bool,
     pub is_damaged: bool,
-    /// The node is damaged, and has exited since a fault last started it.
+    pub(crate) is_wiped: bool,
+    /// The node is damaged or wiped, and has exited since a fault last started it.
     pub has_refused_to_run: bool,
     pub defects: Defects,
+}
+
+impl DiskReport {
+    pub(crate) fn may_refuse_to_run(&self) -> bool {
+        self.is_damaged || self.is_wiped
+    }
 }
 
 /// A wall clock as seen from inside a node.

@@ -100,7 +100,12 @@ impl Answers {
 
     /// Whether any call invoked after `ns` has succeeded.
     pub fn any_since(&self, node: NodeId, ns: i64) -> bool {
-        self.0.lock().nodes[node].last_made_ns > Some(ns)
+        self.last_made_ns(node) > Some(ns)
+    }
+
+    /// The latest invocation time of a successful call.
+    pub fn last_made_ns(&self, node: NodeId) -> Option<i64> {
+        self.0.lock().nodes[node].last_made_ns
     }
 
     /// The latest invocation time of a successful update.

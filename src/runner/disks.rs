@@ -2,6 +2,7 @@
 //!
 //! After an I/O error, a node may refuse updates until it is restarted. After damage, it may refuse
 //! to run or to serve, and is then left out of the rest of the run. Its answers are still checked.
+//! A node that has lost its disk is left out only if it refuses to run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,6 +37,7 @@ pub enum Reaction {
     RanWithDamage,
     RefusedToRun,
     RefusedToServe,
+    RefusedEmptyDisk,
 }
 
 /// Files whose names differ only in numbers or random parts.
@@ -91,9 +93,13 @@ impl RunContext {
     /// Whether the node has been left out because of damage.
     pub(super) fn is_out(&self, node: NodeId) -> bool {
         let seen = self.reactions.seen.lock();
-        [Reaction::RefusedToRun, Reaction::RefusedToServe]
-            .iter()
-            .any(|it| seen.contains(&(node, *it)))
+        [
+            Reaction::RefusedToRun,
+            Reaction::RefusedToServe,
+            Reaction::RefusedEmptyDisk,
+        ]
+        .iter()
+        .any(|it| seen.contains(&(node, *it)))
     }
 
     /// The nodes that clients call, and that have not been left out.
@@ -112,18 +118,20 @@ impl RunContext {
             .any(|group| group.votes_of(&out) > group.minority())
     }
 
-    /// For a node that does not serve. If its files were damaged, leaves it out and returns true.
+    /// For a node that does not serve. If its disk excuses that, leaves it out and returns true.
     pub(super) fn excuse_for_damage(&self, node: NodeId) -> bool {
         let report = self.disk_report(node);
-        if let Some(files) = self.files().filter(|_| report.is_damaged) {
+        let reaction = match (report.is_damaged, report.has_refused_to_run) {
+            (true, true) => Reaction::RefusedToRun,
+            (true, false) => Reaction::RefusedToServe,
+            (false, true) => Reaction::RefusedEmptyDisk,
+            (false, false) => return false,
+        };
+        if let Some(files) = self.files() {
             files.leave_out(node);
-            let has_exited = report.has_refused_to_run;
-            self.note_reaction(
-                node,
-                if has_exited { Reaction::RefusedToRun } else { Reaction::RefusedToServe },
-            );
         }
-        report.is_damaged
+        self.note_reaction(node, reaction);
+        true
     }
 
     /// Restarts each node that has taken no update since an I/O error, once `patience` has passed.
@@ -172,12 +180,12 @@ pub(super) fn watch(context: &Arc<RunContext>) -> JoinSet<()> {
     tasks
 }
 
-/// Gives each damaged node the recovery deadline, and leaves it out if it does not serve by then.
+/// Gives each damaged or wiped node the recovery deadline, and leaves it out if it refuses.
 pub(super) async fn leave_out_refusing(context: &Arc<RunContext>) {
     let damaged = context
         .topology
         .nodes()
-        .filter(|node| context.disk_report(*node).is_damaged);
+        .filter(|node| context.disk_report(*node).may_refuse_to_run());
     join_all(damaged.map(|node| async move {
         let exits = async {
             while !context.disk_report(node).has_refused_to_run {

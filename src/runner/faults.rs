@@ -287,12 +287,9 @@ async fn keep_until(
         () = end.reached(&context.stop) => {}
         () = until_quiet(context) => {}
     }
-    let mut silenced = if testbed.clients_keep_to_their_node() {
-        record.stopped.clone()
-    } else {
-        Vec::new()
-    };
-    silenced.retain(|node| context.answers.any_since(*node, begin));
+    let mut silenced = record.stopped.clone();
+    let keep_to_it = testbed.clients_keep_to_their_node();
+    silenced.retain(|node| keep_to_it && context.answers.any_since(*node, begin));
     record.evidence = injected.heal().await;
     past.lock().note_end(&away);
     if let Ok(events) = testbed.events() {

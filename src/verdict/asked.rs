@@ -69,7 +69,7 @@ pub fn functions(part: &mut Part, setting: &Setting, facts: &RunFacts, statistic
 
 /// Whether a function was never declined before the faults, and stopped succeeding just when one
 /// began or ended. One with a precondition is declined at other times too.
-fn is_due_to_a_fault(lapse: &Lapse, facts: &RunFacts) -> bool {
+pub(super) fn is_due_to_a_fault(lapse: &Lapse, facts: &RunFacts) -> bool {
     let between = &lapse.between_ns;
     let mut ends = facts.faults.iter().filter_map(|it| it.end_ns);
     let begins = || facts.injections.iter();

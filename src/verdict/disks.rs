@@ -76,6 +76,7 @@ pub fn reactions(facts: &RunFacts, topology: &Topology) -> String {
             }
             Reaction::RanWithDamage => format!(". {damage}, {nodes} went on running"),
             Reaction::RefusedToRun => format!(". {damage}, {nodes} refused to run"),
+            Reaction::RefusedEmptyDisk => format!(". With an empty disk, {nodes} refused to run"),
             Reaction::RefusedToServe => format!(". {damage}, {nodes} refused to serve"),
         };
     }

@@ -21,8 +21,7 @@ use crate::runner::faults::FaultRecord;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::logs::line::UnusualLine;
-use crate::verdict::shown::Shown;
-use crate::verdict::symptom::stored;
+use crate::verdict::symptom::{Shown, stored};
 use crate::verdict::{Exit, Symptom, Verdict};
 
 pub const RESULTS_VERSION: u32 = 1;

@@ -10,34 +10,16 @@ use std::time::Duration;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use faultbench_checkers::consistency::Model;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::analysis::{Examples, Limits, Request, analyse};
 use super::results::Results;
+use super::symptom::Shown;
 use super::{LAGGING, Symptom, safety};
 
 /// The most beginnings of one history that are checked, and the time for each.
 const CHECKS_MAX: usize = 4;
 const CHECK_WITHIN: Duration = Duration::from_secs(5);
-
-/// A symptom, and a time by which the run had certainly shown it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub(crate) struct Shown {
-    pub symptom: Symptom,
-    /// On the history's clock.
-    pub by_ns: i64,
-}
-
-impl Shown {
-    /// A fault's `begin_ns` is the end of its injection, but it may do harm from the start. What is
-    /// noticed in between therefore gets a time after `begin_ns`.
-    pub fn noticed(symptom: Symptom, at_ns: i64, injections: &[Range<i64>]) -> Shown {
-        let begun = injections.iter().filter(|it| it.start <= at_ns);
-        let by_ns = begun.map(|it| it.end + 1).fold(at_ns, i64::max);
-        Shown { symptom, by_ns }
-    }
-}
 
 type History = Box<dyn BufRead + Send>;
 
@@ -127,3 +109,6 @@ fn findings_before(
     let report = analyse(beginning, "", &request).ok()?.report;
     (safety(&report, Some(&results.setting)) == Validity::Invalid).then_some(report.findings)
 }
+
+#[cfg(all(test, can_run))]
+mod tests;

@@ -4,6 +4,7 @@ mod named;
 pub(crate) mod stored;
 
 use std::fmt;
+use std::ops::Range;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use serde::{Deserialize, Serialize};
@@ -139,6 +140,25 @@ impl Symptom {
             Symptom::Crash { .. } => Harm::Crash,
             _ => Harm::Outage,
         }
+    }
+}
+
+/// A symptom, and a time by which the run had certainly shown it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub(crate) struct Shown {
+    pub symptom: Symptom,
+    /// On the history's clock.
+    pub by_ns: i64,
+}
+
+impl Shown {
+    /// A fault's `begin_ns` is the end of its injection, but it may do harm from the start. What is
+    /// noticed in between therefore gets a time after `begin_ns`.
+    pub fn noticed(symptom: Symptom, at_ns: i64, injections: &[Range<i64>]) -> Shown {
+        let begun = injections.iter().filter(|it| it.start <= at_ns);
+        let by_ns = begun.map(|it| it.end + 1).fold(at_ns, i64::max);
+        Shown { symptom, by_ns }
     }
 }
 

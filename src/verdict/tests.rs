@@ -136,6 +136,69 @@ fn a_refused_update_fails_liveness_unless_the_machine_was_overloaded() {
     assert_eq!(exit_of(Validity::Invalid, 1, &facts, &[]), Exit::Safety);
 }
 
+#[test]
+fn overload_is_read_from_its_type_and_only_in_old_files_from_words() {
+    let mut facts = good_facts();
+    facts.recovery.push(silent());
+    facts.overload = Some("n1 waited".into());
+    let verdict = judge(&VerdictInputs {
+        facts: Some(&facts),
+        ..VerdictInputs::default()
+    });
+    let reworded = Verdict {
+        overload: Some("busy".into()),
+        ..verdict.clone()
+    };
+    assert!(reworded.is_overloaded());
+    for (doubt, expected) in [(None, true), (Some(Doubt::VirtualDisk), false)] {
+        assert_eq!(
+            Verdict {
+                doubt,
+                ..verdict.clone()
+            }
+            .is_overloaded(),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_function_that_is_declined_at_other_times_says_nothing_about_a_fault() {
+    use crate::runner::Lapse;
+    let mut facts = RunFacts {
+        faults: vec![fault_between(100, 200)],
+        ..RunFacts::default()
+    };
+    facts.injections.push(95..100);
+    let lapse = Lapse {
+        successes_at_first: 20,
+        first_declined_ns: 210,
+        between_ns: 90..210,
+        declines: 30,
+    };
+    assert!(asked::is_due_to_a_fault(&lapse, &facts));
+    for other in [
+        Lapse {
+            first_declined_ns: 50,
+            ..lapse.clone()
+        },
+        Lapse {
+            successes_at_first: 2,
+            ..lapse.clone()
+        },
+        Lapse {
+            declines: 2,
+            ..lapse.clone()
+        },
+        Lapse {
+            between_ns: 205..210,
+            ..lapse
+        },
+    ] {
+        assert!(!asked::is_due_to_a_fault(&other, &facts), "{other:?}");
+    }
+}
+
 fn silent() -> (NodeId, Result<Duration, Unserved>) {
     let why = "the client ended without an answer".to_owned();
     (NodeId(1), Err(Unserved::ClientEnded(why)))

@@ -25,6 +25,7 @@ pub const TESTS: &[Test] = tests![
     a_power_cut_keeps_what_was_synced_and_invents_nothing => harness::succeeds("any-cut", As::Oneself),
     removing_while_listing_leaves_nothing_behind => harness::succeeds("sweep", As::Oneself),
     sync_and_syncfs_are_seen => harness::succeeds("syncfs", As::Oneself),
+    a_lost_attribute_is_a_loss => harness::succeeds("attribute", As::Oneself),
     a_failed_sync_drops_its_pages => harness::succeeds("failed-sync", As::Oneself),
 ];
 
@@ -37,6 +38,7 @@ pub const SCENARIOS: &[Scenario] = &[
     ("any-cut", random::cut_anywhere),
     ("sweep", sweep),
     ("syncfs", syncfs),
+    ("attribute", attribute),
     ("failed-sync", failed_sync),
 ];
 
@@ -214,5 +216,16 @@ fn failed_sync() -> i32 {
         "3 bytes of `db` that a failed sync had dropped"
     );
     assert_eq!(on.run("cat db"), "old");
+    0
+}
+
+fn attribute() -> i32 {
+    let on = OnDisk::mount();
+    on.run("echo x >file");
+    on.disk.sync_all().unwrap();
+    on.run("chmod +x file");
+    let losses = on.disk.lose_power(None).unwrap();
+    let texts = Vec::from_iter(losses.iter().map(Loss::to_string));
+    assert_eq!(texts, ["an unsynced attribute of `file`"]);
     0
 }

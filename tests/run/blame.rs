@@ -8,7 +8,11 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not,
+    a_node_may_stop_on_a_full_disk_but_not_crash,
+    a_panic_after_a_deliberate_stop_is_reported,
+    a_wiped_node_may_stop_but_not_crash,
+    a_crash_for_another_reason_is_a_symptom_of_its_own,
+    a_start_that_fails_after_a_fault_has_that_fault,
     a_crash_during_a_rolling_restart_is_reported,
     a_command_does_not_block_a_power_cut,
     what_init_wrote_survives_a_power_cut,
@@ -63,17 +67,101 @@ pub fn with_disks() -> Result<Lab, Skipped> {
 
 const WRITES: &str = "while echo x >>data; do sleep 0.05; done";
 
-fn an_exit_on_a_full_disk_is_allowed_but_a_panic_is_not() -> Outcome {
+fn a_node_may_stop_on_a_full_disk_but_not_crash() -> Outcome {
     let lab = with_disks()?;
     let full = "disk:full at 500ms for 4s";
     let ends = |how: &str| run(&lab, &format!("{WRITES}; {how}"), "", full);
     expect(&ends("echo error: no space >&2; exit 1"), 0, "valid");
     expect(
-        &ends("echo panic: no space >&2; exit 2"),
+        &ends("echo panic: bad index >&2; exit 2"),
         3,
-        "| panic: no space",
+        "| panic: bad index",
     );
-    expect(&ends("kill -SEGV $$"), 3, "SIGSEGV");
+    for how in [
+        "echo panic: ENOSPC >&2; exit 2",
+        "echo ENOSPC >&2; kill -ABRT $$",
+    ] {
+        expect(&ends(how), 0, "n1 exited and had to be restarted");
+    }
+    expect(&ends("echo ENOSPC >&2; kill -SEGV $$"), 3, "SIGSEGV");
+    Ok(())
+}
+
+fn a_panic_after_a_deliberate_stop_is_reported() -> Outcome {
+    let script = format!(
+        "[ -e ../old ] && echo panic: bad index >&2 && touch ../old/ready
+{WRITES}; mkdir ../old; echo panic: ENOSPC >&2; exit 2"
+    );
+    let check = waits_for("[ ! -e ../old -o -e ../old/ready ]");
+    let fault = "disk:fail-once=enospc when write:data for 1ms";
+    expect(
+        &run(&with_disks()?, &script, &check, fault),
+        3,
+        "| panic: bad index",
+    );
+    Ok(())
+}
+
+/// A check that keeps the run from ending until the condition holds.
+fn waits_for(condition: &str) -> String {
+    format!(
+        "[[check]]\nname = 'wait'\ncommand = ['sh', '-c', 'until {condition}; do sleep 0.1; done']"
+    )
+}
+
+fn a_wiped_node_may_stop_but_not_crash() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    let journal = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/journal.py");
+    for (how, code, text) in [
+        (
+            "echo panic: no log; exit 2",
+            0,
+            "With an empty disk, n1 refused to run",
+        ),
+        ("kill -SEGV $$", 3, "SIGSEGV"),
+        ("true", 1, "Lost write"),
+    ] {
+        let target = format!(
+            "nodes = 1\nport = 6379\nworkloads = ['set']\nclient = 'resp'
+[[process]]\nready.tcp = '{{ip}}:{{port}}'
+command = ['sh', '-c', '''if ! mkdir ../old; then {how}; fi
+exec python3 {journal} {{ip}} {{port}} exits''']"
+        );
+        fs::write(lab.path("t.toml"), target).unwrap();
+        let run = crate::lab::until_covered(|factor| {
+            let fault = format!("--schedule=lose-disk at {factor}s");
+            let limit = format!("--time-limit={}s", 2 * factor);
+            lab.run(&["--target=t.toml", "--recovery-deadline=5s", &fault, &limit])
+        });
+        expect(&run, code, text);
+    }
+    Ok(())
+}
+
+fn a_crash_for_another_reason_is_a_symptom_of_its_own() -> Outcome {
+    let script = "until [ -e go ]; do sleep 0.05; done
+mkdir one && echo panic: bad index >&2 && exit 2
+mkdir two && echo panic: no log >&2 && exit 2
+exec sleep 86400";
+    let more = format!(
+        "{}\n[fault.go]\nbegin = ['touch', 'go']\nevidence = ['true']",
+        waits_for("[ ! -e go ] || grep -q \"no log\" ../../../run.log")
+    );
+    let lab = Lab::new()?;
+    let run = run(&lab, script, &more, "go at 0s for 100ms");
+    let results = run.results();
+    for (at, reason) in ["panic bad index", "panic no log"].iter().enumerate() {
+        assert_eq!(results["symptoms"][at]["reason"], *reason, "{run}");
+        assert_eq!(results["shown"][at]["symptom"]["reason"], *reason, "{run}");
+    }
+    Ok(())
+}
+
+fn a_start_that_fails_after_a_fault_has_that_fault() -> Outcome {
+    let init = "init = ['mkdir', '../old', 'new']";
+    let lab = Lab::new()?;
+    let run = run(&lab, "exec sleep 86400", init, "lose-disk at 0s");
+    assert!(run.results()["faults"][0]["begin_ns"].is_i64(), "{run}");
     Ok(())
 }
 

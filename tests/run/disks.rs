@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use serde_json::Value;
+
 use crate::blame::{expect, with_disks};
-use crate::lab::Ended;
 use crate::real;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
@@ -34,7 +35,7 @@ fn options(habit: &str, schedule: &str) -> Vec<String> {
 
 /// Runs the store, and expects an exit code and some text.
 #[track_caller]
-fn gives(habit: &str, schedule: &str, code: i32, text: &str) -> Result<Ended, Skipped> {
+fn gives(habit: &str, schedule: &str, code: i32, text: &str) -> Result<Value, Skipped> {
     with_disks()?;
     let lab = real::lab(&["python3"])?;
     let options = options(habit, schedule);
@@ -45,11 +46,13 @@ fn gives(habit: &str, schedule: &str, code: i32, text: &str) -> Result<Ended, Sk
         let settings = fs::read_to_string(lab.latest().join("nodes/n1/data/settings.txt"));
         assert_eq!(settings.unwrap(), "faults must leave this file alone");
     }
-    Ok(run)
+    Ok(run.results())
 }
 
 fn a_cut_that_finds_everything_synced_is_passed() -> Outcome {
-    gives("exits", CUT, 0, "1 observed fault").map(drop)
+    let run = gives("exits", CUT, 0, "1 observed fault")?;
+    assert_eq!(run["faults"][0]["lost_nothing"], true, "{run}");
+    Ok(())
 }
 
 fn a_finding_names_the_file_and_the_fault_before_the_loss() -> Outcome {
@@ -60,7 +63,12 @@ fn a_finding_names_the_file_and_the_fault_before_the_loss() -> Outcome {
         1,
         "of `journal`, which was never synced",
     )?;
-    expect(&run, 1, "and the first bad read: power:clean n1");
+    let text = run["explanations"][0]["text"].to_string();
+    assert!(
+        text.contains("and the first bad read: power:clean n1"),
+        "{text}"
+    );
+    assert!(run["faults"][1]["lost_nothing"].is_null(), "{run}");
     Ok(())
 }
 

@@ -22,6 +22,9 @@ pub const TESTS: &[Test] = tests![
     only_strict_states_lose_names,
     the_search_goes_on_after_a_driver_has_failed,
     a_driver_must_stop_after_its_recovery,
+    a_crash_does_not_hide_a_lost_write,
+    each_reason_for_a_crash_is_a_symptom,
+    a_store_that_stays_read_only_is_told_from_bad_luck,
     a_finding_keeps_its_files_and_replays_and_shrinks,
     a_server_on_one_node_has_crash_states,
     an_interrupt_leaves_no_scratch_space,
@@ -48,10 +51,11 @@ fn run(lab: &Lab, flaw: &str, options: &str) -> Ended {
 }
 
 #[track_caller]
-fn gives(flaw: &str, options: &str, code: i32, text: &str) -> Result<Ended, Skipped> {
-    let run = run(&lab()?, flaw, options);
+fn gives(flaw: &str, options: &str, code: i32, text: &str) -> Result<serde_json::Value, Skipped> {
+    let lab = lab()?;
+    let run = run(&lab, flaw, options);
     expect(&run, code, text);
-    Ok(run)
+    Ok(run.results())
 }
 
 fn the_rust_driver_recovers_from_its_crash_states() -> Outcome {
@@ -78,6 +82,8 @@ fn the_rust_driver_recovers_from_its_crash_states() -> Outcome {
         ])
     });
     expect(&run, 0, "; 0 failed");
+    assert_eq!(run.results()["crash_states"]["ended_early"], false, "{run}");
+    assert!(run.results()["first_update_ns"].is_i64(), "{run}");
     assert!(
         run.results()["crash_states"]["tried"].as_u64() > Some(5),
         "{run}"
@@ -171,8 +177,75 @@ fn the_search_goes_on_after_a_driver_has_failed() -> Outcome {
         ("hangs", "no answer within 5s"),
     ] {
         let run = gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
-        expect(&run, 3, "; 3 failed");
+        let states = &run["crash_states"];
+        let failed_min = if flaw == "hangs" { 2 } else { 8 };
+        assert!(states["failed"].as_u64() >= Some(failed_min), "{run}");
+        assert_eq!(states["ended_early"], true, "{run}");
+        assert!(states["fails_without_loss"].is_null(), "{run}");
     }
+    Ok(())
+}
+
+fn a_crash_does_not_hide_a_lost_write() -> Outcome {
+    let results = |options| gives("truncates-early", options, 1, "Lost write");
+    let all = results(STATES)?;
+    let has_crashed = all["crash_states"]["failed"] != 1;
+    assert_eq!(
+        all["symptoms"].to_string().contains("the log is torn"),
+        has_crashed
+    );
+    let kills = results("--schedule=crash-states:kills")?;
+    assert!(kills["faults"][0]["discarded"].is_null(), "{kills}");
+    assert_eq!(kills["crash_states"]["fails_without_loss"], true);
+    Ok(())
+}
+
+fn each_reason_for_a_crash_is_a_symptom() -> Outcome {
+    let run = gives(
+        "crashes-twice",
+        STATES,
+        3,
+        "Another state failed with `crash: ",
+    )?;
+    assert_eq!(run["symptoms"].as_array().unwrap().len(), 2, "{run}");
+    Ok(())
+}
+
+const READ_ONLY: &str = r#"
+client = "stdio"
+check = [{ name = "none", command = ["true"] }]
+workload.own.ops = [{ f = "deposit" }, { f = "read" }]
+workload.own.final-reads = [{ f = "read" }]
+[[process]]
+command = ["python3", "-c", """
+import json, os, sys
+is_old = os.path.exists("log")
+log = open("log", "ab", buffering=0)
+for request in map(json.loads, sys.stdin):
+    answer = dict(type="ok", value=log.tell())
+    if request["f"] == "deposit" and is_old:
+        answer = dict(type="fail", error="read-only")
+    elif request["f"] == "deposit":
+        log.write(b"x")
+    print(json.dumps(dict(answer, id=request["id"])), flush=True)
+"""]
+"#;
+
+fn a_store_that_stays_read_only_is_told_from_bad_luck() -> Outcome {
+    let lab = lab()?;
+    fs::write(lab.path("it.toml"), READ_ONLY).unwrap();
+    let kill = "--schedule=kill when write:log #8 for 1ms";
+    let run = lab.run(&[
+        "--target=it.toml",
+        "--workload=own",
+        "--time-limit=3s",
+        kill,
+    ]);
+    assert_eq!(
+        run.results()["verdict"]["coverage"]["cause"],
+        "updates-declined",
+        "{run}"
+    );
     Ok(())
 }
 

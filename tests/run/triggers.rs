@@ -204,6 +204,7 @@ fn a_node_is_killed_in_its_first_start() -> Outcome {
     let run = lab.run(&["--target=locked.toml", "--workload=set", schedule]);
     assert_eq!(run.code, Some(3), "{run}");
     assert!(run.stdout.contains("exited unexpectedly"), "{run}");
+    assert_eq!(run.results()["faults"][0]["evidence"]["state"], "installed");
     Ok(())
 }
 

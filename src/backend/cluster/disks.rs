@@ -198,6 +198,7 @@ impl Cluster {
             has_failed: health.is_some_and(Health::has_failed),
             has_exited_after_error: state.has_exited_after_error,
             is_damaged: state.is_damaged,
+            is_wiped: state.is_wiped,
             has_refused_to_run: state.has_refused_to_run,
             defects: disk.map(Disk::defects).unwrap_or_default(),
         }

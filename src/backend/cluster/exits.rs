@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use super::member::{Crash, Exit};
 use super::nodes::Nodes;
-use super::{Cluster, log};
+use super::{Cluster, deliberate, log};
 use crate::runner::client::System;
 use crate::targets::description::Probe;
 use crate::targets::description::restart::Restart;
@@ -69,9 +69,12 @@ impl Cluster {
                     message,
                     output,
                     noticed: Instant::now(),
+                    node,
+                    process: exit.process,
                 };
                 if is_excused {
                     tracing::info!("{}", crash.message);
+                    self.excuse_panic(node, exit.process, exit.log_starts);
                 } else {
                     let crashes = &mut self.members[node.0].lock().crashes;
                     crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then(|| crash.clone()));
@@ -120,14 +123,15 @@ impl Cluster {
         let report = self.report_disk(node);
         let disk = &mut self.members[node.0].lock().disk;
         disk.has_exited_after_error |= report.has_failed;
-        disk.has_refused_to_run |= report.is_damaged && !report.has_failed;
+        disk.has_refused_to_run |= report.may_refuse_to_run() && !report.has_failed;
         report.has_failed && !report.is_failing
     }
 
-    /// A node may exit with an error if its disk fails or it is no longer a member, but it may not
-    /// panic. With damaged files it may also panic or abort, which is how many refuse them. Without
-    /// memory it may end in any way, because many runtimes can only abort. With `restart`, it may
-    /// exit while the cluster starts, which is how many wait for another service.
+    /// A node may exit with an error if its disk fails or it is no longer a member, but it may
+    /// panic or abort only if it gives the I/O error as the reason. With damaged files or an empty
+    /// disk it needs no reason, because that is how many refuse them. Without memory it may end in
+    /// any way, because many runtimes can only abort. With `restart`, it may exit while the cluster
+    /// starts, which is how many wait for another service.
     fn is_excused(
         &self,
         node: NodeId,
@@ -137,12 +141,50 @@ impl Cluster {
     ) -> bool {
         let signal = exit.status.as_ref().ok().and_then(ExitStatusExt::signal);
         let disk = self.report_disk(node);
-        if disk.is_damaged && signal.is_none_or(|it| it == libc::SIGABRT) {
+        let may_panic =
+            disk.may_refuse_to_run() || self.gives_up(node, exit.process, exit.log_starts);
+        if may_panic && signal.is_none_or(|it| it == libc::SIGABRT) {
             return true;
         }
         let is_retrying = is_restarted && self.started_in.lock().is_zero();
         let may_exit = disk.is_failing || disk.has_failed || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
+    }
+
+    /// Whether the process has met an injected I/O error, and says that it ends because of it.
+    fn gives_up(&self, node: NodeId, process: usize, log_starts: [u64; 2]) -> bool {
+        if !self.report_disk(node).has_failed {
+            return false;
+        }
+        let logs = self.logs(node, process);
+        let mut outputs = Vec::from_iter(log::outputs(&logs, log_starts));
+        // The last line of one log is no reason for a panic in the other.
+        let has_panic = |output: &String| output.lines().any(log::is_panic);
+        if outputs.iter().any(has_panic) {
+            outputs.retain(has_panic);
+        }
+        outputs.iter().any(|it| deliberate::blames_io_error(it))
+    }
+
+    /// For a process that has ended. Keeps its panic from the search of its logs.
+    fn excuse_panic(&self, node: NodeId, process: usize, log_starts: [u64; 2]) {
+        let logs = self.logs(node, process);
+        if let Some(panic) = log::panic_lines(&logs, log_starts) {
+            for file in &logs {
+                self.log_search
+                    .excuse(file, |report| log::shortened(report) == panic[0]);
+            }
+        }
+    }
+
+    /// For a node that was stopped because it took no more updates. A thread may have given up.
+    pub(super) fn excuse_threads(&self, node: NodeId) {
+        let log_starts = self.members[node.0].lock().log_starts.clone();
+        for (process, starts) in log_starts.into_iter().enumerate() {
+            if self.gives_up(node, process, starts) {
+                self.excuse_panic(node, process, starts);
+            }
+        }
     }
 
     /// Whatever the node logs from now on is no failure.
@@ -176,6 +218,8 @@ impl Cluster {
             let lines = found.ok().filter(|lines| !lines.is_empty())?;
             Some(Crash {
                 noticed: self.log_search.noticed(file)?,
+                node,
+                process,
                 message: format!(
                     "{name} reported a failure in its log; see {}{}",
                     file.display(),

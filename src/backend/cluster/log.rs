@@ -112,11 +112,17 @@ pub fn lines(log: &Path) -> impl Iterator<Item = String> + use<> {
     lines.map(|line| String::from_utf8_lossy(&line).into_owned())
 }
 
+/// The end of what each log has after its position in `starts`.
+pub(super) fn outputs(logs: &[PathBuf; 2], starts: [u64; 2]) -> impl Iterator<Item = String> {
+    logs.iter().zip(starts).filter_map(|(log, start)| {
+        let written = log.metadata().ok()?.len().saturating_sub(start);
+        Some(end_of(log, written.min(PANIC_BYTES)))
+    })
+}
+
 /// The first lines of a panic, if a log has one after its position in `starts`.
 pub fn panic_lines(logs: &[PathBuf; 2], starts: [u64; 2]) -> Option<Vec<String>> {
-    logs.iter().zip(starts).find_map(|(log, start)| {
-        let written = log.metadata().ok()?.len().saturating_sub(start);
-        let text = end_of(log, written.min(PANIC_BYTES));
+    outputs(logs, starts).find_map(|text| {
         let lines = text.lines().skip_while(|line| !is_panic(line));
         let lines = lines.filter(|line| !line.trim().is_empty());
         Some(Vec::from_iter(lines.take(SHOWN_LINES).map(shortened)))

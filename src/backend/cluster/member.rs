@@ -11,11 +11,12 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::command::RunningCommands;
-use crate::backend::drive::Noticed;
+use crate::backend::crashes::Noticed;
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
 use crate::host::process::{Process, ProcessError};
 use crate::runner::client::CpuUse;
+use crate::topology::node::NodeId;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::{Cause, Symptom};
 
@@ -33,6 +34,8 @@ pub struct Crash {
     pub message: String,
     pub output: FailureOutput,
     pub noticed: Instant,
+    pub node: NodeId,
+    pub process: usize,
 }
 
 impl Crash {
@@ -40,6 +43,13 @@ impl Crash {
         Noticed {
             symptom: Symptom::of_liveness(Cause::Crashed, &self.output),
             at: self.noticed,
+            node: self.node,
+            process: self.process,
+            reports_a_bug: self
+                .output
+                .lines
+                .iter()
+                .any(|it| super::log::is_failure(it)),
         }
     }
 }
@@ -95,6 +105,7 @@ pub struct DiskState {
     pub supplied: HashSet<PathBuf>,
     pub has_exited_after_error: bool,
     pub is_damaged: bool,
+    pub is_wiped: bool,
     pub has_refused_to_run: bool,
     pub is_left_out: bool,
 }

@@ -212,6 +212,7 @@ impl Restarts for Cluster {
 impl Disks for Cluster {
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
         self.members[node.0].lock().disk.is_damaged = false;
+        self.members[node.0].lock().disk.is_wiped = false;
         if let Some(replaced) = self.replace_container(node) {
             return replaced;
         }
@@ -243,6 +244,10 @@ impl Files for Cluster {
         self.members[node.0].lock().disk.is_damaged = true;
     }
 
+    fn note_wipe(&self, node: NodeId) {
+        self.members[node.0].lock().disk.is_wiped = true;
+    }
+
     fn disk_report(&self, node: NodeId) -> DiskReport {
         self.report_disk(node)
     }
@@ -253,7 +258,10 @@ impl Files for Cluster {
         if !has_failed || self.members[node.0].lock().check_running().is_err() {
             return false;
         }
-        let restarted = block_in_place(|| self.stop_node(node)).and_then(|_| self.revive(node));
+        let restarted = block_in_place(|| self.stop_node(node)).and_then(|_| {
+            self.excuse_threads(node);
+            self.revive(node)
+        });
         restarted
             .inspect_err(|error| tracing::warn!("{error}"))
             .is_ok()

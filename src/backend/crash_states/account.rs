@@ -52,12 +52,7 @@ impl Crash<'_> {
         self.states.make(&[recipe]).remove(0)
     }
 
-    pub async fn account(
-        &self,
-        trials: &mut Trials<'_>,
-        state: &State,
-        symptoms: &[Symptom],
-    ) -> Result<Account, String> {
+    fn crashes_in_words(&self, state: &State) -> String {
         let mut text = String::new();
         let story = self.before.cut(self.recipe, &state.losses);
         for (lead, crash) in ["A", "The store recovered from that. A second"]
@@ -70,6 +65,16 @@ impl Crash<'_> {
                 .map_or("nothing".to_owned(), Discarded::to_string);
             let _ = write!(text, "{lead} {} discarded {lost}. ", crash.what);
         }
+        text
+    }
+
+    pub async fn account(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+        symptoms: &[Symptom],
+    ) -> Result<Account, String> {
+        let mut text = self.crashes_in_words(state);
         let clean = self.shaped(Shape::Nothing);
         let survivors = Vec::from_iter(
             clean

@@ -1,6 +1,6 @@
 //! Goes through the states of a recording. Some of them get further updates and a second crash.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::time::Instant;
 
@@ -12,11 +12,17 @@ use super::{Recording, account};
 use crate::faults::crash_states::{StatesTried, Variant};
 use crate::host::disk::{Conduct, Image, Recipe, Shape, State, States, Trace};
 use crate::seed::Seed;
+use crate::verdict::Symptom;
 
 /// The number of states in memory at once.
 const STATES_PER_REPLAY: usize = 512;
-/// A violation ends the search at once, and other failures when there are this many.
-const FAILURES_MAX: u64 = 3;
+/// A violation ends the search at once. Any other failure may hide one, but costs new processes.
+/// So a shape is given up after this many, and the others go on.
+const FAILURES_PER_SHAPE_MAX: u32 = 8;
+/// Kills have only one shape.
+const FAILURES_OF_KILLS_MAX: u32 = 40;
+/// The failures that take the whole recovery deadline. Each counts as [`FAILURES_PER_SHAPE_MAX`].
+const HANGS_MAX: u32 = 4;
 /// Of this many states, at most one has its recovery recorded. That costs two new processes.
 const STATES_PER_RECOVERY: usize = 200;
 /// The same, for the first state of each kind.
@@ -35,6 +41,11 @@ pub struct Search<'a> {
     pub trials: Trials<'a>,
     pub tally: StatesTried,
     pub found: Option<Found>,
+    /// Those of all states that failed.
+    pub symptoms: Vec<Symptom>,
+    /// For each shape, the part of its budget that is used up.
+    failures: BTreeMap<Shape, u32>,
+    hangs: u32,
     attempts: u32,
     /// The digests of the states that were derived, and of those with a verdict.
     derived: HashSet<u64>,
@@ -49,6 +60,9 @@ impl<'a> Search<'a> {
             trials,
             tally: StatesTried::default(),
             found: None,
+            symptoms: Vec::new(),
+            failures: BTreeMap::new(),
+            hangs: 0,
             attempts: 0,
             derived: HashSet::new(),
             tried: HashSet::new(),
@@ -93,30 +107,19 @@ impl<'a> Search<'a> {
 
     fn is_over(&self) -> bool {
         self.attempts >= self.of.asked.states_max
-            || self.tally.failed >= FAILURES_MAX
+            || self.hangs >= HANGS_MAX
             || self
                 .found
                 .as_ref()
                 .is_some_and(|it| matches!(it.failure.problem, Problem::Violation))
     }
 
-    async fn go_through(
-        &mut self,
-        trace: &Trace,
-        story: &Story,
-        time: Range<Instant>,
-    ) -> Result<(), String> {
+    /// The states to try, in order.
+    fn recipes(&mut self, states: &States<'_>, story: &Story, time: Range<Instant>) -> Vec<Recipe> {
         let is_second = !story.crashes.is_empty();
-        let conduct = Conduct {
-            strict_names: self.of.asked.variant == Variant::Strict,
-            ignored: None,
-        };
-        let states = States { trace, conduct };
-        self.tally.ended_early |= trace.cut.as_ref().is_some_and(|it| it.at < time.end);
-        let are_kills = self.of.asked.variant == Variant::Kills;
-        let mut recipes = match are_kills {
-            true => states.derive_shaped(&[Shape::All], time, &mut self.rng),
-            false => states.derive(time, &mut self.rng),
+        let mut recipes = match self.of.asked.variant {
+            Variant::Kills => states.derive_shaped(&[Shape::All], time, &mut self.rng),
+            _ => states.derive(time, &mut self.rng),
         };
         tracing::info!(distinct = recipes.len(), is_second, "crash states derived");
         self.derived.extend(recipes.iter().map(|it| it.digest));
@@ -138,6 +141,25 @@ impl<'a> Search<'a> {
                 !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
             });
         }
+        recipes
+    }
+
+    async fn go_through(
+        &mut self,
+        trace: &Trace,
+        story: &Story,
+        time: Range<Instant>,
+    ) -> Result<(), String> {
+        let is_second = !story.crashes.is_empty();
+        let conduct = Conduct {
+            strict_names: self.of.asked.variant == Variant::Strict,
+            ignored: None,
+        };
+        let states = States { trace, conduct };
+        self.tally.ended_early |= trace.cut.as_ref().is_some_and(|it| it.at < time.end);
+        let are_kills = self.of.asked.variant == Variant::Kills;
+        let recipes = self.recipes(&states, story, time);
+        let failures_max = if are_kills { FAILURES_OF_KILLS_MAX } else { FAILURES_PER_SHAPE_MAX };
         let mut since_recovery = FIRSTS_PER_RECOVERY - 2;
         for some in recipes.chunks(STATES_PER_REPLAY) {
             for (recipe, state) in some.iter().zip(states.make(some)) {
@@ -147,6 +169,10 @@ impl<'a> Search<'a> {
                 }
                 // No power cut keeps what a failed sync has dropped, but a kill does.
                 if are_kills && !state.losses.is_empty() {
+                    continue;
+                }
+                if self.failures.get(&recipe.shape) >= Some(&failures_max) {
+                    self.tally.ended_early = true;
                     continue;
                 }
                 since_recovery += 1;
@@ -165,13 +191,20 @@ impl<'a> Search<'a> {
                     before: story,
                     goes_on,
                 };
+                let began = Instant::now();
                 let tried = crash.try_on(&mut self.trials, &state).await?;
                 self.count(recipe, &tried, is_second);
                 match tried {
                     Tried::Passed(Some(it)) => {
                         Box::pin(self.go_through(&it.trace, &it.story, it.time.clone())).await?
                     }
-                    Tried::Failed(failure) => self.keep(*failure, &crash, &state).await?,
+                    Tried::Failed(failure) => {
+                        let has_hung = began.elapsed() >= self.of.setting.recovery_deadline();
+                        self.hangs += u32::from(has_hung);
+                        *self.failures.entry(recipe.shape).or_default() +=
+                            if has_hung { FAILURES_PER_SHAPE_MAX } else { 1 };
+                        self.keep(*failure, &crash, &state).await?;
+                    }
                     _ => {}
                 }
             }
@@ -186,22 +219,33 @@ impl<'a> Search<'a> {
         crash: &account::Crash<'_>,
         state: &State,
     ) -> Result<(), String> {
-        if !matches!(failure.problem, Problem::Violation) {
-            if self.found.is_some() {
-                return Ok(());
-            }
+        let is_known = |new: &Symptom| self.symptoms.iter().any(|it| it.has_same_cause(new));
+        let is_violation = matches!(failure.problem, Problem::Violation);
+        if !is_violation && failure.symptoms.iter().all(is_known) {
+            return Ok(());
+        }
+        let is_first = self.found.is_none();
+        if is_first && !is_violation {
             self.trials.check_scratch().await?;
         }
         let symptoms = failure.symptoms.clone();
-        let image = state.image.clone();
-        self.found = Some(Found { failure, image });
-        // An interrupt must not leave the account of an earlier failure.
-        self.tally.account = None;
-        self.tally.fails_without_loss = false;
+        self.symptoms.extend_from_slice(&symptoms);
+        // An interrupt must not leave what was true only of earlier failures.
+        let were_kills = std::mem::take(&mut self.tally.fails_without_loss) || is_first;
+        let is_main = is_first || is_violation;
+        if is_main {
+            let image = state.image.clone();
+            self.found = Some(Found { failure, image });
+            self.tally.account = None;
+        } else if !were_kills {
+            return Ok(());
+        }
         let account = crash.account(&mut self.trials, state, &symptoms).await?;
-        self.tally.account = Some(account.text);
-        self.tally.unsynced = account.unsynced;
-        self.tally.fails_without_loss = account.fails_without_loss;
+        self.tally.fails_without_loss = were_kills && account.fails_without_loss;
+        if is_main {
+            self.tally.account = Some(account.text);
+            self.tally.unsynced = account.unsynced;
+        }
         Ok(())
     }
 

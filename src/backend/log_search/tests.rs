@@ -127,3 +127,18 @@ fn a_log_that_is_too_far_ahead_is_not_called_clean() {
     search.end(log.path());
     assert!(search.found(log.path()).unwrap_err().contains("1 GiB"));
 }
+
+#[test]
+fn the_search_goes_on_after_a_report_that_is_excused() {
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let path = log.path();
+    let search = LogSearch::new(&LogPatterns::default(), [path.to_owned()].into_iter());
+    fs::write(path, "started\npanic: EIO\npanic: poisoned\n").unwrap();
+    search.excuse(path, |it| it == "panic: poisoned");
+    assert_eq!(search.found(path).unwrap(), ["panic: EIO"]);
+    search.excuse(path, |it| it == "panic: EIO");
+    assert!(search.found(path).unwrap().is_empty());
+    fs::write(path, "panic: EIO\npanic: poisoned\npanic: later\n").unwrap();
+    search.end(path);
+    assert_eq!(search.found(path).unwrap(), ["panic: later"]);
+}

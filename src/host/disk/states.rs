@@ -177,17 +177,12 @@ impl States<'_> {
                     digest: state.image.digest(),
                     rank: 0,
                 };
-                found.insert(
-                    recipe.digest,
-                    (
-                        Kind {
-                            point: kind.clone(),
-                            shape,
-                            losing,
-                        },
-                        recipe,
-                    ),
-                );
+                let kind = Kind {
+                    point: kind.clone(),
+                    shape,
+                    losing,
+                };
+                found.insert(recipe.digest, (kind, recipe));
             }
         }
         by_turns(found.into_values().collect(), rng)

@@ -106,6 +106,7 @@ fn passed(answer: &str, row: &Row) -> String {
     let reactions = BTreeSet::from_iter(row.reactions.iter().filter_map(|it| match it {
         Reaction::Exited | Reaction::NeededRestart => Some("stops, and recovers after a restart"),
         Reaction::RefusedToRun | Reaction::RefusedToServe => Some("the node may refuse to serve"),
+        Reaction::RefusedEmptyDisk => Some("the node stops"),
         Reaction::WentOn | Reaction::RanWithDamage => None,
     }));
     for reaction in reactions {
