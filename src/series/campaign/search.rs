@@ -397,7 +397,13 @@ impl Source for Search<'_> {
             // For a library, nothing finds more. For a server, each state costs a start.
             Queue::CrashStates if self.of.space.target.is_library() => 0.0,
             Queue::CrashStates => SERVER_STATES_COST,
-            Queue::FirstCases if attempt.first_case_of.is_some_and(|it| self.of.space.classes[it].is_promised) => 0.0,
+            Queue::FirstCases
+                if attempt
+                    .first_case_of
+                    .is_some_and(|it| self.of.space.classes[it].is_promised) =>
+            {
+                0.0
+            }
             Queue::Singles
                 if self.singles_begun <= FIRST_SINGLES && attempt.seed == self.of.seeds[0] =>
             {

@@ -95,7 +95,9 @@ impl<'a> Seed<'a> {
         let record = &self.ran.record;
         match run.checked_sub(1) {
             // No options make the plan of a follow-up that has taken the record's place.
-            None if record.retried.as_ref().is_some_and(|it| it.args.is_empty()) && record.dir.is_some() => {
+            None if record.retried.as_ref().is_some_and(|it| it.args.is_empty())
+                && record.dir.is_some() =>
+            {
                 Plan::load(&RunDir::open(Path::new(record.dir.as_ref()?)).plan()).ok()
             }
             None => self.spec.plan(record.seed).ok(),
@@ -169,7 +171,10 @@ impl<'a> Seed<'a> {
             .standing_of(self.plans.len());
         if standing == Some(Standing::Counts) || other.is_void() {
             // The known finding has shown all the same.
-            let mut known = Record { dir: None, ..self.ran.record.clone() };
+            let mut known = Record {
+                dir: None,
+                ..self.ran.record.clone()
+            };
             let mut earlier = std::mem::take(&mut known.follow_ups);
             earlier.push(known);
             earlier.retain(Record::is_finding);

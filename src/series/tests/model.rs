@@ -30,7 +30,7 @@ use crate::series::record::Record;
 use crate::series::{Job, Ran, run};
 use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
-use crate::verdict::shown::Shown;
+use crate::verdict::symptom::Shown;
 use crate::verdict::{Cause, Exit, Symptom};
 
 /// Every store promises to survive these.
