@@ -1,6 +1,5 @@
 //! `faultbench compare`: runs the same workload and faults against several stores.
 
-use std::fs;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
@@ -17,6 +16,7 @@ use crate::series::compare::Row;
 use crate::series::spec::RunSpec;
 use crate::series::{Job, Keep};
 use crate::targets::typed;
+use crate::text::file::replace;
 use crate::verdict::Exit;
 
 /// Compare the consistency and cost of several stores under the same workload and faults
@@ -108,7 +108,7 @@ pub fn main(args: &CompareArgs) -> CommandResult {
     if let Some(path) = &args.html {
         let unwritten =
             |error| Failure::harness(format!("cannot write {}: {error}", path.display()));
-        fs::write(path, page::page(&title, &rows)).map_err(unwritten)?;
+        replace(path, page::page(&title, &rows)).map_err(unwritten)?;
     }
     super::print_either(&rows, output.json, |rows| table(rows));
     Ok(ending.exit(exit))

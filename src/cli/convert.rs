@@ -1,6 +1,5 @@
 //! `faultbench convert`: writes a history in another format.
 
-use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
@@ -15,6 +14,7 @@ use flate2::write::GzEncoder;
 use super::input::open;
 use super::map_args::MapArgs;
 use super::{CommandResult, Failure};
+use crate::text::file::Replacement;
 use crate::text::names::counted;
 use crate::verdict::Exit;
 
@@ -124,15 +124,11 @@ impl ConvertArgs {
         })
     }
 
-    /// Writes to a temporary file and then renames it. A failed conversion therefore leaves no
-    /// partial history, and the output path may be the same as the input path.
+    /// A failed conversion leaves no partial history, and the output may be the input.
     fn copy_to_file(&self, reader: &mut OpReader, format: &'static Format) -> Result<(), Failure> {
-        let mut partial = self.output.clone().into_os_string();
-        partial.push(".partial");
-        let partial = PathBuf::from(partial);
         let packed = self.output.extension().is_some_and(|ending| ending == "gz");
         let mut write = || {
-            let file = File::create(&partial).map_err(Stopped::Write)?;
+            let file = Replacement::of(&self.output).map_err(Stopped::Write)?;
             let mut out = BufWriter::with_capacity(BUFFER_BYTES, file);
             if packed {
                 let mut gzip = GzEncoder::new(&mut out, Compression::default());
@@ -141,15 +137,12 @@ impl ConvertArgs {
             } else {
                 copy(reader, format, &mut out)?;
             }
-            out.flush()
-                .and_then(|()| fs::rename(&partial, &self.output))
+            let written = out.into_inner().map_err(io::Error::from);
+            written
+                .and_then(Replacement::finish)
                 .map_err(Stopped::Write)
         };
-        write().map_err(|stopped| {
-            // Clean up if possible, but report the original error.
-            let _ = fs::remove_file(&partial);
-            stopped.at(&self.output)
-        })
+        write().map_err(|stopped| stopped.at(&self.output))
     }
 }
 

@@ -1,6 +1,5 @@
 //! `faultbench findings`: reproduces known results for real databases.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -12,6 +11,7 @@ use crate::series::gate::file::Case;
 use crate::series::gate::findings::measured::{Measured, Measurements};
 use crate::series::gate::findings::{self, Versions};
 use crate::series::gate::seeds::{SeedList, Seeds};
+use crate::text::file::replace;
 use crate::verdict::Exit;
 
 /// Reproduce known results for real databases, and print the command behind each result
@@ -100,7 +100,7 @@ fn write(page: &Path, measured: Vec<Measured>, all: &[Case]) -> Result<(), Failu
     let written = measurements.write(&data);
     written.map_err(|error| cannot(&data, error))?;
     let text = text::page(&measurements, all);
-    fs::write(page, text).map_err(|error| cannot(page, error))
+    replace(page, text).map_err(|error| cannot(page, error))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::{CommandResult, Failure};
 use crate::plan::Plan;
 use crate::report::fixture::{self, SHRINK_FOR_MAX};
 use crate::report::reading::Shrinking;
+use crate::text::file::replace;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -92,7 +93,7 @@ fn add(args: &AddArgs) -> CommandResult {
     drop(progress);
     let made = made.map_err(Failure::usage)?;
     let write = |path: &Path, text: &[u8]| {
-        let written = fs::create_dir_all(&args.into).and_then(|()| fs::write(path, text));
+        let written = fs::create_dir_all(&args.into).and_then(|()| replace(path, text));
         written.map_err(|error| Failure::usage(format!("cannot write {}: {error}", path.display())))
     };
     write(&history, &made.history)?;

@@ -7,6 +7,7 @@ use clap::Args;
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
 use crate::report::index::{self, Place};
+use crate::text::file::replace;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::listing;
 
@@ -45,8 +46,7 @@ pub fn main(args: &IndexArgs) -> CommandResult {
         store: &relative_url(&folder, &store),
         is_served: false,
     };
-    std::fs::write(&args.html, index::page(&runs, &place))
-        .map_err(|error| failed(&args.html, &error))?;
+    replace(&args.html, index::page(&runs, &place)).map_err(|error| failed(&args.html, &error))?;
     outln!("{} in {}", index::title(&runs), args.html.display());
     Ok(Exit::Valid)
 }

@@ -11,6 +11,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::{CommandResult, Failure};
 use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
+use crate::text::file::replace;
 use crate::verdict::Exit;
 
 /// Write a target file, or the skeleton of a client program or a driver
@@ -77,7 +78,7 @@ fn write(files: &[(&str, &str)], dir: &Path) -> Result<(), Failure> {
     }
     for (name, text) in files {
         let path = dir.join(name);
-        let written = fs::create_dir_all(dir).and_then(|()| fs::write(&path, text));
+        let written = fs::create_dir_all(dir).and_then(|()| replace(&path, text));
         written.map_err(|error| {
             Failure::harness(format!("cannot write {}: {error}", path.display()))
         })?;

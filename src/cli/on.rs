@@ -14,6 +14,7 @@ use crate::series::gate::journal::Reader;
 use crate::series::gate::resources::Resources;
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
+use crate::text::file::replace;
 use crate::text::names::counted;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -88,7 +89,7 @@ impl<'a> Running<'a> {
             Some(id) => id,
             None => engine.submit(described).map_err(Failure::harness)?,
         };
-        fs::write(note, &id).map_err(|error| matrix::broken(folder, error))?;
+        replace(&note, &id).map_err(|error| matrix::broken(folder, error))?;
         Ok(Running { engine, id, job })
     }
 

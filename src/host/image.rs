@@ -24,6 +24,8 @@ use sha2::{Digest, Sha256};
 use archive::Archive;
 pub use config::Config;
 use layers::Flattener;
+
+use crate::text::file::replace;
 pub use owners::{Owner, Owners};
 pub use sources::Source;
 
@@ -145,9 +147,7 @@ impl Store {
             return Ok(());
         }
         fs::create_dir_all(self.dir.join("names"))?;
-        let note = tempfile::NamedTempFile::new_in(&self.dir)?;
-        fs::write(&note, digest)?;
-        Ok(note.persist(self.note_of(name)).map(drop)?)
+        replace(&self.note_of(name), digest)
     }
 
     /// The image that `name` last stood for.

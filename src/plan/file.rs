@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
+use crate::text::file::Replacement;
 
 const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
@@ -87,10 +88,10 @@ impl Plan {
     }
 
     pub fn save(&self, path: &Path) -> Result<(), String> {
-        let written = File::create(path).and_then(|file| {
+        let written = Replacement::of(path).and_then(|file| {
             let mut out = BufWriter::new(file);
             self.write(&mut out)?;
-            out.flush()
+            out.into_inner()?.finish()
         });
         written.map_err(|error| format!("cannot write {}: {error}", path.display()))
     }

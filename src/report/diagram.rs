@@ -16,6 +16,8 @@ use faultbench_checkers::check::report::Report;
 use cycle::Cycle;
 use lattice::Standing;
 
+use crate::text::file::replace;
+
 /// Maximum number of cycles drawn per report.
 pub const CYCLES_MAX: usize = 16;
 
@@ -38,7 +40,7 @@ pub fn write(dir: &Path, report: &Report) -> io::Result<Vec<PathBuf>> {
     }
     let write = |(name, text): (String, String)| {
         let path = dir.join(name);
-        fs::write(&path, text).map_err(|error| named(&path, error))?;
+        replace(&path, text).map_err(|error| named(&path, error))?;
         Ok(path)
     };
     files.into_iter().map(write).collect()

@@ -37,6 +37,7 @@ pub use crate::compat::html::*;
 use crate::plan::Setting;
 use crate::report::assertions;
 use crate::report::markup::{document, scripts};
+use crate::text::file::replace;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{MESSAGES, RunDir};
@@ -149,7 +150,7 @@ pub fn write_run_page(dir: &RunDir, results: &Results) -> Result<(), PageError> 
 }
 
 pub fn write(path: &Path, story: &PageContent<'_>, collector: Collector) -> io::Result<()> {
-    std::fs::write(path, page(story, collector))
+    replace(path, page(story, collector))
 }
 
 /// Inserts the smallest plan into an existing page. Fails if the page lacks the `smallest` section.
@@ -166,7 +167,7 @@ pub fn fill_section(path: &Path, id: &str, section: &str) -> io::Result<()> {
     let parts = page.split_once(&begin);
     let parts = parts.and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
     let (before, after) = parts.ok_or_else(|| io::Error::other("the page has an older format"))?;
-    std::fs::write(path, [before, &begin, "\n", section, END, after].concat())
+    replace(path, [before, &begin, "\n", section, END, after].concat())
 }
 
 /// Renders a page of at most [`PAGE_BYTES_MAX`] bytes.

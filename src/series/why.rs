@@ -25,6 +25,7 @@ use crate::backend::lifecycle::Judged;
 use crate::backend::{Options, RunError};
 use crate::host::claim::Claim;
 use crate::plan::Plan;
+use crate::text::file::replace;
 use crate::verdict::analysis::{Examples, Limits};
 use crate::verdict::logs::window;
 use crate::verdict::results::Results;
@@ -135,7 +136,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
         failure: failure.to_string(),
     };
     let (file, text) = (run.path().join(WHY), serde_json::to_string_pretty(&why));
-    let written = fs::write(&file, text.expect("plain data always serializes") + "\n");
+    let written = replace(&file, text.expect("plain data always serializes") + "\n");
     written.map_err(RunError::harness(format!(
         "cannot write {}",
         file.display()

@@ -18,6 +18,7 @@ use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
 use crate::runner::faults::FaultRecord;
+use crate::text::file::replace;
 use crate::text::names::Name;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::logs::line::UnusualLine;
@@ -272,6 +273,6 @@ impl Results {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let mut text = serde_json::to_vec_pretty(self)?;
         text.push(b'\n');
-        std::fs::write(path, text)
+        replace(path, text)
     }
 }

@@ -9,6 +9,7 @@ use std::{env, io};
 use nix::unistd::geteuid;
 
 use super::CLIENTS;
+use crate::text::file::replace;
 
 /// How many fallback directories (`faultbench-WHAT-N`) to try in the temporary directory. Naming
 /// them after the user would not make them unique, because every user is root in a sandbox.
@@ -67,9 +68,7 @@ fn unpack_below(base: &Path) -> io::Result<PathBuf> {
         let path = dir.join(name);
         if !fs::read(&path).is_ok_and(|found| found == text.as_bytes()) {
             fs::create_dir_all(path.parent().unwrap_or(&dir))?;
-            let partial = dir.join(format!("{:x}.partial", rand::random::<u64>()));
-            fs::write(&partial, text)?;
-            fs::rename(partial, path)?;
+            replace(&path, text)?;
         }
     }
     dir.canonicalize()
