@@ -200,6 +200,7 @@ impl CorruptFile {
                 None => damage::anywhere(&victims, rng),
             };
             if let Some(spot) = spot {
+                files.unshare(node, &spot.victim.path).map_err(cannot)?;
                 files.note_damage(node);
                 let harmed = damage::inflict(harm, &spot, rng).map_err(cannot)?;
                 done.push(format!("{harmed} on {}", testbed.name(node)));

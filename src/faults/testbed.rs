@@ -200,6 +200,11 @@ pub trait Files: Sync {
         false
     }
 
+    /// Gives the node its own copy of a file that it shares through a link. The node must be down.
+    fn unshare(&self, _node: NodeId, _file: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Sets or clears a disk fault. Returns the number of file operations hit by faults so far.
     /// Requires a virtual disk.
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;

@@ -1,5 +1,7 @@
 //! Operations on the file trees of images and containers.
 
+pub(crate) mod unshare;
+
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs::{self, Metadata, Permissions};

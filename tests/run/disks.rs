@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::blame::{expect, with_disks};
+use crate::lab::{Ended, Lab};
 use crate::real;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
@@ -19,6 +20,7 @@ pub const TESTS: &[Test] = tests![
     a_read_can_fail,
     damage_may_be_refused_but_not_skipped,
     damage_spares_the_supplied_files,
+    no_fault_follows_a_link_out_of_the_run,
     the_end_of_a_disk_fault_does_not_undo_a_power_cut,
 ];
 
@@ -163,4 +165,37 @@ fn the_end_of_a_disk_fault_does_not_undo_a_power_cut() -> Outcome {
     let schedule =
         "disk:slow=1ms when write:journal #10 for 1s; power:clean when write:journal #15 for 3s";
     gives("exits", schedule, 0, "2 observed faults").map(drop)
+}
+
+fn no_fault_follows_a_link_out_of_the_run() -> Outcome {
+    const HARD: &str = "ln {dir}/own/table .";
+    const WHOLE: &str = "rmdir {data} && ln -s {dir}/own {data}";
+    const SYMBOLIC: &str = "ln -s {dir}/own {dir}/own/table . && echo x >log";
+    let lab = Lab::new()?;
+    fs::create_dir(lab.path("own")).unwrap();
+    fs::write(lab.path("own/table"), "precious").unwrap();
+    for (init, fault) in [
+        (HARD, "corrupt-file:zero-block"),
+        (WHOLE, "corrupt-file:remove-file"),
+        (WHOLE, "lose-disk"),
+        (SYMBOLIC, "corrupt-file"),
+        (SYMBOLIC, "lose-disk"),
+    ] {
+        let target =
+            format!("[role.app]\ncommand = ['sleep', '1000']\ninit = ['sh', '-c', '{init}']");
+        fs::write(lab.path("t.toml"), target).unwrap();
+        let schedule = format!("--schedule={fault} at 0s for 100ms");
+        let ran = lab.run(&["--target=t.toml", &schedule, "--time-limit=300ms"]);
+        assert_eq!(
+            fs::read(lab.path("own/table")).unwrap(),
+            b"precious",
+            "{ran}"
+        );
+        assert_eq!(
+            ran.results()["faults"][0]["evidence"]["state"],
+            "installed",
+            "{ran}"
+        );
+    }
+    Ok(())
 }

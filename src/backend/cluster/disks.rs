@@ -121,8 +121,13 @@ impl Disks {
 }
 
 /// Deletes a directory's contents, but only empties the directories in `kept`. Adds the deleted
-/// files and bytes to `removed`.
+/// files and bytes to `removed`. Follows no link, not even if `dir` is one.
 pub(super) fn empty(dir: &Path, kept: &[PathBuf], removed: &mut Contents) -> io::Result<()> {
+    if dir.is_symlink() {
+        removed.files += 1;
+        removed.bytes += dir.symlink_metadata()?.len();
+        return fs::remove_file(dir).and_then(|()| fs::create_dir(dir));
+    }
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let path = entry.path();

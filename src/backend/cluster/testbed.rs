@@ -21,6 +21,7 @@ use crate::faults::testbed::{
     Leaders, Links, Membership, Moment, Pause, PowerCut, Processes, Resources, Restarts, StartMode,
     Testbed,
 };
+use crate::host::files::unshare::unshare;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -237,6 +238,10 @@ impl Files for Cluster {
     fn is_supplied(&self, node: NodeId, file: &Path) -> bool {
         let is_written_for_it = self.members[node.0].lock().disk.supplied.contains(file);
         is_written_for_it || self.containers.is_supplied(node, file)
+    }
+
+    fn unshare(&self, node: NodeId, file: &Path) -> io::Result<()> {
+        unshare(&self.members[node.0].data(), file)
     }
 
     fn note_damage(&self, node: NodeId) {

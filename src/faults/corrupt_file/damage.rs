@@ -75,7 +75,7 @@ pub fn victims(top: &Path) -> io::Result<Vec<Victim>> {
 
 /// Where damage goes.
 pub struct Spot<'a> {
-    victim: &'a Victim,
+    pub(super) victim: &'a Victim,
     at: u64,
     /// Where the file's data ends.
     end: u64,
