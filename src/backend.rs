@@ -263,10 +263,10 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
             backend.name()
         )));
     }
-    // The built-in fault of that name has a trigger, which was checked above.
-    let families = plan.faults.iter().map(|planned| planned.fault.family());
-    let mut families = families.filter(|it| *it != crate::faults::YIELDING);
-    let refusal = families.find_map(|family| backend.refusal(family));
+    let faults = plan.faults.iter().map(|planned| &planned.fault);
+    let refusal = faults
+        .filter(|it| !it.hides_built_in())
+        .find_map(|it| backend.refusal(it.family()));
     refusal.map_or(Ok(()), |why| Err(RunError::Refused(why)))
 }
 

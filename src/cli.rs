@@ -198,6 +198,8 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         return elle_cli::main(args);
     }
     let command = command();
+    #[cfg(can_run)]
+    let args = gate::with_file_named_add(&command, args);
     let args = typed::tidied(&command, args);
     let matches = command.try_get_matches_from(args);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {

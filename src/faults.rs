@@ -53,6 +53,7 @@ pub use crate::compat::faults::*;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 pub use clock::{FAMILY as CLOCK, JUMP as CLOCK_JUMP};
+pub(crate) use custom::{is_reserved, yields};
 pub use disk::{FAMILY as DISK, fail_once};
 use evidence::{Injected, Injection};
 pub use kill::FAMILY as KILL;
@@ -120,8 +121,7 @@ pub struct Family {
     pub usual: &'static [&'static str],
 }
 
-/// A target file may have a fault of its own with this name, which then takes precedence.
-/// Such files are older than the built-in fault.
+/// The first built-in fault that yielded its name to a fault of the target file.
 pub const YIELDING: &str = REQUEST.name;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -246,6 +246,16 @@ impl Fault {
         self.action.family().name
     }
 
+    /// Whether it is the target's own, and only has the name of a built-in fault.
+    pub(crate) fn hides_built_in(&self) -> bool {
+        let family = self.action.family();
+        yields(family.name)
+            && family
+                .modes
+                .iter()
+                .all(|it| matches!(it.strength, Strength::Commands))
+    }
+
     /// The nodes that the fault names explicitly.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.on.named()
@@ -300,6 +310,7 @@ impl Needs {
     }
 
     pub fn of<'a>(faults: impl Iterator<Item = &'a Fault> + Clone) -> Needs {
+        let faults = faults.filter(|fault| !fault.hides_built_in());
         let any_of = |family: &Family| faults.clone().any(|fault| fault.family() == family.name);
         Needs {
             clocks: any_of(&clock::FAMILY),

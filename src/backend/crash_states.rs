@@ -59,6 +59,8 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
     .map(|it| it.name);
     let problem = if plan.setting.nodes > 1 {
         "a single node; pass --nodes 1".to_owned()
+    } else if target.defines(FAMILY.name) {
+        "its name, which the target file has taken; rename that fault or maintenance".to_owned()
     } else if target.has_containers() {
         "a node that is not a container".to_owned()
     } else if workload.driver() != Driver::Client

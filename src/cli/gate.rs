@@ -5,6 +5,7 @@ mod merge;
 mod on;
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -87,6 +88,22 @@ const WORDS: Formatters = Formatters {
     ended: text::ended,
     summary: text::summary,
 };
+
+/// A gate file named `add` is older than the subcommand, so it wins if the other arguments fit it.
+/// Those of `gate add RUN` never do.
+pub(super) fn with_file_named_add(command: &clap::Command, args: Vec<OsString>) -> Vec<OsString> {
+    if args.get(1..3).is_none_or(|words| words != ["gate", "add"]) || !Path::new("add").is_file() {
+        return args;
+    }
+    let mut with_file = args.clone();
+    with_file[2] = "./add".into();
+    let tidied = super::typed::tidied(command, with_file);
+    if command.clone().try_get_matches_from(&tidied).is_ok() {
+        tidied
+    } else {
+        args
+    }
+}
 
 pub fn main(args: &GateArgs) -> CommandResult {
     match &args.parts {

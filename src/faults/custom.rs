@@ -20,6 +20,23 @@ use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
+/// The faults that were built in before targets could define any. Never add to these: some target
+/// file may already use the name.
+const RESERVED: &str = "partition kill pause power strict-power disk cpu memory restart \
+    rolling-restart upgrade config-drift replace shrink grow lose-disk corrupt-file clock delay \
+    loss duplicate reorder corrupt tamper rate mtu reset hold";
+
+/// Whether a target's own fault or maintenance cannot have this name.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    RESERVED.split(' ').any(|it| it == name)
+}
+
+/// Whether a built-in fault has this name, unless the target has its own. In a plan, the bare name
+/// means the target's, so the built-in actions must all have a mode or a strength.
+pub(crate) fn yields(name: &str) -> bool {
+    !is_reserved(name) && super::FAMILIES.iter().any(|it| it.name == name)
+}
+
 /// Returns the family for a custom fault's name. The fault's commands are not part of the family;
 /// they are looked up in the target file at run time.
 pub(super) fn family(name: &str) -> &'static Family {

@@ -22,7 +22,7 @@ use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::places::{Aim, Places};
 use super::plain::Plain;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength, YIELDING};
+use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength, yields};
 use crate::text::names::{self, same};
 use crate::topology::Topology;
 
@@ -411,8 +411,7 @@ pub mod action {
         deserializer: D,
     ) -> Result<Arc<dyn Action>, D::Error> {
         let text = String::deserialize(deserializer)?;
-        // An action of the built-in fault of this name always has a mode.
-        let request = if text == YIELDING {
+        let request = if yields(&text) {
             Request::custom(&text, None, None)
         } else {
             Request::stored(&text)

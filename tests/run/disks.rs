@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::blame::{expect, with_disks};
-use crate::lab::{Ended, Lab};
+use crate::lab::Lab;
 use crate::real;
 use crate::trials::{Outcome, Skipped, Test, tests};
 

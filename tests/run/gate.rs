@@ -7,6 +7,7 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
+    a_gate_file_may_be_named_add,
     pod_journals_are_read_from_logs,
     missing_expected_anomaly_fails_the_gate,
     invalid_case_is_reported_before_any_run,
@@ -225,5 +226,19 @@ fn invalid_case_is_reported_before_any_run() -> Outcome {
     let told = "faultbench: gate.toml: case bank: ";
     assert!(wrong.stderr.starts_with(told), "{wrong}");
     assert!(!lab.path("store").exists());
+    Ok(())
+}
+
+fn a_gate_file_may_be_named_add() -> Outcome {
+    let lab = Lab::anywhere();
+    fs::write(lab.path("add"), "[[case]]\nworkload = 'bank'").unwrap();
+    for args in [["gate", "add", "--list"], ["gate", "--list", "add"]] {
+        crate::blame::expect(&lab.faultbench(&args), 0, "bank");
+    }
+    crate::blame::expect(
+        &lab.faultbench(&["gate", "add", "no-run"]),
+        254,
+        "no-run/results.json",
+    );
     Ok(())
 }

@@ -236,3 +236,29 @@ fn places_that_a_cluster_lacks_are_refused() {
         assert!(problem.contains(expected), "{text}: {problem}");
     }
 }
+
+#[test]
+fn a_plan_tells_an_own_fault_from_the_built_in_one_of_its_name() {
+    let stored = |action| {
+        let fault = Fault {
+            action,
+            on: NodeSelector::Leader,
+        };
+        serde_json::from_value::<Fault>(serde_json::to_value(fault).unwrap()).unwrap()
+    };
+    for family in FAMILIES.iter().filter(|it| yields(it.name)) {
+        let own = Request::custom(family.name, None, None).unwrap();
+        let own = stored(
+            Request::parse(family.name, &[own])
+                .unwrap()
+                .only_action()
+                .unwrap(),
+        );
+        assert!(own.hides_built_in(), "{own}");
+        assert!(crate::faults::Needs::of([&own].into_iter()).are_none());
+        for mode in family.modes {
+            let built_in = stored(mode.draw(family, &mut rng()));
+            assert!(!built_in.hides_built_in(), "{built_in}");
+        }
+    }
+}

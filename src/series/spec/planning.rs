@@ -173,7 +173,9 @@ impl RunSpec {
                 .iter_mut()
                 .for_each(|request| request.duration = None);
         }
-        let excluded = if target.has_hosts() { &target.forbidden() } else { &self.excluded };
+        let mut lacking = self.excluded.clone();
+        lacking.retain(|family| !target.defines(family));
+        let excluded = if target.has_hosts() { &target.forbidden() } else { &lacking };
         let mut in_all = custom.clone();
         in_all.retain(|request| {
             target

@@ -9,11 +9,10 @@ use faultbench_workloads::{Workload, health, workload_named};
 use serde::Deserialize;
 
 use super::{Argv, ClientKind, Description};
-use crate::faults::FAMILIES;
-use crate::faults::YIELDING;
 use crate::faults::request::Request;
 use crate::faults::testbed::FaultStep;
 use crate::faults::trigger::{LOAD, START_UP};
+use crate::faults::{FAMILIES, is_reserved};
 use crate::runner::checks::{CheckNodes, CheckRules};
 use crate::text::{duration, names, typed};
 
@@ -309,12 +308,7 @@ impl Description {
             return Err("a target needs `workloads` or a [workload.NAME] table".to_owned());
         }
         for (name, fault) in &self.fault {
-            check_name(
-                "fault",
-                name,
-                name == "all"
-                    || name != YIELDING && FAMILIES.iter().any(|family| family.name == name),
-            )?;
+            check_name("fault", name, name == "all" || is_reserved(name))?;
             if fault.begin.is_empty() || fault.evidence.is_empty() {
                 return Err(format!(
                     "[fault.{name}]: `begin` and `evidence` each need a command"
@@ -322,8 +316,8 @@ impl Description {
             }
         }
         for (name, work) in &self.maintenance {
-            let twins = self.families().filter(|family| family == name).count();
-            if twins > 1 + usize::from(name == YIELDING)
+            if is_reserved(name)
+                || self.fault.contains_key(name)
                 || ["all", START_UP, LOAD].contains(&name.as_str())
             {
                 return Err(format!(
@@ -443,6 +437,31 @@ mod tests {
         ] {
             let problem = parse(&FILE.replace(text, by)).expect_err(by);
             assert!(problem.contains(expected), "{problem}");
+        }
+    }
+
+    #[test]
+    fn every_later_fault_yields_its_name() {
+        let later = Vec::from_iter(FAMILIES.iter().filter(|it| !is_reserved(it.name)));
+        assert_eq!(
+            FAMILIES.len() - later.len(),
+            28,
+            "no further name may be reserved"
+        );
+        for family in later {
+            let name = family.name;
+            let hosts = format!(
+                "nodes = ['a']\nport = 1\nclient = 'resp'\nworkloads = ['set']\nallow = ['{name}']"
+            );
+            for own in [
+                format!("fault.{name} = {{ begin = ['a'], evidence = ['b'] }}"),
+                format!("maintenance.{name}.command = ['a']"),
+            ] {
+                let parse =
+                    |file| Description::parse(&format!("{file}\n{own}"), "store", "/".into());
+                assert!(parse(FILE).unwrap().defines(name));
+                assert!(!parse(&hosts).unwrap().allows_faults_on(family.strikes));
+            }
         }
     }
 }

@@ -90,6 +90,7 @@ impl Description {
     pub fn allows_faults_on(&self, scope: Scope) -> bool {
         FAMILIES
             .iter()
+            .filter(|family| !self.defines(family.name))
             .any(|family| family.strikes == scope && self.allows(family.name))
     }
 
