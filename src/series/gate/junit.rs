@@ -13,7 +13,15 @@ pub fn document(summary: &Summary) -> Result<String, String> {
     for case in &summary.cases {
         report.add_test_suite(suite(case));
     }
-    report.to_string().map_err(|error| error.to_string())
+    serialized(&report)
+}
+
+/// The report as well-formed XML, whatever its texts hold.
+pub(crate) fn serialized(report: &Report) -> Result<String, String> {
+    // XML 1.0 cannot hold any other character, not even as a reference.
+    let is_allowed = |c| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
+    let xml = report.to_string().map_err(|error| error.to_string())?;
+    Ok(xml.replace(|c| !is_allowed(c), "\u{fffd}"))
 }
 
 fn suite(case: &CaseOutcome) -> TestSuite {
@@ -92,6 +100,21 @@ mod tests {
             r#"<testcase name="all seeds" classname="raft bank">"#,
         ] {
             assert!(xml.contains(part), "no {part} in\n{xml}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_text_is_well_formed(text in r#"([\x00-\x20<>&"'\x{fffe}\x{ffff}]|\]\]>|.){0,20}"#) {
+            let mut test = TestCase::new(&*text, failed(Exit::Safety, &text, &text));
+            test.set_classname(&*text).set_system_out(&*text);
+            let mut suite = TestSuite::new(&*text);
+            suite.add_property((&*text, &*text)).add_test_case(test);
+            let xml = serialized(Report::new(&*text).add_test_suite(suite)).unwrap();
+            assert_eq!(Report::deserialize_from_str(&xml).unwrap().failures, 1);
+            // That reader is lenient about these.
+            assert!(!xml.contains(['\u{fffe}', '\u{ffff}']) && !xml.contains("]]>"));
+            assert!(xml.chars().all(|c| c >= ' ' || "\t\n\r".contains(c)));
         }
     }
 }
