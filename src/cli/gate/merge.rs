@@ -10,14 +10,14 @@ use crate::cli::matrix::{self, Files};
 use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
 use crate::series::gate::journal::Reader;
-use crate::series::gate::merge::{Part, merge};
+use crate::series::gate::merge::{Merged, Part};
 use crate::series::gate::summary::Summary;
 
 /// Combine the results of the shards of a gate or a campaign into one verdict
 ///
 /// Copies each shard's results and saved runs into the --store directory. A run that was repeated
 /// counts once. To include results that are already in --store, add that directory to the DIR
-/// arguments.
+/// arguments; otherwise they are set aside.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -45,7 +45,14 @@ pub fn main(args: &MergeArgs) -> CommandResult {
     let parts = args.parts.iter().map(|dir| Part::find(dir));
     let parts: Vec<Part> = parts.collect::<Result<_, _>>().map_err(Failure::usage)?;
     let brief = shards::brief_of(&parts)?;
-    let folder = merge(&parts, &args.store).map_err(Failure::usage)?;
+    let Merged { folder, set_aside } = Merged::of(&parts, &args.store).map_err(Failure::usage)?;
+    if let Some(earlier) = set_aside {
+        errln!(
+            "faultbench: the store's earlier results are not in this verdict; to count them, merge \
+             again with {}",
+            earlier.path().display()
+        );
+    }
     if let Some(brief) = brief {
         return shards::merged(&brief, &args.store, folder, &args.files, args.json);
     }
