@@ -133,6 +133,7 @@ fn main() -> std::process::ExitCode {
         engines::TESTS,
         shrink::TESTS,
         released::TESTS,
+        released::findings::TESTS,
         own_store::TESTS,
         sql::TESTS,
         hosts::clients::TESTS,

@@ -2,6 +2,8 @@
 //!
 //! `fixtures/released` has one directory per version, written by that version's binary.
 
+pub mod findings;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};

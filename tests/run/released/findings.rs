@@ -1,0 +1,70 @@
+//! What a released version has found is still found after a resume, a merge or a replay.
+
+use std::fs;
+use std::path::Path;
+
+use super::{RELEASED, assert_code, copy, run_of, text, version, with_python};
+use crate::lab::Lab;
+use crate::trials::{Outcome, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    [slow]
+    a_released_gate_keeps_its_known_finding_and_its_regression,
+    a_released_campaign_keeps_its_finding,
+    released_crash_states_and_request_faults_are_replayed,
+];
+
+/// Runs each command in its own copy of 76957e23's files. It must find a violation, and say `texts`.
+fn each_finds(commands: &[&str], texts: &[&str], then: impl Fn(&Lab)) -> Outcome {
+    for command in commands {
+        let lab = with_python()?;
+        crate::faults::needs(&lab, "fuse-device")?;
+        let home = lab.path(".").canonicalize().unwrap();
+        copy(&Path::new(RELEASED).join("76957e23"), &home, text(&home));
+        let ended = lab.faultbench(&Vec::from_iter(command.split(' ')));
+        for text in texts {
+            crate::blame::expect(&ended, 1, text);
+        }
+        then(&lab);
+    }
+    Ok(())
+}
+
+fn a_released_gate_keeps_its_known_finding_and_its_regression() -> Outcome {
+    let commands = [
+        "gate merge store/gate/team --store merged",
+        "gate team.toml --known known.toml --resume",
+    ];
+    each_finds(
+        &commands,
+        &["more than once", "this build never syncs"],
+        |_| (),
+    )
+}
+
+fn a_released_campaign_keeps_its_finding() -> Outcome {
+    let commands = [
+        "gate merge store/gate/campaign-retry",
+        "gate merge store/gate/campaign-retry --store merged",
+        "campaign retry.toml --with retries=apply --only requests --rate 10 --until-fails --no-shrink --resume",
+    ];
+    each_finds(&commands, &["Finding 1: duplicated"], |lab| {
+        let store = lab.path(if lab.path("merged").exists() { "merged" } else { "store" });
+        let memory = fs::read_to_string(store.join("gate/campaign-retry/memory.json")).unwrap();
+        assert!(memory.contains("duplicated"), "{memory}");
+        assert_code(&lab.faultbench(&["check", text(&store.join("latest"))]), 1);
+    })
+}
+
+fn released_crash_states_and_request_faults_are_replayed() -> Outcome {
+    let lab = with_python()?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    let home = version(&lab, "76957e23");
+    for (family, fault) in [("engine-storage", "crash-states"), ("retry-set", "request")] {
+        let replayed = lab.faultbench(&["replay", text(&run_of(&home, family))]);
+        // On a busy machine, the run may complete too few calls for a verdict.
+        assert!(matches!(replayed.code, Some(1 | 4)), "{replayed}");
+        assert_eq!(replayed.results()["faults"][0]["family"], fault);
+    }
+    Ok(())
+}
