@@ -208,7 +208,7 @@ impl NodeSelector {
             NodeSelector::MajoritySide => majority_side(testbed, group).await?,
             NodeSelector::Lagging => {
                 let sides = group.groups().into_iter().flat_map(|group| {
-                    let side = cut_off(testbed, &group);
+                    let side = cut_off(&group, &|link| testbed.is_cut(link));
                     if side.len() < group.size() { side } else { Vec::new() }
                 });
                 let nodes = Some(Vec::from_iter(sides)).filter(|nodes| !nodes.is_empty());
@@ -306,12 +306,17 @@ pub(super) async fn leader(testbed: &dyn Testbed, group: &Topology) -> Result<No
 
 /// The nodes that cannot reach a majority of their role because of a partition.
 pub fn minority_side(testbed: &dyn Testbed) -> Vec<NodeId> {
-    let groups = testbed.topology().groups().into_iter();
-    groups.flat_map(|group| cut_off(testbed, &group)).collect()
+    cut_off_by(&testbed.topology(), |link| testbed.is_cut(link))
 }
 
-fn cut_off(testbed: &dyn Testbed, group: &Topology) -> Vec<NodeId> {
-    let Some(side) = largest_side(group, |a, b| connected(testbed, a, b)) else {
+/// The nodes that cannot reach a majority of their role without these links.
+pub(crate) fn cut_off_by(all: &Topology, is_cut: impl Fn(Link) -> bool) -> Vec<NodeId> {
+    let groups = all.groups().into_iter();
+    groups.flat_map(|group| cut_off(&group, &is_cut)).collect()
+}
+
+fn cut_off(group: &Topology, is_cut: &impl Fn(Link) -> bool) -> Vec<NodeId> {
+    let Some(side) = largest_side(group, |a, b| !one_way(&[a, b], &[a, b]).any(is_cut)) else {
         return Vec::new();
     };
     let is_majority = side.len() >= group.majority();

@@ -22,7 +22,7 @@ use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
-use crate::faults::selector::{NodeSelector, SelectedNodes, minority_side};
+use crate::faults::selector::{NodeSelector, SelectedNodes, cut_off_by, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::trigger::{Armed, Fired, Held, Trigger};
 use crate::faults::{Fault, Outage};
@@ -51,7 +51,8 @@ pub struct FaultRecord {
     /// The nodes that the fault was aimed at.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// Nodes that were cut off from a majority after injection.
+    /// Nodes that were cut off from a majority. A partition lists only those that it cut off by
+    /// itself, if there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub minority_side: Vec<NodeId>,
     /// Nodes that the fault stopped.
@@ -240,6 +241,24 @@ async fn until_quiet(context: &RunContext) {
     }
 }
 
+/// Takes out the nodes that only another partition has cut off, which may have ended since.
+/// This one must still be in place.
+fn settle_sides(
+    record: &mut FaultRecord,
+    planned: &PlannedFault,
+    selected: &SelectedNodes,
+    testbed: &dyn Testbed,
+) {
+    if planned.fault.action.outage() != Outage::Links {
+        return;
+    }
+    let mut lasting = cut_off_by(&testbed.topology(), |link| selected.links.contains(&link));
+    if lasting.is_empty() {
+        lasting = minority_side(testbed);
+    }
+    record.minority_side.retain(|node| lasting.contains(node));
+}
+
 /// Records the start of a fault, waits until its end, heals it, and records the evidence.
 async fn keep_until(
     context: &RunContext,
@@ -287,6 +306,7 @@ async fn keep_until(
         () = end.reached(&context.stop) => {}
         () = until_quiet(context) => {}
     }
+    settle_sides(record, planned, &selected, &**testbed);
     let mut silenced = record.stopped.clone();
     let keep_to_it = testbed.clients_keep_to_their_node();
     silenced.retain(|node| keep_to_it && context.answers.any_since(*node, begin));

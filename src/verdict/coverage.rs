@@ -10,6 +10,7 @@ use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics}
 
 use super::{Cause, Part, VerdictInputs, asked};
 pub use crate::compat::coverage::*;
+use crate::faults::PARTITION;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::topology::Topology;
@@ -95,7 +96,10 @@ fn exposure(part: &mut Part, nodes: &Topology, facts: &RunFacts, statistics: &St
     for (cause, problem) in kinds.iter().filter_map(Kind::problem) {
         part.add(cause, [problem]);
     }
-    part.add(Cause::NoFailover, unserved(&kinds).filter(|_| part.ok()));
+    part.add(
+        Cause::NoFailover,
+        unserved(&kinds, &facts.faults).filter(|_| part.ok()),
+    );
 }
 
 /// The shortest outage that counts as an effect of a fault.
@@ -220,14 +224,21 @@ impl<'a> Kind<'a> {
     }
 
     /// Returns the availability during each fault in which a majority of nodes stayed connected.
-    fn with_a_majority(&self) -> impl Iterator<Item = &Availability> {
+    fn with_a_majority(&self, all: &[FaultRecord]) -> impl Iterator<Item = &Availability> {
         let left = self.faults.iter().filter(|fault| {
             // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
-            let away = |it: &Topology| {
-                it.votes_of(&record.minority_side)
-                    .max(it.votes_of(&record.stopped))
-            };
+            let beside = all.iter().filter(|it| {
+                it.family == PARTITION.name && (it.begin_ns..it.end_ns).contains(&record.begin_ns)
+            });
+            let mut cut_off = Vec::from_iter(
+                beside
+                    .chain([record])
+                    .flat_map(|it| it.minority_side.clone()),
+            );
+            cut_off.sort_unstable();
+            cut_off.dedup();
+            let away = |it: &Topology| it.votes_of(&cut_off).max(it.votes_of(&record.stopped));
             let groups = self.nodes.groups();
             groups.iter().any(|it| away(it) > 0)
                 && groups.iter().all(|it| away(it) <= it.minority())
@@ -239,12 +250,12 @@ impl<'a> Kind<'a> {
 /// Requires that the store served a call during at least one fault that left a majority connected.
 /// Service during one such fault proves that failover works. An outage during the other faults may
 /// just mean that an election was slow.
-fn unserved(kinds: &[Kind<'_>]) -> Option<String> {
-    let calls = || kinds.iter().flat_map(Kind::with_a_majority);
+fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord]) -> Option<String> {
+    let calls = || kinds.iter().flat_map(|kind| kind.with_a_majority(all));
     let asked: u64 = calls().map(|calls| calls.invoked).sum();
     let silent = kinds
         .iter()
-        .filter(|kind| kind.with_a_majority().next().is_some());
+        .filter(|kind| kind.with_a_majority(all).next().is_some());
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
     (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
         format!(

@@ -8,6 +8,7 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
+    overlapping_partitions_keep_their_own_sides,
     [slow]
     link_faults_are_observed,
     cpu_and_memory_faults_are_observed,
@@ -371,5 +372,23 @@ fn a_new_member_takes_the_place_of_a_lost_one() -> Outcome {
         observed[0].contains("lost, then n1 added a replacement member"),
         "{run}"
     );
+    Ok(())
+}
+
+fn overlapping_partitions_keep_their_own_sides() -> Outcome {
+    let lab = Lab::new()?;
+    let ran = lab.run(&[
+        "--workload=register",
+        "--nodes=3",
+        "--time-limit=600ms",
+        "--schedule=partition:n2 at 0s for 300ms; partition:n3 at 100ms for 400ms",
+    ]);
+    for (at, node) in ["n2", "n3"].iter().enumerate() {
+        assert_eq!(
+            ran.results()["faults"][at]["minority_side"],
+            serde_json::json!([node]),
+            "{ran}"
+        );
+    }
     Ok(())
 }

@@ -337,7 +337,14 @@ impl Context<'_> {
             .and_then(|it| it.minority_side.first())
             .is_some_and(|cut_off| self.are_peers(node, &self.topology.name(*cut_off)));
         let mut note = String::new();
-        if is_active && has_sides && !self.isolates(window, Some(node)) {
+        // Two partitions together may leave no majority.
+        let partitions = self
+            .statistics
+            .windows
+            .iter()
+            .filter(|it| it.family == "partition");
+        let is_alone = partitions.filter(|it| is_during(it, wrong)).count() == 1;
+        if is_active && is_alone && has_sides && !self.isolates(window, Some(node)) {
             note += &format!(" {node} was on the majority side.");
         }
         // Report only leader changes between the start of the fault and the start of the call.
