@@ -10,7 +10,9 @@ use memchr::memmem::Finder;
 use parking_lot::Mutex;
 
 use crate::targets::description::LogPatterns;
+use crate::verdict::logs::assertion::is_bare;
 use crate::verdict::logs::reports::{Reports, is_continued, plain};
+use crate::verdict::logs::traces::{PYTHON_FRAME, is_frame};
 
 /// How much is read at once. A longer line counts as several.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -33,6 +35,8 @@ struct Searched {
     overlap: Vec<u8>,
     position: u64,
     reports: Reports,
+    /// In a Python traceback, the latest frame and its source.
+    frame: Vec<String>,
     /// The lines of the first report.
     found: Vec<String>,
     noticed: Option<Instant>,
@@ -55,6 +59,7 @@ impl LogSearch {
         LogSearch {
             patterns: patterns.clone(),
             marks: Reports::marks()
+                .chain([PYTHON_FRAME])
                 .map(finder)
                 .chain(own.map(finder))
                 .collect(),
@@ -82,7 +87,7 @@ impl LogSearch {
         let Some(mut searched) = self.logs.get(log).map(Mutex::lock) else {
             return;
         };
-        if !searched.found.first().is_some_and(|it| is_meant(it)) {
+        if !searched.found.iter().any(|it| is_meant(it)) {
             return;
         }
         *searched = Searched {
@@ -168,7 +173,9 @@ impl LogSearch {
         let mut start = 0;
         // A progress bar ends its lines with a carriage return.
         for end in memchr::memchr2_iter(b'\n', b'\r', lines).chain([lines.len()]) {
-            let is_in_report = searched.reports.has_begun() || !searched.found.is_empty();
+            let is_in_report = searched.reports.has_begun()
+                || !searched.frame.is_empty()
+                || !searched.found.is_empty();
             if searched.is_over || marks.is_empty() && !is_in_report {
                 return;
             }
@@ -183,21 +190,33 @@ impl LogSearch {
 
     fn take(&self, written: &str, searched: &mut Searched) {
         let line = plain(written);
-        let is_message = !searched.found.is_empty();
-        if is_message
-            || self
-                .patterns
-                .is_failure(written, searched.reports.is_failure(&line))
+        if let Some(report) = searched.found.last() {
+            searched.is_over = true;
+            if is_continued(report) || is_frame(&line) {
+                searched.found.push(line);
+            }
+        } else if self
+            .patterns
+            .is_failure(written, searched.reports.is_failure(&line))
         {
-            let is_known =
-                !is_message && searched.was_rewritten && searched.excused.contains(&line);
-            if searched.is_excusing || is_known {
+            if searched.is_excusing || searched.was_rewritten && searched.excused.contains(&line) {
                 searched.excused.insert(line);
+                searched.frame.clear();
                 return;
             }
-            searched.is_over = is_message || !is_continued(&line);
-            searched.found.push(line);
             searched.noticed = Some(Instant::now());
+            if is_bare(&line) {
+                searched.found.append(&mut searched.frame);
+            }
+            let lacks_site = is_bare(&line) && searched.found.is_empty();
+            searched.is_over = !is_continued(&line) && !lacks_site;
+            searched.found.push(line);
+        } else if line.starts_with(PYTHON_FRAME) {
+            searched.frame = vec![line];
+        } else if !line.starts_with(' ') {
+            searched.frame.clear();
+        } else if searched.frame.len() == 1 {
+            searched.frame.push(line);
         }
     }
 }

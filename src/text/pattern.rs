@@ -2,7 +2,7 @@
 //! users, or derived from a name or a line by leaving out the parts that vary.
 
 /// A log message is identified by this many words. The rest is mostly data.
-const MESSAGE_WORDS_MAX: usize = 24;
+pub(crate) const MESSAGE_WORDS_MAX: usize = 24;
 /// The words of a timestamp.
 const DATE_WORDS: [&str; 21] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec", "Mon",

@@ -3,6 +3,7 @@
 //! [`Logs`] merges them by their [`stamps`]. A [`baseline`] knows which lines are rare, a
 //! [`window`] says where a failure lies, and [`unusual`] picks the lines that may explain it.
 
+pub(crate) mod assertion;
 pub mod baseline;
 pub mod cluster;
 pub mod failure;

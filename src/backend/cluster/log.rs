@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 pub use crate::compat::node_log::*;
+use crate::verdict::logs::assertion::is_bare;
 use crate::verdict::logs::failure::{is_error, is_exception, is_fatal};
 pub use crate::verdict::logs::failure::{is_failure, is_panic};
 use crate::verdict::logs::reports::plain;
@@ -80,7 +81,11 @@ fn chosen_lines(texts: &[String]) -> Vec<String> {
     }
     let excerpt = chosen
         .iter()
-        .flat_map(|it| it.frame.into_iter().chain([it.line]));
+        .flat_map(|it| match is_bare(it.line) {
+            true => [it.frame, it.source, Some(it.line), it.frame_below],
+            false => [it.frame, None, Some(it.line), None],
+        })
+        .flatten();
     // Retries repeat the same message, so drop duplicates.
     let mut shown: Vec<&str> = Vec::new();
     for line in excerpt.rev() {

@@ -142,3 +142,51 @@ fn the_search_goes_on_after_a_report_that_is_excused() {
     search.end(path);
     assert_eq!(search.found(path).unwrap(), ["panic: later"]);
 }
+
+#[test]
+fn a_bare_assertion_has_its_site_whether_or_not_the_process_ends() {
+    use crate::backend::cluster::log::{failure_lines, panic_lines};
+    use crate::verdict::logs::failure::FailureOutput;
+    use crate::verdict::symptom::{Named, Symptom};
+
+    let in_c = format!(
+        "db: log.cc:7: void load({}): Assertion `n < 3' failed.",
+        "int, ".repeat(30)
+    );
+    for (text, site) in [
+        (
+            "  File \"/a/db.py\", line 9, in main\n    load()\n  File \"/a/log.py\", line 7, in load\n    \
+             assert n < 3\n           ^^^^^\nAssertionError\n",
+            "log.py:load: assert n < 3",
+        ),
+        (
+            "thread 'a' panicked at src/log.rs:7:5:\nassertion `left == right` failed\n  left: 1\n",
+            "log.rs:7",
+        ),
+        (
+            "Exception in thread \"a\" java.lang.AssertionError\n\tat db.Log.load(Log.java:7)\n",
+            "db.Log.load:7",
+        ),
+        (&in_c, "n < 3"),
+    ] {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&log, text).unwrap();
+        let logs = [PathBuf::new(), log.path().to_owned()];
+        let at_exit = panic_lines(&logs, [0, 0]).unwrap_or_else(|| failure_lines(&logs));
+        for lines in [
+            at_exit,
+            usual(text),
+            found(text, 7, &LogPatterns::default()),
+        ] {
+            let reason = FailureOutput::of(lines).reason().unwrap();
+            assert!(reason.ends_with(&format!(" @ {site}")), "{reason}");
+            let named = Named::parse(&[format!("crash: {reason}")]).unwrap();
+            assert!(!named.has(&Symptom::Crash {
+                reason: Some(format!("{reason}0"))
+            }));
+            assert!(named.has(&Symptom::Crash {
+                reason: Some(reason)
+            }));
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::assertion::{self, Reason};
 use super::reports::{is_continued, uncaught_in_java};
 pub use super::reports::{is_failure, is_panic};
 use super::traces::{self, Said};
@@ -53,7 +54,8 @@ impl FailureOutput {
         }
     }
 
-    /// The words of the line that says why, without those that vary from run to run.
+    /// The words of the line that says why, without those that vary from run to run. An
+    /// assertion without a message also has its site.
     pub fn reason(&self) -> Option<String> {
         let said = traces::said(self.lines.iter().map(String::as_str));
         let uncaught = || said.last().filter(|it| it.is_uncaught);
@@ -63,14 +65,18 @@ impl FailureOutput {
                 .rfind(|it| it.is_uncaught || is_exception(it.line))
         };
         let last = || last_complaint(&said).filter(|_| !self.is_cut_short);
-        let line = bug_report(&said)
+        let failure = bug_report(&said)
             .or_else(uncaught)
             .or_else(fatal)
             .or_else(exception)
-            .or_else(last)?
-            .line;
-        let line = uncaught_in_java(line).unwrap_or(line);
-        Some(pattern::message(line)).filter(|words| !words.is_empty())
+            .or_else(last)?;
+        let words = pattern::message(uncaught_in_java(failure.line).unwrap_or(failure.line));
+        let site = assertion::site(failure, &said);
+        let reason = Reason {
+            words: &words,
+            site: site.as_deref(),
+        };
+        (!words.is_empty()).then(|| reason.to_string())
     }
 }
 

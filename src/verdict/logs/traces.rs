@@ -2,7 +2,7 @@
 
 use super::reports::uncaught_in_java;
 
-const PYTHON_FRAME: &str = "  File \"";
+pub(crate) const PYTHON_FRAME: &str = "  File \"";
 
 /// A line that is a message of the program.
 pub struct Said<'a> {
@@ -11,6 +11,10 @@ pub struct Said<'a> {
     pub is_uncaught: bool,
     /// The innermost frame of a Python exception.
     pub frame: Option<&'a str>,
+    /// The code that Python quotes below that frame.
+    pub(crate) source: Option<&'a str>,
+    /// The innermost frame of a Java exception.
+    pub(crate) frame_below: Option<&'a str>,
 }
 
 /// Node.js underlines the source of an uncaught exception.
@@ -18,7 +22,7 @@ fn is_underline(line: &str) -> bool {
     line.trim().chars().all(|c| c == '^')
 }
 
-fn is_frame(line: &str) -> bool {
+pub(crate) fn is_frame(line: &str) -> bool {
     let text = line.trim_start();
     text.len() < line.len() && (text.starts_with("at ") || text.starts_with("... "))
 }
@@ -27,10 +31,12 @@ pub fn said<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<Said<'a>> {
     let mut lines = lines.filter(|it| !it.trim().is_empty()).peekable();
     let mut all = Vec::new();
     let mut frame = None;
+    let mut source = None;
     let mut is_below_source = false;
     while let Some(line) = lines.next() {
         if line.starts_with(PYTHON_FRAME) {
             frame = Some(line);
+            source = lines.next_if(|it| it.starts_with("    "));
         }
         if frame.is_some() && line.starts_with(' ') || is_frame(line) {
             continue;
@@ -47,6 +53,8 @@ pub fn said<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<Said<'a>> {
                 || frame.is_some() && !is_survived
                 || uncaught_in_java(line).is_some(),
             frame: frame.take(),
+            source: source.take(),
+            frame_below: lines.peek().copied().filter(|it| is_frame(it)),
         });
     }
     all

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Symptom;
 use crate::text::{names, pattern};
+use crate::verdict::logs::assertion::Reason;
 use crate::verdict::{Exit, glossary};
 
 const OF_LIVENESS: [Symptom; 5] = [
@@ -54,7 +55,7 @@ impl Named {
     /// A reason needs only some consecutive words of the store's line.
     pub fn has(&self, symptom: &Symptom) -> bool {
         let fits = |own: &Symptom| match own.reason().zip(symptom.reason()) {
-            Some((part, all)) => format!(" {all} ").contains(&format!(" {part} ")),
+            Some((part, all)) => Reason::parse(part).covers(&Reason::parse(all)),
             None => own == symptom,
         };
         let is_whole = |name: &String| symptom.is_named(Symptom::anomaly(name, None).name());
@@ -95,6 +96,7 @@ fn meant(typed: &str) -> Result<Vec<String>, String> {
 
 fn narrowed(name: &str, detail: &str) -> Result<Symptom, String> {
     let reason = || match pattern::message(detail) {
+        _ if Reason::parse(detail).site.is_some() => Ok(Some(detail.to_owned())),
         words if words.is_empty() => Err(format!(
             "the reason {detail:?} has only numbers or paths, which vary; quote words of the \
              store's error"
@@ -137,6 +139,21 @@ mod tests {
         }
         for wrong in ["crash: 17", "no recovery: n1", "qqq"] {
             assert!(Named::parse(&[wrong.to_owned()]).unwrap_err().len() < 200);
+        }
+    }
+
+    #[test]
+    fn a_site_may_be_named_in_part_or_not_at_all() {
+        let reason = Some("AssertionError @ log.py:load: assert rows".to_owned());
+        let crash = Symptom::Crash { reason };
+        for (site, expected) in [
+            ("", true),
+            (" @ log.py", true),
+            (" @ log.py:load", true),
+            (" @ log.py:lo", false),
+        ] {
+            let named = Named::parse(&[format!("crash: AssertionError{site}")]).unwrap();
+            assert_eq!(named.has(&crash), expected, "{site}");
         }
     }
 }

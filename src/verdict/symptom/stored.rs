@@ -5,6 +5,7 @@ use faultbench_checkers::check::report::Report;
 
 use super::{Symptom, of_safety, of_violation};
 use crate::plan::Setting;
+use crate::verdict::logs::assertion::Reason;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::{Cause, Verdict};
 
@@ -49,7 +50,18 @@ pub fn of_problem(problem: &str, cause: Option<Cause>, setting: Option<&Setting>
             || setting.is_some_and(Setting::is_maelstrom),
     };
     let cause = cause.or(how.map(|_| Cause::Crashed));
-    Symptom::of_liveness(cause.unwrap_or(Cause::NotRecovered), &output)
+    let mut symptom = Symptom::of_liveness(cause.unwrap_or(Cause::NotRecovered), &output);
+    // These messages quote too little for the site that a new run would have.
+    if let Symptom::Crash {
+        reason: Some(reason),
+    }
+    | Symptom::NoStart {
+        reason: Some(reason),
+    } = &mut symptom
+    {
+        reason.truncate(Reason::parse(reason).words.len());
+    }
+    symptom
 }
 
 #[cfg(test)]
