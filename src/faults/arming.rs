@@ -84,7 +84,13 @@ impl Trigger {
                 let links = self.links(fault, &testbed.topology());
                 let mut counts = events.request_counts();
                 counts.retain(|it| links.contains(&it.link()));
-                requests_seen(event, &counts)
+                match events.exceeded_connection_limit() {
+                    Some(limit) => format!(
+                        "; over {limit} connections were open, and the requests of the others passed \
+                         unseen. Use a smaller connection pool, or name fewer links"
+                    ),
+                    None => requests_seen(event, &counts),
+                }
             }
             _ => String::new(),
         };

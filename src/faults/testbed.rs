@@ -304,6 +304,11 @@ pub trait Events: Sync {
     /// The requests so far, on the links that the plan's triggers watch.
     fn request_counts(&self) -> Vec<RequestCount>;
 
+    /// The most connections whose requests are seen, if there have been more.
+    fn exceeded_connection_limit(&self) -> Option<usize> {
+        None
+    }
+
     /// Counts the nodes' events under this [activity](FileCount::during) from now on.
     fn begin_activity(&self, nodes: &[NodeId], activity: Name);
 

@@ -9,9 +9,10 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     impossible_request_faults_are_refused,
-    an_own_fault_may_be_named_request,
+    an_own_fault_may_have_a_later_built_in_name,
     only_a_request_that_was_applied_is_duplicated,
     [slow]
+    too_many_connections_are_named,
     a_relayed_link_looks_the_same_and_tls_is_named,
     a_late_request_repeats_in_virtual_time,
     a_lost_answer_shrinks_to_one_call,
@@ -73,14 +74,22 @@ fn impossible_request_faults_are_refused() -> Outcome {
     Ok(())
 }
 
-fn an_own_fault_may_be_named_request() -> Outcome {
+fn an_own_fault_may_have_a_later_built_in_name() -> Outcome {
+    ["request", "crash-states"]
+        .into_iter()
+        .try_for_each(own_fault_runs_and_replays)
+}
+
+fn own_fault_runs_and_replays(name: &str) -> Outcome {
     let lab = Lab::new()?;
-    let target = "role.app.command = ['sleep', '1000']\n\
-                  fault.request = { begin = ['touch', 'hit'], evidence = ['ls'] }";
+    let target = format!(
+        "role.app.command = ['sleep', '1000']\n\
+         fault.{name} = {{ begin = ['touch', 'hit'], evidence = ['ls'] }}"
+    );
     fs::write(lab.path("t.toml"), target).unwrap();
     let ran = lab.run(&[
         "--target=t.toml",
-        "--schedule=request for 100ms",
+        &format!("--schedule={name} for 100ms"),
         "--time-limit=500ms",
     ]);
     for ran in [
@@ -195,5 +204,31 @@ fn a_lost_answer_shrinks_to_one_call() -> Outcome {
     );
     let plan = faultbench::plan::Plan::load(&lab.latest().join("smallest.json")).unwrap();
     assert_eq!([plan.ops.len(), plan.faults.len()], [1, 1]);
+    Ok(())
+}
+
+/// Holds more connections than the relay takes, and only then says that it is ready.
+const CROWD: &str = "
+import resource, socket, sys, time
+resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+if sys.argv[1] == 'listen':
+    server = socket.create_server(('', 8000), backlog=2048)
+    print('ready', flush=True)
+    held = [server.accept() for _ in range(2000)]
+held = [socket.create_connection((sys.argv[1], 8000)) for _ in range(1030)]
+print('ready', flush=True)
+time.sleep(1000)
+";
+
+fn too_many_connections_are_named() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let target = "[role.db]\ncommand = ['python3', '{dir}/crowd.py', 'listen']\nready.log = 'ready'\n\
+                  [role.app]\ncommand = ['python3', '{dir}/crowd.py', '{db}']\nready.log = 'ready'\n\
+                  after = 'db'";
+    fs::write(lab.path("crowd.py"), CROWD).unwrap();
+    fs::write(lab.path("t.toml"), target).unwrap();
+    let schedule = "--schedule=request:reset on app>db when message for 100ms";
+    let ran = lab.run(&["--target=t.toml", schedule, "--time-limit=500ms"]);
+    expect(&ran, 4, "over 1024 connections");
     Ok(())
 }

@@ -72,6 +72,10 @@ impl Events for Cluster {
         self.fabric.requests().map_or(Vec::new(), |it| it.counts())
     }
 
+    fn exceeded_connection_limit(&self) -> Option<usize> {
+        self.fabric.exceeded_connection_limit()
+    }
+
     fn begin_activity(&self, nodes: &[NodeId], activity: Name) {
         let all = nodes.iter().filter_map(|node| self.disks.tripwires(*node));
         all.for_each(|tripwires| tripwires.begin_activity(activity));

@@ -42,6 +42,8 @@ pub(super) struct Detour {
     numbers: BTreeMap<Ends, u16>,
     last: u16,
     room: Arc<Semaphore>,
+    /// Set once a connection has found no room.
+    was_full: Arc<AtomicBool>,
     openings: UnboundedSender<Opening>,
 }
 
@@ -97,6 +99,7 @@ impl Detour {
         links: Arc<Links>,
         relayed: &BTreeSet<Link>,
         openings: UnboundedSender<Opening>,
+        was_full: Arc<AtomicBool>,
     ) -> Detour {
         Detour {
             relayed: relayed.iter().map(|it| (links.of(*it), *it)).collect(),
@@ -105,6 +108,7 @@ impl Detour {
             numbers: BTreeMap::new(),
             last: 0,
             room: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            was_full,
             openings,
         }
     }
@@ -194,7 +198,10 @@ impl Detour {
                 fd,
                 header_bytes: hub.header_bytes,
             }),
-            _room: Arc::clone(&self.room).try_acquire_owned().ok()?,
+            _room: Arc::clone(&self.room)
+                .try_acquire_owned()
+                .inspect_err(|_| self.was_full.store(true, Ordering::Relaxed))
+                .ok()?,
         };
         let slot = Slot {
             ends,

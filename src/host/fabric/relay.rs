@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -38,6 +39,7 @@ const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
 /// Its thread ends when the switch does.
 pub(super) struct Relay {
     tripwires: Arc<Tripwires>,
+    was_full: Arc<AtomicBool>,
     thread: JoinHandle<()>,
 }
 
@@ -64,10 +66,23 @@ impl Fabric {
         )?;
         let (openings, opened) = mpsc::unbounded_channel();
         let relay = self.in_namespace(NodeId::CLIENTS, || Relay::start(opened))?;
-        self.relay.get_or_init(|| relay);
-        self.control
-            .start_detour(Detour::new(Arc::clone(&self.links), links, openings));
+        let was_full = Arc::clone(&self.relay.get_or_init(|| relay).was_full);
+        self.control.start_detour(Detour::new(
+            Arc::clone(&self.links),
+            links,
+            openings,
+            was_full,
+        ));
         Ok(())
+    }
+
+    /// The most connections that the relay takes, if there have been more.
+    pub(crate) fn exceeded_connection_limit(&self) -> Option<usize> {
+        self.relay
+            .get()?
+            .was_full
+            .load(Ordering::Relaxed)
+            .then_some(CONNECTIONS_MAX)
     }
 
     /// `None` unless some links have a [relay](Fabric::relay).
@@ -90,6 +105,7 @@ impl Relay {
         let thread = thread::Builder::new().name("relay".to_owned());
         Ok(Relay {
             tripwires,
+            was_full: Arc::default(),
             thread: thread.spawn(move || runtime.block_on(served))?,
         })
     }

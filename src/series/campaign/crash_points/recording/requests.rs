@@ -5,18 +5,19 @@ use super::Recording;
 use crate::faults::KILL;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault::{self, Cut, Drop, Late, Orphan, Reset};
-use crate::faults::trigger::{LOAD, RequestCount, RequestEvent, START_UP, Side};
+use crate::faults::trigger::{Event, LOAD, RequestCount, RequestEvent, START_UP, Side};
 use crate::series::campaign::classes::Hit;
 
 const ERROR: RequestFault = RequestFault::UNAVAILABLE;
 
-fn faults(event: &RequestEvent) -> &'static [RequestFault] {
-    match event.side {
-        Side::After if event.pattern.is_http() => &[ERROR, Reset, Cut, Drop],
-        Side::Before if event.pattern.is_http() => &[Orphan, ERROR, Late],
-        Side::After => &[Reset],
-        Side::Before => &[Orphan],
-    }
+/// Every fault that can happen at the event. Those that reveal most bugs come first.
+fn faults(event: &RequestEvent) -> Vec<RequestFault> {
+    let mut all = match event.side {
+        Side::After => vec![ERROR, Reset, Cut, Drop, Late],
+        Side::Before => vec![Orphan, ERROR, Late, Reset, Drop],
+    };
+    all.retain(|it| it.check(Some(&Event::Request(event.clone()))).is_ok());
+    all
 }
 
 fn is_write(event: &RequestEvent) -> bool {
@@ -54,7 +55,7 @@ impl Recording<'_> {
             ..self.point(class, fault, seen.event.clone())
         };
         let mut points = Vec::new();
-        for fault in faults(event) {
+        for fault in &faults(event) {
             let hit = Hit {
                 what: fault,
                 nodes: &[seen.from, seen.to],
@@ -76,5 +77,33 @@ impl Recording<'_> {
             points.extend(class.map(|class| point(class, kill)));
         }
         Some(points)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::REQUEST;
+    use crate::faults::trigger::RequestPattern;
+
+    #[test]
+    fn every_fault_is_tried_wherever_it_can_happen() {
+        for pattern in [
+            RequestPattern::any_http(),
+            RequestPattern::Message { port: None },
+        ] {
+            for side in [Side::Before, Side::After] {
+                let event = RequestEvent {
+                    side,
+                    pattern: pattern.clone(),
+                };
+                for mode in REQUEST.modes {
+                    let action = Request::of(&REQUEST).in_mode(mode).only_action();
+                    let fault = action.and_then(|it| it.on_request()).unwrap_or(ERROR);
+                    let fits = fault.check(Some(&Event::Request(event.clone()))).is_ok();
+                    assert_eq!(faults(&event).contains(&fault), fits, "{fault} {side}");
+                }
+            }
+        }
     }
 }
