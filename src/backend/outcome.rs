@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use faultbench_checkers::check::assertions::{Listed, Status};
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::consistency::{Model, ModelSet};
+use faultbench_checkers::formats::ReadError;
 use faultbench_checkers::registry::{Judged, Words};
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use crate::host::machine;
 use crate::plan::{Plan, Setting};
 use crate::runner::RunFacts;
 use crate::targets;
-use crate::verdict::analysis::{Analysis, Examples, Limits, Request, analyse};
+use crate::verdict::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Context;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
@@ -195,8 +196,16 @@ impl FinishedRun {
             let has_asserted = |it: &Analysis| it.report.assertions().iter().any(has_failed);
             return Ok(analysis.ok().filter(has_asserted));
         }
-        analysis.map(Some).map_err(|error| error.to_string())
+        analysis.map(Some).map_err(unreadable)
     }
+}
+
+/// The reader's advice names flags of `check`, which a run does not have.
+fn unreadable(mut error: AnalysisError) -> String {
+    if let AnalysisError::Read(ReadError::Malformed { advice, .. }) = &mut error {
+        "if the disk is full, free some space or pass another --store".clone_into(advice);
+    }
+    error.to_string()
 }
 
 /// Creates the run directory and saves the plan in it.
@@ -324,4 +333,24 @@ fn models_that_hold(dir: &RunDir, setting: &Setting) -> Option<ModelSet> {
 
 fn millis(duration: Duration) -> u64 {
     duration.as_millis() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_history_that_breaks_off_points_to_the_disk() {
+        let request = Request::of_run(&crate::plan::tests::setting(), Limits::default()).unwrap();
+        let torn = br#"{"index":0,"type":"invoke","process":0,"f":"re"#;
+        let problem = unreadable(
+            analyse(Box::new(&torn[..]), "history", &request)
+                .err()
+                .unwrap(),
+        );
+        assert!(
+            problem.contains("disk is full") && !problem.contains("--drop"),
+            "{problem}"
+        );
+    }
 }
