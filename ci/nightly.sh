@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties fuzz tests packages disk selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties laws fuzz tests packages disk selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -39,6 +39,13 @@ check_properties() {
     FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
         -- --include-ignored
     FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts
+}
+
+# Each case of the campaigns has two nights.
+check_laws() {
+    export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM}
+    echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED"
+    FAULTBENCH_MODEL_CASES=5000 cargo test --locked --release --lib keep_the_laws
 }
 
 check_fuzz() {

@@ -254,6 +254,19 @@ impl Record {
         all.into_iter().next().unwrap_or(&self.sentence).clone()
     }
 
+    /// How a liveness failure showed. Only the first one has its log lines quoted.
+    pub(crate) fn problem_with(&self, symptom: &Symptom) -> Option<String> {
+        let first = self.symptoms.iter().find(|it| it.is_of_liveness());
+        let problem = self
+            .problems
+            .first()
+            .filter(|_| first.is_none_or(|it| it == symptom));
+        let further = || format!("beside its first failure, the run showed `{symptom}`");
+        symptom
+            .is_of_liveness()
+            .then(|| problem.cloned().unwrap_or_else(further))
+    }
+
     pub fn command(&self) -> String {
         let last = self.retried.as_ref().map(|it| &it.args);
         if let Some(dir) = self

@@ -9,6 +9,7 @@ use std::ops::Range;
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use serde::{Deserialize, Serialize};
 
+use super::logs::assertion::Reason;
 use super::logs::failure::FailureOutput;
 use super::{Cause, Verdict};
 use crate::text::clip::escaped;
@@ -122,7 +123,13 @@ impl Symptom {
 
     /// A node that dies with the same words has the same problem, whether or not it had started.
     pub fn has_same_cause(&self, other: &Symptom) -> bool {
-        self == other || self.reason().is_some() && self.reason() == other.reason()
+        let reasons = self
+            .reason()
+            .map(Reason::parse)
+            .zip(other.reason().map(Reason::parse));
+        // A stored reason may lack its site.
+        self == other
+            || reasons.is_some_and(|(a, b)| a.words == b.words && (a.covers(&b) || b.covers(&a)))
     }
 
     fn reason(&self) -> Option<&str> {

@@ -14,6 +14,7 @@ pub const TESTS: &[Test] = tests![
     a_failure_at_start_up_is_guarded => crate::blame::with_disks().and_then(|_| is_guarded(&AT_START_UP)),
     a_violation_is_guarded => is_guarded(&VIOLATION),
     a_crash_is_guarded => is_guarded(&CRASH),
+    a_trigger_that_no_longer_fits_is_aimed_again,
     nights_add_up,
     what_a_team_has_kept_is_read,
     shards_make_one_report,
@@ -98,6 +99,42 @@ fn is_guarded(bug: &Bug) -> Outcome {
     fs::rename(lab.path("a"), lab.path("b")).unwrap();
     build(&lab, "b", bug.broken);
     expect(&gate("b"), bug.code, "unexpected result");
+    Ok(())
+}
+
+/// The file has another name now, or the count reaches a harmless sync.
+fn a_trigger_that_no_longer_fits_is_aimed_again() -> Outcome {
+    crate::blame::with_disks()?;
+    let lab = lab(&["python3"])?;
+    let target = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/store.toml");
+    for (flaw, trigger, code, text) in [
+        (
+            "early-truncate",
+            "after truncate:old-name",
+            1,
+            "aimed at other events",
+        ),
+        (
+            "early-truncate",
+            "after truncate:log #2",
+            1,
+            "aimed at other events",
+        ),
+        (
+            "none",
+            "after truncate:log #2",
+            0,
+            "aimed again from a new recording",
+        ),
+        ("none", "log:old-words", 4, "no longer fires"),
+    ] {
+        let case = format!(
+            "[[case]]\ntarget = '{target}'\nwith.flaw = '{flaw}'\nworkload = 'set'\nrate = 150\n\
+             time-limit = '2s'\nschedule = 'kill when {trigger} for 50ms'\nregression = true"
+        );
+        fs::write(lab.path("gate.toml"), case).unwrap();
+        expect(&faultbench(&lab, "gate gate.toml"), code, text);
+    }
     Ok(())
 }
 

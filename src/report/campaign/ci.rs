@@ -6,7 +6,7 @@ use quick_junit::{Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::{again, earlier, headline, notes, title, tolerance};
 use crate::series::campaign::{Answer, Campaign};
-use crate::series::gate::junit::{failed, skipped};
+use crate::series::gate::junit::{failed, serialized, skipped};
 use crate::series::gate::markdown::{code, section, text};
 use crate::verdict::Exit;
 
@@ -49,10 +49,7 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
         }
     }
     let mut report = Report::new("faultbench campaign");
-    report
-        .add_test_suite(suite)
-        .to_string()
-        .map_err(|error| error.to_string())
+    serialized(report.add_test_suite(suite))
 }
 
 pub fn markdown(campaign: &Campaign) -> String {

@@ -202,9 +202,8 @@ pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results
         let explanation = results?.explanations.get(at)?;
         Some(format!("{}: {}", explanation.title, explanation.text))
     };
-    let problem = run.problems.first().filter(|_| symptom.is_of_liveness());
-    let text = problem
-        .cloned()
+    let text = run
+        .problem_with(symptom)
         .or_else(explained)
         .unwrap_or_else(|| run.sentence.clone());
     match results.and_then(|it| it.crash_states.as_ref()?.account.as_ref()) {

@@ -202,6 +202,9 @@ impl Selection {
             return Ok(vec![Strategy::Single]);
         }
         space.excluded = excluded();
+        space
+            .excluded
+            .retain(|family| !space.target.defines(family));
         space.excluded.extend(space.target.forbidden());
         space.find_obstacles();
         let has_requests = self.fit_requests(space)?;

@@ -66,22 +66,13 @@ impl Surprise {
             None if run.ok_ops == 0 => "never-served",
             None => "served",
         };
-        let main = run
-            .symptoms()
-            .into_iter()
-            .find(Symptom::is_of_liveness)
-            .filter(|_| exit == Exit::Liveness);
-        Surprise::new(
-            exit,
-            with_detail(&format!("{}: {cause}", exit.word()), main.as_ref()),
-            problem,
-        )
+        Surprise::new(exit, format!("{}: {cause}", exit.word()), problem)
     }
 }
 
 /// Extends a kind of result, so that different symptoms are reported separately.
-fn with_detail(kind: &str, symptom: Option<&Symptom>) -> String {
-    let detail = symptom.and_then(Symptom::detail);
+fn with_detail(kind: &str, symptom: &Symptom) -> String {
+    let detail = symptom.detail();
     detail.map_or_else(|| kind.to_owned(), |detail| format!("{kind}: {detail}"))
 }
 
@@ -174,18 +165,17 @@ impl Expectation {
             );
             return Surprise::new(exit, "open", problem);
         }
-        if symptom.is_of_liveness() {
-            return Surprise::of_problem(exit, run, run.problem());
+        if let Some(problem) = run.problem_with(symptom) {
+            let mut surprise = Surprise::of_problem(exit, run, problem);
+            surprise.kind = with_detail(&surprise.kind, symptom);
+            return surprise;
         }
         let mut variants = run
             .anomalies
             .iter()
             .filter(|it| !self.anomalies.contains(it));
         let variant = variants.find(|it| symptom.is_named(Symptom::anomaly(it, None).name()));
-        let kind = with_detail(
-            variant.map_or(symptom.name(), String::as_str),
-            Some(symptom),
-        );
+        let kind = with_detail(variant.map_or(symptom.name(), String::as_str), symptom);
         let problem = if !self.anomalies.is_empty() && !self.is_fixed(run.version.as_deref()) {
             format!("found {kind}, but expected only {}", self.text())
         } else if run.symptoms().first() == Some(symptom) {

@@ -178,7 +178,9 @@ impl Record {
             failures: failures.map(failure).collect(),
             lack,
             unsynced: states.and_then(|it| it.unsynced.clone()),
-            ended_early: states.is_some_and(|it| it.ended_early),
+            // Older results say that of every search.
+            ended_early: states
+                .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),
             faults,
         }
     }

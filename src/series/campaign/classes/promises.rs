@@ -140,7 +140,9 @@ impl Class {
 
 fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
     let is_usual = |kind: &Kind| {
-        let family = FAMILIES.iter().find(|it| kind.request.is_of(it));
+        let family = FAMILIES
+            .iter()
+            .find(|it| kind.request.is_of(it) && !target.defines(it.name));
         // A random mix leaves out requests only because it cannot aim at them.
         family.is_none_or(|it| it.bearable || it.name == known::REQUEST)
             && !has_caveat(target, kind)

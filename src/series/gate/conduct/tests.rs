@@ -198,3 +198,37 @@ fn a_known_finding_does_not_cover_for_the_other_faults_of_its_run() {
     }
     assert_eq!(simulated(case, "").cases[0].runs[0].record.retried, None);
 }
+
+#[test]
+fn a_resume_makes_the_contrast_run_that_a_new_known_finding_needs() {
+    let case = "[[case]]\nnodes = 3\nworkload = 'unique-ids'\nbug = 'lost-on-restart'\nrate = 20\n\
+                time-limit = '5s'\nschedule = 'kill:all at 1s for 100ms'";
+    let mut cases = file::parse(case).unwrap().cases;
+    cases[0].spec.simulated = true;
+    let store = tempfile::tempdir().unwrap();
+    let folder = Folder::of(store.path(), "test");
+    let journalled = |cases: &[Case]| Summary::of(cases, &Reader::all(&folder).unwrap()).exit();
+    let resume = |cases: &[Case]| {
+        folder.prepare(cases, None, true).unwrap();
+        let (mut series, _user) = series(store.path(), 1);
+        series.journal(folder.journal(None).unwrap(), Reader::all(&folder).unwrap());
+        let gate = GateRun {
+            job: &Case::job,
+            shrink: &mut |_, _| {},
+            watch: &mut |_| {},
+            records: Reader::all(&folder).unwrap(),
+            until: None,
+            keep: false,
+        };
+        gate.carry_out(&mut series, cases).unwrap().exit()
+    };
+    assert_eq!(resume(&cases), Exit::Safety);
+    let known = "[[known]]\nsymptoms = ['duplicated']\nfaults = ['kill']\nwhy = 'x'";
+    cases[0].expectation.known = Known::parse(known).unwrap();
+    assert_eq!(journalled(&cases), Exit::Coverage);
+    assert_eq!(
+        [resume(&cases), resume(&cases), journalled(&cases)],
+        [Exit::Valid; 3]
+    );
+    assert_eq!(Reader::new(&folder).new_records().unwrap().len(), 2);
+}

@@ -180,8 +180,7 @@ fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
         .flat_map(|line| [line, "\n"])
         .collect();
     // Write atomically, so that an interruption cannot leave half a record.
-    let half = journal.with_extension("half");
-    fs::write(&half, all).and_then(|()| fs::rename(&half, journal))
+    crate::text::file::replace(journal, all)
 }
 
 fn is_record(line: &str) -> bool {

@@ -108,7 +108,7 @@ impl Measurements {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let mut text = serde_json::to_vec_pretty(self)?;
         text.push(b'\n');
-        fs::write(path, text)
+        crate::text::file::replace(path, text)
     }
 
     /// Adds or replaces measurements and sorts them by case. Cases not in `cases` are dropped.
