@@ -34,6 +34,12 @@ struct Recorded {
     is_named: bool,
 }
 
+struct Aim {
+    rank: usize,
+    event: Event,
+    nth: u32,
+}
+
 impl Aiming {
     /// `None` unless a trigger waits for a file operation or a request. Only these are recorded.
     pub fn of(plan: &Plan, results: &Results) -> Option<Aiming> {
@@ -87,6 +93,7 @@ impl Aiming {
 
     fn recorded(&self, recording: &Results) -> Vec<Recorded> {
         let is_armed = |during: &str| (during == START_UP) == self.trigger.at_start_up;
+        let names = |pattern, files: &str| matches_path(pattern, files.trim_start_matches("./"));
         let mut classes: Vec<Recorded> = Vec::new();
         let mut add = |more: Recorded| match classes.iter_mut().find(|it| it.event == more.event) {
             Some(class) => class.count = class.count.saturating_add(more.count),
@@ -109,8 +116,7 @@ impl Aiming {
                         }),
                         count: it.count,
                         is_alike: it.operation == own.operation,
-                        is_named: matches_path(&own.pattern, &it.files)
-                            || matches_path(&it.files, &own.pattern),
+                        is_named: names(&own.pattern, &it.files) || names(&it.files, &own.pattern),
                     });
                 }
             }
@@ -176,8 +182,37 @@ impl Aiming {
     }
 }
 
-struct Aim {
-    rank: usize,
-    event: Event,
-    nth: u32,
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::spec::RunSpec;
+    use crate::series::tests::model::{self, Store};
+
+    #[test]
+    fn three_seeds_share_the_counts_near_the_multiples_of_the_old_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let schedule = "--schedule=kill when sync:./log #16";
+        let spec = RunSpec::parse(&["-t", &model::target(dir.path(), 1), "--rate=1", schedule]);
+        let mut counts = Vec::new();
+        for seed in 1..=3 {
+            let plan = spec.as_ref().unwrap().plan(seed).unwrap();
+            let ran = Store::new(Vec::new(), 0.0, 1).run(plan.clone().into());
+            let mut results = ran.fresh().unwrap().results.clone();
+            results.file_operations[0].count = 500;
+            let plans = Aiming::of(&plan, &results).unwrap().plans(&results, 3);
+            assert_eq!(plans.len(), AIMS_MAX);
+            counts.extend(
+                plans
+                    .iter()
+                    .map(|it| it.faults[0].when.as_ref().unwrap().nth),
+            );
+        }
+        for (count, times) in [(1, 1), (15, 1), (16, 0), (31, 1), (32, 1), (48, 1), (49, 0)] {
+            assert_eq!(
+                counts.iter().filter(|it| **it == count).count(),
+                times,
+                "#{count}"
+            );
+        }
+    }
 }

@@ -110,11 +110,11 @@ impl CaseOutcome {
         }
         let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
         let aims = follow_ups
-            .filter(|it| it.contrast.is_none() && it.exit() == Exit::Valid)
+            .filter(|it| it.contrast.is_none() && !it.is_finding())
             .count();
         remarks.extend((aims > 0).then(|| {
             format!(
-                "passed {} with its trigger aimed again from a new recording",
+                "its trigger was aimed again from a new recording, in {}",
                 counted(aims, "more run")
             )
         }));

@@ -8,7 +8,6 @@ use super::replays::Status;
 use super::ruling::{Gap, Need};
 use super::run::{Lack, Purpose, Reach, Run};
 use super::table::Answer;
-use crate::verdict::Exit;
 
 pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
     demand_verdicts(runs, policy, judgement);
@@ -70,8 +69,8 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
     let mut undecided = Vec::new();
     for at in last_tries {
         let run = &runs[at];
-        let is_aimed = policy.guard.is_some() && demand_aims(runs, at, judgement);
-        if is_decided(at) || is_aimed {
+        let is_aimed = policy.guard.is_some() && demand_aims(runs, at, policy, judgement);
+        if is_decided(at) || is_aimed || policy.is_passed_by(run) {
             decided += 1;
             continue;
         }
@@ -102,18 +101,18 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
 
 /// In another build, the trigger of a regression case may fire at a harmless event, or at none.
 /// Returns whether a run with the trigger at another event makes up for one that did not fire.
-fn demand_aims(runs: &[Run], at: usize, judgement: &mut Judgement) -> bool {
+fn demand_aims(runs: &[Run], at: usize, policy: &Policy<'_>, judgement: &mut Judgement) -> bool {
     let run = &runs[at];
     let mut aims = runs.iter().filter(|it| it.purpose == Purpose::Aim);
     let has_trigger = run.facts.faults.iter().any(|it| it.aimed.is_some());
-    let is_sound = run.has_verdict() || run.facts.lack == Some(Lack::Fault);
+    let is_sound = run.has_verdict() || matches!(run.facts.lack, Some(Lack::Fault | Lack::Data));
     if has_trigger && is_sound && aims.clone().next().is_none() {
         judgement.needs.push(Need::Aims { run: at });
     }
     if !run.has_missed_a_trigger() {
         return false;
     }
-    let is_aimed = aims.any(|it| it.exit == Exit::Valid && !it.has_missed_a_trigger());
+    let is_aimed = aims.any(|it| policy.is_passed_by(it) && !it.has_missed_a_trigger());
     judgement.gaps.extend((!is_aimed).then_some(Gap::Unaimed));
     is_aimed
 }

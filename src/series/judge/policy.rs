@@ -1,10 +1,10 @@
 //! What runs are held to. The default excuses nothing, and needs a verdict of every run.
 
 use super::minimum::Minimum;
-use super::run::{Fault, Run};
+use super::run::{Fault, Lack, Purpose, Run};
 use crate::series::known::Entry;
-use crate::verdict::Symptom;
 use crate::verdict::symptom::Named;
+use crate::verdict::{Exit, Symptom};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Policy<'a> {
@@ -60,6 +60,16 @@ impl Policy<'_> {
         self.classes
             .get(fault.class)
             .is_none_or(|it| it.is_promised)
+    }
+
+    /// The smallest plan for a crash may have no calls. It then passes if the store is live.
+    pub(super) fn is_passed_by(&self, run: &Run) -> bool {
+        let needs_no_data = match &self.guard {
+            None => false,
+            Some(Guard::Any) => run.purpose == Purpose::Aim,
+            Some(Guard::Only(named)) => named.is_of_liveness(),
+        };
+        run.exit == Exit::Valid || needs_no_data && run.facts.lack == Some(Lack::Data)
     }
 
     /// A name does not stand for the other variants of its cycle.

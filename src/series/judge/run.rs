@@ -111,7 +111,7 @@ pub(crate) enum Reach {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Failure {
-    /// `None` if the harness has failed, or if the run lacks a verdict and chance is not the reason.
+    /// `None` if the harness has failed, or if the run is suspect.
     pub symptom: Option<Symptom>,
     /// The faults that had begun when it showed.
     pub after: BTreeSet<u32>,
@@ -125,6 +125,8 @@ pub(crate) enum Lack {
     Calls,
     /// A fault was not observed, or ended before the store had noticed it.
     Fault,
+    /// The store was live, but a shrunk plan left the checker nothing to decide on.
+    Data,
     /// The machine was too busy for the store's deadlines.
     Overload,
     /// The cluster never served.
@@ -174,7 +176,10 @@ impl Run {
 
     /// Whether its history was checked and was right, but too little happened for a verdict.
     pub(super) fn is_thin(&self) -> bool {
-        matches!(self.facts.lack, Some(Lack::Calls | Lack::Fault)) && self.has_served()
+        matches!(
+            self.facts.lack,
+            Some(Lack::Calls | Lack::Fault | Lack::Data)
+        ) && self.has_served()
     }
 
     /// Whether it had this fault of another run of its plan. Without a trigger, a like one will do.

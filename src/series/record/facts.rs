@@ -128,7 +128,12 @@ impl Record {
             _ if !self.harness.is_empty() => Some(Lack::Harness),
             _ if self.suspect => None,
             (Exit::Liveness, _) if !self.is_finding() => Some(Lack::Start),
-            (Exit::Unknown, _) => results?.verdict.is_overloaded().then_some(Lack::Overload),
+            (Exit::Unknown, _) if results?.verdict.is_overloaded() => Some(Lack::Overload),
+            (Exit::Unknown, _) | (Exit::Coverage, Some(Cause::NothingTested)) => {
+                let is_whole = results?.faults.iter().all(FaultRecord::observed) && self.ok_ops > 0;
+                let lack = if is_whole { Lack::Data } else { Lack::Fault };
+                (results?.setting.origin.is_some() && self.anomalies.is_empty()).then_some(lack)
+            }
             (Exit::Coverage, Some(Cause::FaultNotObserved | Cause::NoFailover)) => {
                 Some(Lack::Fault)
             }

@@ -259,7 +259,7 @@ impl Store {
                         during: LOAD.to_owned(),
                         role: None,
                         operation: Operation::Sync,
-                        files: "log".to_owned(),
+                        files: "./log".to_owned(),
                         count: 2,
                     }),
             );

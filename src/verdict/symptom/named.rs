@@ -62,6 +62,12 @@ impl Named {
         self.whole().any(is_whole) || self.narrowed.iter().any(fits)
     }
 
+    pub fn is_of_liveness(&self) -> bool {
+        self.names
+            .iter()
+            .all(|name| OF_LIVENESS.iter().any(|it| it.is_named(name)))
+    }
+
     fn whole(&self) -> impl Iterator<Item = &String> {
         let names = self.names.iter();
         names.filter(|name| !self.narrowed.iter().any(|it| it.is_named(name)))

@@ -42,7 +42,7 @@ const NAMED_TRIES_MAX: u32 = 3;
 const OTHER_TRIES_MAX: u32 = 2;
 
 impl Search<'_> {
-    /// The first case of a promised class, or else a run of the queue that is furthest behind its share.
+    /// The first case of a promised class, or else a run of the queue furthest behind its share.
     pub(super) fn draw(&mut self) -> Option<Attempt> {
         let mut order = Vec::from_iter(
             SHARES

@@ -1,4 +1,4 @@
-//! Makes the runs that the judge needs: contrast runs, second tries, and replays of earlier findings.
+//! Makes the runs that the judge needs: contrast runs, second tries and replays.
 
 use super::{Attempt, Search};
 use crate::backend::{self, RunError};

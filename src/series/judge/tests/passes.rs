@@ -165,6 +165,33 @@ fn a_regression_case_is_never_green_by_default() {
     assert_eq!(judge(&[run("kill@")], &Policy::default()).needs, []);
 }
 
+#[test]
+fn only_a_case_for_a_crash_passes_without_data() {
+    let empty = || lacking(Lack::Data, 1, "kill@");
+    let aimed = [
+        lacking(Lack::Fault, 1, "kill@-"),
+        Run {
+            purpose: Purpose::Aim,
+            ..empty()
+        },
+    ];
+    for (guard, expected) in [
+        (None, [false, false]),
+        (Some(Guard::Only(named("lost"))), [false, false]),
+        (Some(Guard::Only(named("crash"))), [true, true]),
+        (Some(Guard::Any), [false, true]),
+    ] {
+        let policy = Policy {
+            guard,
+            ..Policy::default()
+        };
+        assert_eq!(
+            [&[empty()][..], &aimed].map(|it| judge(it, &policy).exit() == Exit::Valid),
+            expected
+        );
+    }
+}
+
 fn earlier() -> EarlierFinding {
     EarlierFinding {
         symptom: symptom("lost"),
