@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{fs, io};
 
 use clap::Args;
 
@@ -9,6 +10,7 @@ use super::series::OutputOptions;
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure};
 use crate::report::progress;
+use crate::series::build::Builds;
 use crate::series::gate::conduct::GateRun;
 use crate::series::gate::file::Case;
 use crate::series::gate::journal::{Folder, Reader};
@@ -144,12 +146,12 @@ impl MatrixOptions {
         for case in &mut mine {
             case.spec = case.spec.clone().fitted(options.fabric.as_ref());
         }
+        let builds = Builds::of(&outlines);
         let mut series = output.start(&outlines, options)?;
         let folder = Folder::of(&output.store, name);
         let broken = |error| broken(&folder, error);
         let _held = folder.hold(self.shard.is_some()).map_err(broken)?;
-        let prepared = folder.prepare(cases, self.shard, self.resume);
-        prepared.map_err(broken)?;
+        self.prepare(&folder, cases, &builds).map_err(broken)?;
         let journal = folder.journal(self.shard).map_err(broken)?;
         let records = Reader::all(&folder).map_err(broken)?;
         series.journal(journal, records.clone());
@@ -171,6 +173,19 @@ impl MatrixOptions {
         let summary = gate.carry_out(&mut series, &mine)?;
         self.print(&summary, words)?;
         Ok(Some(summary))
+    }
+
+    /// Keeps the earlier runs only if the user resumes, and they were of the same builds.
+    fn prepare(&self, folder: &Folder, cases: &[Case], builds: &Builds) -> io::Result<()> {
+        let name = format!("builds-{}.json", self.shard.unwrap_or_default().text());
+        // Older versions have no such file.
+        let earlier = fs::read(folder.path().join(&name)).unwrap_or_default();
+        let has_changed = serde_json::from_slice(&earlier).is_ok_and(|it| builds.differ_from(&it));
+        if self.resume && has_changed {
+            errln!("Not resumed: a target file or its programs have changed, so no pass counts.");
+        }
+        folder.prepare(cases, self.shard, self.resume && !has_changed)?;
+        folder.write(&name, &serde_json::to_vec(builds)?)
     }
 
     /// The command-line arguments for a worker that runs one shard. `--store` is not included.

@@ -169,7 +169,7 @@ fn earlier(campaign: &Campaign) -> Vec<String> {
             }
             Status::NotReplayed if it.replays > 0 => "not tried often enough".to_owned(),
             Status::NotReplayed => "not tried".to_owned(),
-            Status::StillThere if !it.is_listed => "still there, now with another cause".to_owned(),
+            Status::StillThere if !it.is_listed => "still there in its replay".to_owned(),
             Status::New | Status::StillThere => return None,
         };
         Some(escaped(&format!(

@@ -8,7 +8,6 @@
 //! Every run is a [`RunSpec`]: the user's options over a strategy's choices.
 
 mod assertions;
-mod build;
 mod classes;
 mod crash_points;
 mod crash_states;
@@ -33,6 +32,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::campaign_findings::*;
+pub use crate::series::build::build_of;
 use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
 use crate::series::judge::{self, Judgement, Standing};
@@ -42,7 +42,6 @@ use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
 use crate::verdict::Exit;
 pub use assertions::{Assertions, Reached};
-pub use build::build_of;
 use classes::ClassId;
 pub use crash_points::{CrashPoint, CrashPoints};
 pub use crash_states::CrashStates;

@@ -254,6 +254,14 @@ impl Record {
         all.into_iter().next().unwrap_or(&self.sentence).clone()
     }
 
+    /// How often it was tried again after bad luck. A follow-up that took its place is no retry.
+    pub(crate) fn retries(&self) -> usize {
+        let retried = self.retried.as_ref();
+        retried.map_or(0, |it| {
+            it.reasons.len().saturating_sub(it.args.is_empty().into())
+        })
+    }
+
     /// How a liveness failure showed. Only the first one has its log lines quoted.
     pub(crate) fn problem_with(&self, symptom: &Symptom) -> Option<String> {
         let first = self.symptoms.iter().find(|it| it.is_of_liveness());

@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     a_violation_is_guarded => is_guarded(&VIOLATION),
     a_crash_is_guarded => is_guarded(&CRASH),
     a_trigger_that_no_longer_fits_is_aimed_again,
+    a_known_disk_fault_does_not_excuse_the_restart_after_it,
     nights_add_up,
     what_a_team_has_kept_is_read,
     shards_make_one_report,
@@ -95,6 +96,9 @@ fn is_guarded(bug: &Bug) -> Outcome {
     expect(&gate("a"), bug.code, "unexpected result");
     build(&lab, "a", bug.fixed);
     expect(&gate("a"), 0, "all as expected");
+    build(&lab, "a", bug.broken);
+    let resumed = faultbench(&lab, "gate a/gate.toml --jobs=3 --resume");
+    expect(&resumed, bug.code, "Not resumed");
     fs::remove_dir_all(lab.store()).unwrap();
     fs::rename(lab.path("a"), lab.path("b")).unwrap();
     build(&lab, "b", bug.broken);
@@ -102,7 +106,7 @@ fn is_guarded(bug: &Bug) -> Outcome {
     Ok(())
 }
 
-/// The file has another name now, or the count reaches a harmless sync.
+/// The file has another name now, or the count reaches a harmless event.
 fn a_trigger_that_no_longer_fits_is_aimed_again() -> Outcome {
     crate::blame::with_disks()?;
     let lab = lab(&["python3"])?;
@@ -129,12 +133,27 @@ fn a_trigger_that_no_longer_fits_is_aimed_again() -> Outcome {
         ("none", "log:old-words", 4, "no longer fires"),
     ] {
         let case = format!(
-            "[[case]]\ntarget = '{target}'\nwith.flaw = '{flaw}'\nworkload = 'set'\nrate = 150\n\
-             time-limit = '2s'\nschedule = 'kill when {trigger} for 50ms'\nregression = true"
+            "[[case]]\ntarget = '{target}'\nwith.flaw = '{flaw}'\nworkload = 'set'\nrate = 100\n\
+             time-limit = '1s'\nschedule = 'kill when {trigger} for 50ms'\nregression = true"
         );
         fs::write(lab.path("gate.toml"), case).unwrap();
         expect(&faultbench(&lab, "gate gate.toml"), code, text);
     }
+    Ok(())
+}
+
+fn a_known_disk_fault_does_not_excuse_the_restart_after_it() -> Outcome {
+    crate::blame::with_disks()?;
+    let gives_up = "socketserver.BaseServer.handle_error = lambda *_: \
+                    'space' in str(sys.exc_info()[1]) and os._exit(1)";
+    let lab = project(&format!("{}\n{gives_up}", VIOLATION.broken))?;
+    let case = "[[case]]\ntarget = 'a/s.toml'\nrate = 100\ntime-limit = '3s'\n\
+                schedule = 'disk:full at 1s for 1s'";
+    let known = "[[known]]\nsymptoms = ['lost', 'stale']\nfaults = ['disk:full']\nwhy = 'later'";
+    fs::write(lab.path("gate.toml"), case).unwrap();
+    fs::write(lab.path("known.toml"), known).unwrap();
+    let gate = faultbench(&lab, "gate gate.toml --known known.toml");
+    expect(&gate, 1, "also fails without");
     Ok(())
 }
 

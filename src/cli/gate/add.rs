@@ -110,6 +110,7 @@ pub fn main(args: &AddArgs) -> CommandResult {
         runs += rate.runs;
         if rate.shown > 0 {
             let added = addition
+                .after(&plan, &results)
                 .write(plan, symptom.clone(), rate)
                 .map_err(Failure::harness)?;
             crate::cli::print_either(&added, args.json, text);

@@ -50,19 +50,21 @@ fn count_findings(campaign: &Campaign) -> String {
 
 fn count_runs(campaign: &Campaign) -> String {
     const OPEN: &str = "failed, and the cause is open";
+    const REFUSED: &str = "with a size or setting that never served";
     const KNOWN: &str = "with known findings";
     const UNPROMISED: &str = "failed under faults that are not promised";
     let results = campaign.runs().map(|run| match campaign.standing_of(run) {
         Some(Standing::Open) => OPEN,
         Some(Standing::Known(_)) => KNOWN,
         Some(Standing::Unpromised) => UNPROMISED,
+        None if run.exit() == Exit::Liveness => REFUSED,
         _ => run.exit().word(),
     });
     let results = Vec::from_iter(results);
     let words = Exit::TABLE
         .iter()
         .map(|(exit, _)| exit.word())
-        .chain([OPEN, KNOWN, UNPROMISED]);
+        .chain([OPEN, KNOWN, UNPROMISED, REFUSED]);
     let counts = words.filter_map(|word| {
         let count = results.iter().filter(|it| **it == word).count();
         (count > 0).then(|| format!("{count} {word}"))

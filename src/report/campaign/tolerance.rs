@@ -57,16 +57,17 @@ pub fn left_out(campaign: &Campaign) -> Vec<String> {
 }
 
 fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
-    let numbers = row
+    let findings = row
         .findings
         .iter()
-        .map(|number| match campaign.findings.0[number - 1].known {
-            Some(_) => format!("{number} (known)"),
-            None => number.to_string(),
+        .map(|number| match &campaign.findings.0[number - 1] {
+            it if it.known.is_some() => format!("finding {number} (known)"),
+            it if it.counts() && !it.is_confirmed => {
+                format!("finding {number} (cause not confirmed)")
+            }
+            _ => format!("finding {number}"),
         });
-    let numbers = Vec::from_iter(numbers);
-    let noun = if numbers.len() == 1 { "finding" } else { "findings" };
-    let findings = format!("{noun} {}", numbers.join(", "));
+    let findings = Vec::from_iter(findings).join(", ");
     let answer = match row.answer {
         Answer::Holds => passed("holds", row),
         Answer::BarelyTested => passed("barely tested", row),
@@ -138,7 +139,10 @@ fn harm(row: &Row, campaign: &Campaign) -> &'static str {
 /// Ends the verdict's line with the classes that are neither promised nor tolerated.
 pub fn lost(campaign: &Campaign) -> String {
     let rows = campaign.tolerance.0.iter();
-    let lost = rows.filter(|it| !it.is_promised && it.answer == Answer::Fails);
+    let is_new = |number: &usize| campaign.findings.0[number - 1].known.is_none();
+    let lost = rows.filter(|it| {
+        !it.is_promised && it.answer == Answer::Fails && it.findings.iter().any(is_new)
+    });
     let titles = Vec::from_iter(lost.map(|it| it.title.as_str()));
     if titles.is_empty() {
         String::new()

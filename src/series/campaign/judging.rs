@@ -172,11 +172,7 @@ impl Campaign {
                 early.count(),
                 "run",
             ),
-            some(
-                "Too few verdicts: there is none in",
-                undecided.count(),
-                "run",
-            ),
+            (undecided.count() > 0).then(|| "Too few runs had a verdict".to_owned()),
             listed("Not tested", untested),
             listed(
                 "Hidden by other findings",
@@ -200,7 +196,11 @@ impl Campaign {
         self.learn_from_smallest_plans();
         self.judge();
         if let Some(untested) = names::joined(&self.untested()) {
+            let is_barred = |gap: &Gap| matches!(gap, Gap::Untested(it) if self.tolerance.0[*it].obstacle.is_some());
             let advice = match ending {
+                _ if self.judgement.gaps.iter().any(is_barred) => {
+                    " Remove the obstacle that the table names, or the promise."
+                }
                 Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
                 _ => "",
             };

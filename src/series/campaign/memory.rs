@@ -117,6 +117,14 @@ impl Campaign {
 
     pub(super) fn earlier_findings(&self) -> Vec<EarlierFinding> {
         let rows = &self.tolerance.0;
+        let is_searched_anew = |earlier: &Remembered| {
+            let mut tried = self.crash_points.all.iter().filter(|it| it.crashes > 0);
+            earlier
+                .faults
+                .as_ref()
+                .is_some_and(|all| all.iter().all(|it| it.aimed.is_none()))
+                || tried.any(|it| rows[it.class.0].name == earlier.class)
+        };
         let all = self
             .memory
             .findings
@@ -130,6 +138,7 @@ impl Campaign {
                 word: it.cause.clone(),
                 faults: it.faults.clone(),
                 was_gone: it.gone > 0,
+                is_searched_anew: is_searched_anew(it),
                 is_own: self.shard.has(at),
             });
         all.collect()

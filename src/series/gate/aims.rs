@@ -13,7 +13,7 @@ use crate::verdict::results::Results;
 const AIMS_MAX: usize = 10;
 /// The events are dealt out to this many seeds, which is the least that `gate add` writes.
 const HANDS: usize = 3;
-/// A new build may have up to this many events in the place of one.
+/// A new build most likely has up to this many events in the place of one.
 const GROWTH_MAX: u32 = 3;
 
 /// The trigger to aim: the first that did not fire, or else the last.
@@ -69,9 +69,16 @@ impl Aiming {
     }
 
     /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.
-    pub fn plans(&self, recording: &Results, seeds: usize) -> Vec<Plan> {
+    pub fn plans(&self, recording: &Results, seeds: usize, routine: &[Event]) -> Vec<Plan> {
+        let mut classes = self.recorded(recording);
+        // These faults fail the operation itself, so at another one they would be other faults.
+        let needs_operation = [DISK.name, REQUEST.name].contains(&self.fault.fault.family());
+        classes.retain(|it| it.is_alike || !self.has_fired && !needs_operation);
+        if !self.has_fired && !classes.iter().any(|it| self.can_stand_in(it, routine)) {
+            return Vec::new();
+        }
         let mut aims = Vec::new();
-        for class in self.recorded(recording) {
+        for class in classes {
             let counts = self.counts(&class).into_iter().enumerate();
             aims.extend(counts.map(|(rank, nth)| Aim {
                 rank: rank + if class.is_alike { 0 } else { HANDS },
@@ -89,6 +96,27 @@ impl Aiming {
             .skip((self.plan.setting.seed % hands as u64) as usize)
             .step_by(hands);
         own.map(|it| self.aimed_at(&it.event, it.nth)).collect()
+    }
+
+    /// Whether such events suggest that the run still gets to the code that the trigger was aimed
+    /// at. Appends to a log say nothing of a compaction that no longer comes in time.
+    fn can_stand_in(&self, class: &Recorded, routine: &[Event]) -> bool {
+        let is_of_data = |event: &Event| matches!(event, Event::File(it) if [Operation::Write, Operation::Sync].contains(&it.operation));
+        self.trigger.at_start_up
+            || !routine.contains(&class.event)
+                && (is_of_data(&self.trigger.event) || !is_of_data(&class.event))
+    }
+
+    /// The events that the failed run had far more often than the trigger's.
+    pub fn routine(&self, failed: &Results) -> Vec<Event> {
+        let mut classes = self.recorded(failed);
+        let own = classes
+            .iter()
+            .filter(|it| it.is_alike && it.is_named)
+            .map(|it| it.count)
+            .min();
+        classes.retain(|it| own.is_some_and(|own| it.count / GROWTH_MAX > own));
+        classes.into_iter().map(|it| it.event).collect()
     }
 
     fn recorded(&self, recording: &Results) -> Vec<Recorded> {
@@ -128,14 +156,12 @@ impl Aiming {
                         event: it.event.clone(),
                         count: it.count,
                         is_alike: true,
-                        is_named: true,
+                        is_named: it.event == *own
+                            || recording.requests.iter().all(|it| it.event != *own),
                     });
                 }
             }
         }
-        // These faults fail the operation itself, so at another one they would be other faults.
-        let needs_operation = [DISK.name, REQUEST.name].contains(&self.fault.fault.family());
-        classes.retain(|it| it.is_alike || !self.has_fired && !needs_operation);
         classes
     }
 
@@ -144,9 +170,12 @@ impl Aiming {
     fn counts(&self, class: &Recorded) -> Vec<u32> {
         let nth = self.trigger.nth;
         let is_near = class.is_alike && (class.is_named || !self.has_fired);
-        let most = if is_near { nth.saturating_mul(GROWTH_MAX).min(class.count) } else { 1 };
+        let reach = nth
+            .saturating_mul(GROWTH_MAX)
+            .max((HANDS * AIMS_MAX) as u32);
+        let most = if is_near { reach.min(class.count) } else { 1 };
         let mut counts = Vec::from_iter(1..=most);
-        counts.extend((class.count > most && !self.has_fired).then_some(class.count));
+        counts.extend((class.count > most).then_some(class.count));
         let distance = |count: u32| {
             (1..=GROWTH_MAX)
                 .map(|it| count.abs_diff(nth.saturating_mul(it)))
@@ -199,7 +228,7 @@ mod tests {
             let ran = Store::new(Vec::new(), 0.0, 1).run(plan.clone().into());
             let mut results = ran.fresh().unwrap().results.clone();
             results.file_operations[0].count = 500;
-            let plans = Aiming::of(&plan, &results).unwrap().plans(&results, 3);
+            let plans = Aiming::of(&plan, &results).unwrap().plans(&results, 3, &[]);
             assert_eq!(plans.len(), AIMS_MAX);
             counts.extend(
                 plans
@@ -213,6 +242,39 @@ mod tests {
                 times,
                 "#{count}"
             );
+        }
+    }
+
+    #[test]
+    fn routine_events_do_not_stand_in_for_a_rare_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = model::target(dir.path(), 1);
+        for (event, routine, is_aimed) in [
+            ("sync:old-log", None, true),
+            ("sync:snapshot", Some("sync:./log"), false),
+            ("truncate:log", None, false),
+        ] {
+            let schedule = format!("--schedule=kill when {event}");
+            let plan = RunSpec::parse(&["-t", &target, "--rate=1", &schedule])
+                .unwrap()
+                .plan(1)
+                .unwrap();
+            let ran = Store::new(Vec::new(), 0.0, 1).run(plan.clone().into());
+            let mut results = ran.fresh().unwrap().results.clone();
+            results.faults.clear();
+            let aiming = Aiming::of(&plan, &results).unwrap();
+            let routine = Vec::from_iter(routine.map(|it| it.parse().unwrap()));
+            assert_eq!(
+                aiming.plans(&results, 3, &routine).is_empty(),
+                !is_aimed,
+                "{event}"
+            );
+            results
+                .file_operations
+                .push(results.file_operations[0].clone());
+            results.file_operations[0].count = 40;
+            results.file_operations[1].files = "./snapshot".to_owned();
+            assert_eq!(aiming.routine(&results), routine, "{event}");
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::faults::trigger::Event;
 pub use crate::series::judge::Minimum;
 use crate::series::judge::{Gap, Guard, Judgement, Policy, Purpose, Sighting, Standing, judge};
 use crate::series::known::Known;
@@ -33,6 +34,9 @@ pub struct Expectation {
     /// The symptom that the plan failed with, if the case says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) guards: Option<Named>,
+    /// The events that cannot take the place of its trigger's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) routine: Vec<Event>,
     #[serde(default, skip_serializing_if = "Known::is_empty")]
     pub known: Known,
 }
@@ -132,7 +136,12 @@ impl Expectation {
     pub fn surprise(&self, run: &Record) -> Option<Surprise> {
         let judgement = self.judge(run);
         let exit = Some(judgement.exit()).filter(|it| *it != Exit::Valid)?;
-        if let Some(worst) = judgement.sightings.iter().find(|it| it.exit() == exit) {
+        if let Some(worst) = judgement
+            .sightings
+            .iter()
+            .filter(|it| it.exit() == exit)
+            .min_by_key(|it| it.run)
+        {
             let follow_up = worst.run.checked_sub(1).map(|at| &run.follow_ups[at]);
             return Some(self.of_failure(worst, follow_up.unwrap_or(run)));
         }
@@ -143,6 +152,17 @@ impl Expectation {
                     it.happened, it.what, it.least
                 );
                 Surprise::new(exit, format!("minimum.{}", it.field), problem)
+            }
+            Some(Gap::Preempted(fault)) => {
+                let missed = fault
+                    .as_ref()
+                    .map(|it| format!("its fault `{it}` was never injected"));
+                let missed = missed.as_deref().unwrap_or("no call succeeded");
+                Surprise::new(
+                    exit,
+                    "preempted",
+                    format!("the run had a known finding, but {missed}"),
+                )
             }
             Some(Gap::Unaimed) => {
                 let problem = "the trigger of this regression case no longer fires, and no other \
@@ -223,6 +243,7 @@ mod tests {
             fixed_in: None,
             regression: false,
             guards: None,
+            routine: Vec::new(),
             known: Known::default(),
             minimum: Minimum {
                 ok: 10,

@@ -130,6 +130,10 @@ struct RawCase {
     regression: bool,
     /// The symptom that a regression case is for. Known findings excuse only its other symptoms.
     guards: Option<String>,
+    /// The events that came far more often than the one that a regression case waits for. If only
+    /// these are left, the plan no longer reaches the code that had the bug.
+    #[serde(default)]
+    routine: Vec<String>,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
@@ -286,6 +290,11 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
             .clone()
             .map(|it| Named::parse(&[it]))
             .transpose()?,
+        routine: raw
+            .routine
+            .iter()
+            .map(|it| it.parse())
+            .collect::<Result<_, _>>()?,
         known: Known::default(),
     })
 }

@@ -8,9 +8,11 @@ use std::time::Instant;
 use serde::Serialize;
 use toml::Value;
 
+use super::aims::Aiming;
 use super::file::{self, GateFileError};
 use super::seeds::Seeds;
 use crate::backend::{self, RunError};
+use crate::faults::trigger::Event;
 use crate::plan::portable::{DIR, dir_of};
 use crate::plan::{Plan, edit};
 use crate::series::record::record_of;
@@ -101,6 +103,7 @@ pub struct Addition {
     gate: PathBuf,
     text: String,
     name: String,
+    routine: Vec<Event>,
 }
 
 /// What `gate add` has done.
@@ -165,7 +168,14 @@ impl Addition {
             gate: gate.to_owned(),
             text,
             name,
+            routine: Vec::new(),
         })
+    }
+
+    /// Notes what later builds need for aiming the plan's trigger again.
+    pub(crate) fn after(self, plan: &Plan, failed: &Results) -> Addition {
+        let routine = Aiming::of(plan, failed).map_or(Vec::new(), |it| it.routine(failed));
+        Addition { routine, ..self }
     }
 
     /// Saves the plan and appends its case. The rest of the gate file stays as it is.
@@ -190,12 +200,16 @@ impl Addition {
             .ok()
             .filter(|it| it.has(&symptom));
         let guards = guards.map(|_| format!("guards = {}\n", Value::from(symptom.to_string())));
+        let routine = Vec::from_iter(self.routine.iter().map(Event::to_string));
+        let routine =
+            (!routine.is_empty()).then(|| format!("routine = {}\n", Value::from(routine)));
         let case = format!(
             "[[case]]\nname = \"{name}\"\nabout = {}\nplan = \"{DIR}/{PLANS}/{name}.json\"\n\
-             seeds = \"{}\"\nregression = true\n{}",
+             seeds = \"{}\"\nregression = true\n{}{}",
             Value::from(about),
             Seeds::These(seeds),
             guards.unwrap_or_default(),
+            routine.unwrap_or_default(),
         );
         let gap = match self.text.chars().last() {
             None => "",

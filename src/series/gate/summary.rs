@@ -65,6 +65,12 @@ impl RunOutcome {
         }
     }
 
+    /// A regression case can pass although its first run has no verdict.
+    fn exit(&self) -> Exit {
+        let has_passed = self.surprise.is_none() && self.record.symptoms().is_empty();
+        if has_passed { Exit::Valid } else { self.record.exit() }
+    }
+
     /// The command that replays the minimized plan, if there is one.
     pub fn replay(&self) -> Option<String> {
         let smallest = RunDir::open(Path::new(self.record.dir.as_ref()?)).smallest();
@@ -103,11 +109,22 @@ impl CaseOutcome {
     pub fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
         for RunOutcome { record, .. } in &self.runs {
-            let reasons = record.retried.iter().flat_map(|it| &it.reasons);
+            let reasons = record.retried.iter().flat_map(|it| &it.reasons).enumerate();
             remarks.extend(
-                reasons.map(|it| format!("seed {} was tried again after: {it}", record.seed)),
+                reasons.map(|(before, reason)| match before < record.retries() {
+                    true => format!("seed {} was tried again after: {reason}", record.seed),
+                    false => format!("seed {}: {reason}", record.seed),
+                }),
             );
         }
+        let is_empty =
+            |it: &RunOutcome| it.exit() != it.record.exit() && it.record.follow_ups.is_empty();
+        remarks.extend(
+            self.runs
+                .iter()
+                .any(is_empty)
+                .then(|| "the store was live; the plan has too few calls to check more".to_owned()),
+        );
         let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
         let aims = follow_ups
             .filter(|it| it.contrast.is_none() && !it.is_finding())
@@ -122,7 +139,7 @@ impl CaseOutcome {
     }
 
     pub fn exits(&self) -> Vec<Exit> {
-        self.runs.iter().map(|run| run.record.exit()).collect()
+        self.runs.iter().map(RunOutcome::exit).collect()
     }
 
     pub fn seconds(&self) -> f64 {
@@ -177,7 +194,7 @@ impl Summary {
             "with known findings",
         );
         let retried = part(
-            all().filter(|it| it.record.retried.is_some()).count(),
+            all().filter(|it| it.record.retries() > 0).count(),
             "tried again",
         );
         let has_ended_early = |it: &&RunOutcome| {

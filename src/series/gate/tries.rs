@@ -5,20 +5,21 @@ use std::path::Path;
 
 use super::aims::Aiming;
 use crate::backend;
-use crate::plan::{Plan, Setting};
+use crate::plan::Plan;
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Need, Standing};
 use crate::series::record::{Record, Retried};
 use crate::series::source::Tries;
 use crate::series::spec::RunSpec;
 use crate::series::{Job, Ran, contrast};
+use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
-/// `earlier` is the journal's record of the run. It is continued if the cause of a failure is open.
+/// `earlier` is the journal's record of the run. It is continued if an excuse lacks evidence.
 pub(super) fn followed_up(mut job: Job, case: Case, earlier: Option<&Record>) -> Job {
     let is_open = |it: &&Record| {
-        let sightings = case.expectation.judge(it).sightings;
-        sightings.iter().map(|it| it.standing).min() == Some(Standing::Open)
+        let judgement = case.expectation.judge(it);
+        judgement.exit() == Exit::Coverage && !judgement.sightings.is_empty()
     };
     job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {
@@ -35,8 +36,6 @@ struct Seed<'a> {
     /// The run that stands for the seed, and its options.
     ran: Ran,
     spec: RunSpec,
-    /// That of the first try.
-    setting: Option<Setting>,
     /// The plan of each of the record's follow-ups.
     plans: Vec<Plan>,
     met: BTreeSet<Need>,
@@ -54,7 +53,6 @@ impl<'a> Seed<'a> {
             record.facts = plan.ok().map(|it| record.work_out(&it.faults, None));
         }
         Seed {
-            setting: ran.fresh().map(|it| it.results.setting.clone()),
             case,
             tries,
             ran,
@@ -107,13 +105,12 @@ impl<'a> Seed<'a> {
 
     /// Each try is twice as long as the last.
     fn retry(&mut self) -> Option<()> {
-        let setting = self.setting.as_ref()?;
+        let setting = &self.case.spec.outline(self.ran.record.seed).ok()?.setting;
         let record = &self.ran.record;
-        let retries = record.retried.as_ref().map_or(0, |it| it.reasons.len());
         self.spec = match self.case.spec.file {
             Some(_) if backend::of(setting).repeats() => return None,
             Some(_) => self.case.spec.clone(),
-            None => self.case.spec.extended(setting, 2 << retries),
+            None => self.case.spec.extended(setting, 2 << record.retries()),
         };
         let reason = format!("{}: {}", record.exit().word(), record.problem());
         // The longer plan may exceed a limit.
@@ -135,7 +132,11 @@ impl<'a> Seed<'a> {
         };
         let seeds = self.case.seeds.count().filter(|_| !self.case.is_part);
         let mut plans = aiming
-            .plans(&recording, seeds.unwrap_or(usize::MAX))
+            .plans(
+                &recording,
+                seeds.unwrap_or(usize::MAX),
+                &self.case.expectation.routine,
+            )
             .into_iter();
         plans.try_for_each(|plan| self.follow_with(plan, None, |_| ()))
     }
@@ -149,8 +150,8 @@ impl<'a> Seed<'a> {
         look: impl Fn(&Ran) -> T,
     ) -> Option<T> {
         let reason = match contrast {
-            Some(_) => "a known finding, so the faults that it needs were left out",
-            None => "no failure, so its trigger was aimed at other events",
+            Some(_) => "it had a known finding, but also fails without that finding's faults",
+            None => "it fails with its trigger aimed at other events",
         };
         let other = (self.tries.run)(Ok(plan.clone()));
         // A failure stays in the journal as open, but a pass must not without all its runs.

@@ -58,9 +58,8 @@ pub(super) fn weigh(runs: &[Run], policy: &Policy<'_>) -> Vec<Sighting> {
         let failures = run.facts.failures.iter().filter(|_| !is_refused);
         sightings.extend(failures.map(|it| scales.weigh(at, it, &[])));
     }
-    let is_root = |it: &&Sighting| it.standing == Standing::Counts && !it.is_explained;
-    let mut roots = Vec::from_iter(sightings.iter().filter(is_root));
-    roots.sort_by_key(|it| harshness(it.cause.as_ref()));
+    let mut roots = Vec::from_iter(sightings.iter().filter(|it| !it.is_explained));
+    roots.sort_by_key(|it| (it.standing, harshness(it.cause.as_ref())));
     sightings
         .iter()
         .map(|it| scales.by_mildest(it, &roots))
@@ -282,16 +281,20 @@ impl<'a> Scales<'a> {
     }
 
     /// A fault is neither an excuse nor the cause if the failure counts in any run without it.
-    /// `roots` are the failures that count by themselves, the mildest first.
+    /// `roots` are the failures with a standing of their own: the worst, then the mildest first.
     fn by_mildest(&self, own: &Sighting, roots: &[&Sighting]) -> Sighting {
         let run = &self.runs[own.run];
         let suspects = run.suspects(&own.failure);
+        let is_milder = |root: &Sighting| {
+            root.standing == own.standing
+                && harshness(root.cause.as_ref()) < harshness(own.cause.as_ref())
+        };
         let is_better = |root: &Sighting| match own.standing {
             Standing::Expected => false,
-            Standing::Counts => {
-                !own.is_confirmed && harshness(root.cause.as_ref()) < harshness(own.cause.as_ref())
-            }
-            _ => true,
+            Standing::Counts => !own.is_confirmed && is_milder(root),
+            // The contrast run for a known kill removes a power cut as a whole.
+            Standing::Known(_) if is_milder(root) => true,
+            _ => root.standing == Standing::Counts,
         };
         // A lone node takes short cuts, so only the store's own words tie it to a cluster.
         let has_words = own

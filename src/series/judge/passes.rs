@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Judgement;
 use super::policy::Policy;
 use super::replays::Status;
-use super::ruling::{Gap, Need};
-use super::run::{Lack, Purpose, Reach, Run};
+use super::ruling::{Gap, Need, Standing};
+use super::run::{Fault, Lack, Purpose, Reach, Run};
 use super::table::Answer;
 
 pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
@@ -17,10 +17,7 @@ pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgemen
     let short = tests.filter_map(|it| policy.minimum.missed_by(&it.counts));
     judgement.gaps.extend(short.map(Gap::TooLittle));
     for classes in &policy.named {
-        if classes
-            .iter()
-            .all(|it| judgement.rows[*it].answer == Answer::NotTested)
-        {
+        if classes.iter().all(|it| is_untested(*it, judgement)) {
             judgement
                 .gaps
                 .extend(classes.iter().map(|it| Gap::Untested(*it)));
@@ -32,10 +29,11 @@ pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgemen
         judgement.gaps.push(Gap::NoFault);
     }
     for (at, recall) in judgement.earlier.iter().enumerate() {
+        let is_replaced = recall.is_out_of_reach && policy.earlier[at].is_searched_anew;
         if policy.earlier[at].is_own && recall.status == Status::NotReplayed {
             judgement
                 .gaps
-                .extend((!recall.is_out_of_reach).then_some(Gap::NotReplayed(at)));
+                .extend((!is_replaced).then_some(Gap::NotReplayed(at)));
             judgement
                 .needs
                 .extend(recall.needs_replay.then_some(Need::Replay {
@@ -49,7 +47,16 @@ pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgemen
         .extend(policy.is_incomplete.then_some(Gap::Incomplete));
 }
 
-/// A run with a failure is never tried again, and no other try takes its place.
+/// A run that a crash of another cause has ended says nothing of the class.
+fn is_untested(class: usize, judgement: &Judgement) -> bool {
+    let row = &judgement.rows[class];
+    let is_crash = |at: &usize| judgement.findings[*at].symptom.is_of_liveness();
+    matches!(row.answer, Answer::NotTested | Answer::Hidden)
+        && row.faults == 0
+        && row.findings.iter().all(is_crash)
+}
+
+/// A run whose failure counts is never tried again, and no other try takes its place.
 fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
     let failed = BTreeSet::from_iter(judgement.sightings.iter().map(|it| it.run));
     let is_decided = |at: usize| runs[at].has_verdict() || failed.contains(&at);
@@ -70,6 +77,9 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
     for at in last_tries {
         let run = &runs[at];
         let is_aimed = policy.guard.is_some() && demand_aims(runs, at, policy, judgement);
+        if !policy.is_search {
+            demand_faults(runs, at, policy, judgement);
+        }
         if is_decided(at) || is_aimed || policy.is_passed_by(run) {
             decided += 1;
             continue;
@@ -96,6 +106,24 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
     }
     if !policy.is_search || undecided.len() >= decided {
         judgement.gaps.extend(undecided);
+    }
+}
+
+/// A known crash may end a run before its load, or before the fault that the case is for.
+fn demand_faults(runs: &[Run], at: usize, policy: &Policy<'_>, judgement: &mut Judgement) {
+    let worst = judgement.sightings.iter().map(|it| it.standing).min();
+    let is_missed = |fault: &&Fault| !runs.iter().any(|it| it.has_had(fault, Reach::Injected));
+    let missed = runs[at].facts.faults.iter().find(is_missed);
+    let is_untested = missed.is_some() || !runs.iter().any(Run::has_served);
+    if matches!(worst, Some(Standing::Known(_))) && is_untested {
+        judgement
+            .gaps
+            .push(Gap::Preempted(missed.map(|it| it.word.clone())));
+        let may_retry = runs[at].tries_before < policy.retries_max;
+        judgement.needs.extend(may_retry.then_some(Need::Retry {
+            run: at,
+            lack: Lack::Fault,
+        }));
     }
 }
 

@@ -51,6 +51,8 @@ pub(crate) struct EarlierFinding {
     pub faults: Option<Vec<Fault>>,
     /// The last campaign found it gone.
     pub was_gone: bool,
+    /// If its plan no longer fits, the campaign has aimed such faults at the present build.
+    pub is_searched_anew: bool,
     /// False if another shard replays it.
     pub is_own: bool,
 }

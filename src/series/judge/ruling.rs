@@ -41,6 +41,8 @@ pub(crate) enum Gap {
         exit: Exit,
     },
     TooLittle(Shortfall),
+    /// A gate's run had a known finding, and no run had this fault, or served at all.
+    Preempted(Option<String>),
     /// No run of a regression case had its faults.
     Unaimed,
     /// The user has named the promise of this class.

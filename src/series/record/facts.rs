@@ -8,6 +8,7 @@ use crate::faults::disk_fault::Failure as DiskFailure;
 use crate::faults::trigger::START_UP;
 use crate::faults::{DISK, KILL, fail_once};
 use crate::plan::schedule::PlannedFault;
+use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
 use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
 use crate::series::known::names_of;
@@ -104,6 +105,12 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
             if !results.symptoms.is_empty() && results.was_only_a_kill(record) {
                 fault.word = KILL.name.to_owned();
                 fault.names = vec![fault.word.clone()];
+            }
+            // The restart of a node that has stopped may be all that the failure needs.
+            let stops = [Reaction::Exited, Reaction::NeededRestart];
+            let has_stopped = stops.iter().any(|it| results.disk_reactions.contains(it));
+            if !results.symptoms.is_empty() && record.family == DISK.name && has_stopped {
+                fault.names.push(KILL.name.to_owned());
             }
             if record.observed() {
                 fault.tests = tests(planned, &fault, record, results);
@@ -216,7 +223,7 @@ impl Record {
         Run {
             key: self.key(),
             attempt: format!("{} {}", self.seed, self.case),
-            tries_before: self.retried.as_ref().map_or(0, |it| it.reasons.len()),
+            tries_before: self.retries(),
             purpose: self.contrast.clone().map_or(purpose, Purpose::Contrast),
             exit: self.exit(),
             facts: self.facts.clone().unwrap_or_else(|| self.guessed_facts()),

@@ -371,3 +371,14 @@ fn a_run_that_is_its_own_contrast_excuses_nothing() {
     });
     assert_ne!(judge(&[damaged], &promising(&[])).exit(), Exit::Valid);
 }
+
+#[test]
+fn a_known_kill_is_the_cause_under_a_power_cut_too() {
+    let judgement = contrasted(
+        runs(&["power !lost", "kill !lost"]),
+        runs(&["", ""]),
+        &knowing(&[&["kill"]]),
+    );
+    assert_eq!(told(&judgement), "lost Known(0) kill");
+    assert!(!judgement.sightings[1].is_explained);
+}

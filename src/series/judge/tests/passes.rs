@@ -90,6 +90,18 @@ fn a_named_promise_needs_a_test() {
     };
     assert_eq!(judge(&[run("kill power?")], &policy).exit(), Exit::Coverage);
     assert_eq!(judge(&[run("power")], &policy).exit(), Exit::Valid);
+    for (all, is_tested) in [
+        (&["kill !crash:a", "power !crash:a"][..], false),
+        (&["kill !crash:a", "power !crash:a", "power"], true),
+        (&["kill !lost", "power !lost"], true),
+        (&["power !crash:a"], true),
+    ] {
+        assert_eq!(
+            judge(&runs(all), &policy).gaps.is_empty(),
+            is_tested,
+            "{all:?}"
+        );
+    }
 }
 
 #[test]
@@ -192,6 +204,37 @@ fn only_a_case_for_a_crash_passes_without_data() {
     }
 }
 
+#[test]
+fn a_known_finding_does_not_stand_in_for_the_fault_of_a_case() {
+    let policy = Policy {
+        is_search: false,
+        ..knowing(&[&[]])
+    };
+    assert_eq!(
+        judge(&[lacking(Lack::Start, 0, "!lost")], &policy).exit(),
+        Exit::Coverage
+    );
+    for (events, tries_before, exit, retries) in [
+        ("!lost power- power", 0, Exit::Valid, 0),
+        ("!lost power-", 0, Exit::Coverage, 1),
+        ("!lost power-", 1, Exit::Coverage, 0),
+        ("!lost !stale power-", 0, Exit::Safety, 0),
+    ] {
+        let judgement = judge(
+            &[Run {
+                tries_before,
+                ..run(events)
+            }],
+            &policy,
+        );
+        assert_eq!(
+            (judgement.exit(), judgement.needs.len()),
+            (exit, retries),
+            "{events}"
+        );
+    }
+}
+
 fn earlier() -> EarlierFinding {
     EarlierFinding {
         symptom: symptom("lost"),
@@ -199,6 +242,7 @@ fn earlier() -> EarlierFinding {
         word: Some("kill".to_owned()),
         faults: Some(run("partition kill@").facts.faults),
         was_gone: false,
+        is_searched_anew: true,
         is_own: true,
     }
 }
@@ -278,6 +322,14 @@ fn gone_needs_the_plan_with_its_faults_and_a_verdict() {
             needs_more
         );
     }
+    let narrow = EarlierFinding {
+        is_searched_anew: false,
+        ..earlier()
+    };
+    assert_eq!(
+        replayed(narrow, run("partition kill@-"), 6, &[]).exit(),
+        Exit::Coverage
+    );
     let again = replayed(
         EarlierFinding {
             was_gone: true,

@@ -1,14 +1,15 @@
 //! Tells one build of a store from another, so that a pass counts only for the build that it had.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::backend::{self, RunError};
-use crate::plan::Setting;
+use crate::plan::{Plan, Setting};
 use crate::targets;
 
 /// A digest of the target file, its programs, their scripts and its images, wherever they are.
@@ -36,4 +37,34 @@ pub fn build_of(setting: &Setting) -> Result<String, RunError> {
     let mut parts = BTreeSet::from_iter(files.iter().map(digest));
     parts.extend(setting.images.into_values().filter_map(|it| it.digest));
     Ok(format!("{:x}", Sha256::digest(String::from_iter(parts))))
+}
+
+/// The builds that a gate tests, by target and by the files that its options name.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Builds(BTreeMap<String, Option<String>>);
+
+impl Builds {
+    /// A target that cannot be built has no digest. Its runs will say why.
+    pub fn of(plans: &[Plan]) -> Builds {
+        let mut builds = Builds::default();
+        for Plan { setting, .. } in plans {
+            let files = serde_json::json!([
+                setting.target,
+                setting.binaries,
+                setting.upgrades,
+                setting.images
+            ]);
+            builds
+                .0
+                .entry(files.to_string())
+                .or_insert_with(|| build_of(setting).ok());
+        }
+        builds
+    }
+
+    pub fn differ_from(&self, earlier: &Builds) -> bool {
+        self.0
+            .iter()
+            .any(|(files, now)| earlier.0.get(files).is_some_and(|then| then != now))
+    }
 }
