@@ -196,7 +196,10 @@ impl Campaign {
         self.learn_from_smallest_plans();
         self.judge();
         if let Some(untested) = names::joined(&self.untested()) {
-            let is_barred = |gap: &Gap| matches!(gap, Gap::Untested(it) if self.tolerance.0[*it].obstacle.is_some());
+            let is_barred = |gap: &Gap| match gap {
+                Gap::Untested(class) => self.tolerance.0[*class].obstacle.is_some(),
+                _ => false,
+            };
             let advice = match ending {
                 _ if self.judgement.gaps.iter().any(is_barred) => {
                     " Remove the obstacle that the table names, or the promise."

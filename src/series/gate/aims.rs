@@ -101,7 +101,10 @@ impl Aiming {
     /// Whether such events suggest that the run still gets to the code that the trigger was aimed
     /// at. Appends to a log say nothing of a compaction that no longer comes in time.
     fn can_stand_in(&self, class: &Recorded, routine: &[Event]) -> bool {
-        let is_of_data = |event: &Event| matches!(event, Event::File(it) if [Operation::Write, Operation::Sync].contains(&it.operation));
+        let is_of_data = |event: &Event| match event {
+            Event::File(it) => [Operation::Write, Operation::Sync].contains(&it.operation),
+            _ => false,
+        };
         self.trigger.at_start_up
             || !routine.contains(&class.event)
                 && (is_of_data(&self.trigger.event) || !is_of_data(&class.event))
