@@ -60,6 +60,7 @@ pub use kill::FAMILY as KILL;
 use link_fault::Effect;
 pub use lose_disk::FAMILY as LOSE_DISK;
 pub use membership::{GROW, REPLACE, SHRINK};
+pub(crate) use memory::FAMILY as MEMORY;
 pub use one_request::FAMILY as REQUEST;
 pub use packets::DELAY;
 pub use partition::FAMILY as PARTITION;
@@ -69,6 +70,7 @@ pub use power::{
     CLEAN as POWER_CLEAN, FAMILY as POWER, STRICT as STRICT_POWER, TORN as POWER_TORN,
 };
 pub use restart::FAMILY as RESTART;
+pub(crate) use rolling_restart::FAMILY as ROLLING_RESTART;
 use selector::{NodeSelector, SelectedNodes};
 pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;

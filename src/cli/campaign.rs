@@ -32,7 +32,7 @@ use crate::series::{Ending, Series, judge};
 use crate::text::names;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
-use files::{BRIEF, Home};
+use files::Home;
 
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -303,7 +303,7 @@ impl CampaignArgs {
         folder
             .prepare(&cases, self.shard, start.earlier.is_some())
             .map_err(broken)?;
-        home.write(BRIEF, &files::json(selection)?)?;
+        home.claim(selection)?;
         series.journal(
             folder.journal(self.shard).map_err(broken)?,
             Records::default(),

@@ -1,8 +1,8 @@
 //! Runs and reports a test matrix. Shared by `gate`, `selftest` and `findings`.
 
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
-use std::{fs, io};
 
 use clap::Args;
 
@@ -10,7 +10,7 @@ use super::series::OutputOptions;
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure};
 use crate::report::progress;
-use crate::series::build::Builds;
+use crate::series::build;
 use crate::series::gate::conduct::GateRun;
 use crate::series::gate::file::Case;
 use crate::series::gate::journal::{Folder, Reader};
@@ -19,6 +19,7 @@ use crate::series::gate::summary::{GateEvent, Summary};
 use crate::series::gate::{junit, markdown};
 use crate::series::judge;
 use crate::series::known::Known;
+use crate::series::record::Builds;
 use crate::text::clip::escaped;
 use crate::text::file;
 use crate::verdict::Exit;
@@ -146,12 +147,14 @@ impl MatrixOptions {
         for case in &mut mine {
             case.spec = case.spec.clone().fitted(options.fabric.as_ref());
         }
-        let builds = Builds::of(&outlines);
+        build::identify(&mut mine, &outlines);
         let mut series = output.start(&outlines, options)?;
         let folder = Folder::of(&output.store, name);
         let broken = |error| broken(&folder, error);
         let _held = folder.hold(self.shard.is_some()).map_err(broken)?;
-        self.prepare(&folder, cases, &builds).map_err(broken)?;
+        let resumes = self.resume && is_unchanged(&folder, &mine).map_err(broken)?;
+        let prepared = folder.prepare(cases, self.shard, resumes);
+        prepared.map_err(broken)?;
         let journal = folder.journal(self.shard).map_err(broken)?;
         let records = Reader::all(&folder).map_err(broken)?;
         series.journal(journal, records.clone());
@@ -173,19 +176,6 @@ impl MatrixOptions {
         let summary = gate.carry_out(&mut series, &mine)?;
         self.print(&summary, words)?;
         Ok(Some(summary))
-    }
-
-    /// Keeps the earlier runs only if the user resumes, and they were of the same builds.
-    fn prepare(&self, folder: &Folder, cases: &[Case], builds: &Builds) -> io::Result<()> {
-        let name = format!("builds-{}.json", self.shard.unwrap_or_default().text());
-        // Older versions have no such file.
-        let earlier = fs::read(folder.path().join(&name)).unwrap_or_default();
-        let has_changed = serde_json::from_slice(&earlier).is_ok_and(|it| builds.differ_from(&it));
-        if self.resume && has_changed {
-            errln!("Not resumed: a target file or its programs have changed, so no pass counts.");
-        }
-        folder.prepare(cases, self.shard, self.resume && !has_changed)?;
-        folder.write(&name, &serde_json::to_vec(builds)?)
     }
 
     /// The command-line arguments for a worker that runs one shard. `--store` is not included.
@@ -216,6 +206,21 @@ pub fn broken(folder: &Folder, error: impl std::fmt::Display) -> Failure {
         "cannot use the journals in {}: {error}",
         folder.path().display()
     ))
+}
+
+/// Whether the earlier runs of these cases have tested what the next ones will.
+fn is_unchanged(folder: &Folder, cases: &[Case]) -> io::Result<bool> {
+    let records = Reader::all(folder)?;
+    let is_unchanged = cases.iter().all(|case| {
+        let earlier = records.of(case).into_iter().map(|it| &it.builds);
+        Builds::agree(earlier.chain([&case.builds]))
+    });
+    if !is_unchanged {
+        errln!(
+            "Not resumed: a target file, its programs or a plan have changed, so no pass counts."
+        );
+    }
+    Ok(is_unchanged)
 }
 
 impl Files {

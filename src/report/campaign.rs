@@ -190,6 +190,10 @@ fn seen(finding: &Finding) -> String {
     }
     let more = kinds.split_off(kinds.len().min(NAMED_MAX)).len();
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+    let others = finding
+        .other_symptoms()
+        .map(|it| format!("; also as `{it}`"));
+    let more = more + &String::from_iter(others);
     format!(
         "in {}: {}{more}",
         counted(finding.runs.len(), "run"),

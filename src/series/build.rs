@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::gate::file::Case;
 use crate::backend::{self, RunError};
 use crate::plan::{Plan, Setting};
 use crate::targets;
@@ -26,45 +26,37 @@ pub fn build_of(setting: &Setting) -> Result<String, RunError> {
     );
     files.extend(target.description.composed.iter().map(|it| it.file.clone()));
     files.extend((!target.is_built_in).then(|| PathBuf::from(setting.target)));
-    // A program that only its owner can read is known by its size.
-    let digest = |path: &PathBuf| {
-        let mut hasher = Sha256::new();
-        match File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher)) {
-            Ok(_) => format!("{:x}", hasher.finalize()),
-            Err(_) => path.metadata().map_or(0, |it| it.len()).to_string(),
-        }
-    };
-    let mut parts = BTreeSet::from_iter(files.iter().map(digest));
+    let mut parts = BTreeSet::from_iter(files.iter().map(|it| digest(it)));
     parts.extend(setting.images.into_values().filter_map(|it| it.digest));
     Ok(format!("{:x}", Sha256::digest(String::from_iter(parts))))
 }
 
-/// The builds that a gate tests, by target and by the files that its options name.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Builds(BTreeMap<String, Option<String>>);
-
-impl Builds {
-    /// A target that cannot be built has no digest. Its runs will say why.
-    pub fn of(plans: &[Plan]) -> Builds {
-        let mut builds = Builds::default();
-        for Plan { setting, .. } in plans {
-            let files = serde_json::json!([
-                setting.target,
-                setting.binaries,
-                setting.upgrades,
-                setting.images
-            ]);
-            builds
-                .0
-                .entry(files.to_string())
-                .or_insert_with(|| build_of(setting).ok());
+/// Gives each case what it tests. A target that cannot be built has no digest; its runs say why.
+pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
+    let mut of_targets = BTreeMap::new();
+    for (case, Plan { setting, .. }) in cases.iter_mut().zip(outlines) {
+        let target = serde_json::json!([
+            setting.target,
+            setting.binaries,
+            setting.upgrades,
+            setting.images
+        ]);
+        let build = of_targets
+            .entry(target.to_string())
+            .or_insert_with(|| build_of(setting).ok());
+        let digests = &mut case.builds.0;
+        digests.extend(build.clone().map(|it| (target.to_string(), it)));
+        if let Some(plan) = &case.spec.file {
+            digests.insert(plan.display().to_string(), digest(plan));
         }
-        builds
     }
+}
 
-    pub fn differ_from(&self, earlier: &Builds) -> bool {
-        self.0
-            .iter()
-            .any(|(files, now)| earlier.0.get(files).is_some_and(|then| then != now))
+/// A program that only its owner can read is known by its size.
+fn digest(path: &Path) -> String {
+    let mut hasher = Sha256::new();
+    match File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher)) {
+        Ok(_) => format!("{:x}", hasher.finalize()),
+        Err(_) => path.metadata().map_or(0, |it| it.len()).to_string(),
     }
 }

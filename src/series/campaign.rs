@@ -150,6 +150,9 @@ pub struct Campaign {
     pub silent_shards: Vec<Shard>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     interrupted_shards: Vec<Shard>,
+    /// Its runs are those of shards.
+    #[serde(skip)]
+    is_merged: bool,
     /// The search has given up, or stopped at a finding.
     #[serde(skip)]
     has_ended_early: bool,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::judge::{Milder, Removal};
 use crate::faults::crash_states::Variant;
 use crate::faults::request::Request;
-use crate::faults::{Action, KILL, POWER, POWER_CLEAN};
+use crate::faults::{Action, KILL, POWER, POWER_CLEAN, ROLLING_RESTART};
 use crate::plan::{Plan, edit};
 
 /// The calls, the other faults and all times stay as they are.
@@ -30,10 +30,13 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
 
 fn in_place_of(action: &dyn Action, milder: Milder) -> Arc<dyn Action> {
     let request = match (action.crash_states(), milder) {
+        (_, Milder::RollingRestart) => Request::of(&ROLLING_RESTART),
         (Some(states), Milder::Power) => return Variant::Usual.action(states.states_max),
         (Some(states), Milder::Kill) => return Variant::Kills.action(states.states_max),
         (None, Milder::Power) => Request::of(&POWER).in_mode(&POWER_CLEAN),
         (None, Milder::Kill) => Request::of(&KILL),
     };
-    request.only_action().expect("neither fault has a strength")
+    request
+        .only_action()
+        .expect("none of these faults has a strength")
 }

@@ -7,7 +7,9 @@ use toml::Value;
 
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{KILL, LOSE_DISK, POWER, STRICT_POWER, corrupt_file};
+use crate::faults::{
+    CONFIG_DRIFT, KILL, LOSE_DISK, POWER, ROLLING_RESTART, STRICT_POWER, UPGRADE, corrupt_file,
+};
 use crate::plan::schedule::PlannedFault;
 use crate::text::clip::escaped;
 use crate::verdict::Symptom;
@@ -66,6 +68,9 @@ pub fn names_of(planned: &PlannedFault) -> Vec<String> {
     let implied = [
         is_cut.then_some(POWER.name),
         is_kill.then_some(KILL.name),
+        [CONFIG_DRIFT.name, UPGRADE.name]
+            .contains(&family)
+            .then_some(ROLLING_RESTART.name),
         planned.is_at_start_up().then_some(START_UP),
     ];
     let mut names = vec![action.to_string()];
@@ -147,7 +152,7 @@ impl Tally {
             0 if self.is_gone => {
                 format!("no longer shows, in its own plan and {runs} with its faults")
             }
-            0 if self.runs == 0 => "not tried: no run with its faults had a verdict".to_owned(),
+            0 if self.runs == 0 => "not tried: no run had its faults and a verdict".to_owned(),
             0 => format!(
                 "not tried with a plan that had shown it, and not seen in {runs} with its faults"
             ),

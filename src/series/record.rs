@@ -3,7 +3,7 @@
 
 mod facts;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -81,6 +81,9 @@ pub struct Record {
     /// Set if it repeats a failed run without some faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) contrast: Option<Contrast>,
+    /// What a gate's run has tested; empty in older journals.
+    #[serde(default, skip_serializing_if = "Builds::is_empty")]
+    pub(crate) builds: Builds,
     /// In a gate, its contrast runs and those with its trigger at other events.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) follow_ups: Vec<Record>,
@@ -98,6 +101,23 @@ pub struct Retried {
     pub reasons: Vec<String>,
     /// The arguments of the last try. Empty if only its plan can repeat it.
     pub args: Vec<String>,
+}
+
+/// Digests of stores and of saved plans, by their files.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Builds(pub BTreeMap<String, String>);
+
+impl Builds {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether no file has two digests among these.
+    pub fn agree<'a>(all: impl IntoIterator<Item = &'a Builds>) -> bool {
+        let mut first = BTreeMap::new();
+        let mut digests = all.into_iter().flat_map(|it| &it.0);
+        digests.all(|(file, digest)| *first.entry(file).or_insert(digest) == digest)
+    }
 }
 
 /// The only faultbench version that wrote journals without a version field.
@@ -171,6 +191,7 @@ impl Record {
             faults: BTreeSet::new(),
             facts: None,
             contrast: None,
+            builds: Builds::default(),
             follow_ups: Vec::new(),
             retried: None,
             campaign: None,
@@ -213,6 +234,7 @@ impl Record {
             faults: BTreeSet::new(),
             facts: None,
             contrast: None,
+            builds: Builds::default(),
             follow_ups: Vec::new(),
             retried: None,
             campaign: None,
@@ -321,6 +343,7 @@ pub mod tests {
             faults: BTreeSet::new(),
             facts: None,
             contrast: None,
+            builds: Builds::default(),
             follow_ups: Vec::new(),
             retried: None,
             campaign: None,

@@ -324,7 +324,8 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
     let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
     // A violation may occur while no fault is active, so avoid "under". The finding has the timing.
     let count = if exit == Exit::Safety {
-        format!("in a run with {}", counted(observed, "fault"))
+        let injected = facts.faults.iter().filter(|it| it.was_injected());
+        format!("in a run with {}", counted(injected.count(), "fault"))
     } else {
         format!("under {}", counted(observed, "observed fault"))
     };

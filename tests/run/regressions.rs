@@ -16,6 +16,9 @@ pub const TESTS: &[Test] = tests![
     a_crash_is_guarded => is_guarded(&CRASH),
     a_trigger_that_no_longer_fits_is_aimed_again,
     a_known_disk_fault_does_not_excuse_the_restart_after_it,
+    a_known_drift_does_not_excuse_the_restart_in_it,
+    a_changed_plan_is_not_resumed,
+    target_files_of_one_name_have_their_own_memories,
     nights_add_up,
     what_a_team_has_kept_is_read,
     shards_make_one_report,
@@ -154,6 +157,62 @@ fn a_known_disk_fault_does_not_excuse_the_restart_after_it() -> Outcome {
     fs::write(lab.path("known.toml"), known).unwrap();
     let gate = faultbench(&lab, "gate gate.toml --known known.toml");
     expect(&gate, 1, "also fails without");
+    Ok(())
+}
+
+fn a_known_drift_does_not_excuse_the_restart_in_it() -> Outcome {
+    let lab = project(VIOLATION.broken)?;
+    let store = fs::read_to_string(lab.path("a/store.py")).unwrap();
+    fs::write(
+        lab.path("a/store.py"),
+        store.replace("sys.argv[1:]", "sys.argv[1:4]"),
+    )
+    .unwrap();
+    fs::write(lab.path("a/s.toml"), format!("{TARGET}\ndrift = ['other']")).unwrap();
+    let case = "[[case]]\ntarget = 'a/s.toml'\nrate = 100\ntime-limit = '3s'\n\
+                schedule = 'config-drift at 1s for 1s'";
+    let known = "[[known]]\nsymptoms = ['lost', 'stale']\nfaults = ['config-drift']\nwhy = 'later'";
+    fs::write(lab.path("gate.toml"), case).unwrap();
+    fs::write(lab.path("known.toml"), known).unwrap();
+    let gate = faultbench(&lab, "gate gate.toml --known known.toml");
+    expect(&gate, 1, "also fails without");
+    Ok(())
+}
+
+fn a_changed_plan_is_not_resumed() -> Outcome {
+    let lab = project(VIOLATION.broken)?;
+    fs::write(lab.path("gate.toml"), "[[case]]\nplan = 'p.json'").unwrap();
+    let gate = |fault: &str| {
+        let schedule = format!("--schedule={fault} at 1s for 100ms");
+        let plan = lab.faultbench(&[
+            "plan",
+            "-t",
+            "a/s.toml",
+            "--rate=100",
+            "--time-limit=2s",
+            &schedule,
+        ]);
+        fs::write(lab.path("p.json"), plan.stdout).unwrap();
+        faultbench(&lab, "gate gate.toml --resume")
+    };
+    gate("pause");
+    expect(&gate("kill"), 1, "Not resumed");
+    Ok(())
+}
+
+fn target_files_of_one_name_have_their_own_memories() -> Outcome {
+    let lab = project(VIOLATION.broken)?;
+    expect(
+        &campaign(&lab, &format!("--until-fails {KILLS}")),
+        1,
+        "lost",
+    );
+    fs::create_dir(lab.path("b")).unwrap();
+    fs::copy(lab.path("a/s.toml"), lab.path("b/s.toml")).unwrap();
+    build(&lab, "b", VIOLATION.fixed);
+    let other = faultbench(&lab, &format!("campaign b/s.toml --seeds=1 {KILLS}"));
+    assert!(!other.stdout.contains("gone"), "{other}");
+    assert!(lab.path("store/gate/campaign-s~2").exists(), "{other}");
     Ok(())
 }
 

@@ -465,7 +465,7 @@ fn released_searches_go_on_where_they_stopped() -> Outcome {
     let after = seeds();
     assert!(after.len() > before.len(), "{resumed}");
     // One of the stored runs is not the campaign's.
-    let counted = format!("store, {} runs", after.len() - 1);
+    let counted = format!(" {} runs: ", after.len() - 1);
     assert!(resumed.stdout.contains(&counted), "{resumed}");
     assert_eq!(BTreeSet::from_iter(&after).len(), after.len(), "{resumed}");
     Ok(())

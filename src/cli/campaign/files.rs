@@ -60,15 +60,31 @@ pub fn json(value: &impl Serialize) -> Result<String, RunError> {
     serde_json::to_string(value).map_err(|error| RunError::Harness(error.to_string()))
 }
 
+fn target_file(selection: &Selection) -> Option<&Path> {
+    let target = selection.given.target();
+    (!crate::targets::is_built_in(target)).then(|| Path::new(target))
+}
+
 impl Home {
     pub fn of(store: &Path, selection: &Selection, shard: Option<Shard>) -> Result<Home, Failure> {
         let target = crate::targets::describe(selection.given.target()).map_err(Failure::usage)?;
-        let folder = Folder::of(store, &format!("campaign-{}", target.name));
+        let name = format!("campaign-{}", target.name);
+        let folder = match target_file(selection) {
+            Some(file) => Folder::owned_by(store, &name, file),
+            None => Folder::of(store, &name),
+        };
         Ok(Home {
             store: store.to_owned(),
             folder,
             shard,
         })
+    }
+
+    /// Writes the brief, and keeps other target files of the same name out of the folder.
+    pub fn claim(&self, selection: &Selection) -> Result<(), RunError> {
+        let claimed = target_file(selection).map_or(Ok(()), |it| self.folder.claim(it));
+        claimed.map_err(|error| RunError::Harness(cannot_write(self.folder.path(), &error)))?;
+        self.write(BRIEF, &json(selection)?)
     }
 
     fn report(&self, ending: &str) -> String {

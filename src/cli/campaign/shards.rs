@@ -58,7 +58,7 @@ pub(super) fn submit(
     home.folder
         .prepare(&cases(&planned), None, args.resume)
         .map_err(broken)?;
-    home.write(BRIEF, &job.text)?;
+    home.claim(selection)?;
     let running = Running::begin(engine, &described, &job, args.resume)?;
     if !output.quiet {
         running.announce();
@@ -110,10 +110,15 @@ pub fn merged(
         folder,
         shard: None,
     };
-    home.write(BRIEF, &json(selection)?)?;
+    home.claim(selection)?;
     let campaign = sum_up(selection, &home, 1)?;
     present(&campaign, selection, &home, files, as_json)?;
     Ok(campaign.exit())
+}
+
+/// Where the shards of a campaign are merged. `None` if its target file is missing.
+pub fn folder_of(selection: &Selection, store: &Path) -> Option<Folder> {
+    Home::of(store, selection, None).ok().map(|it| it.folder)
 }
 
 /// `shards` is their number, if no journal tells it.

@@ -98,19 +98,21 @@ pub fn main(args: &AddArgs) -> CommandResult {
         if !args.quiet {
             errln!("measuring how often {} fails", typed_path(file));
         }
-        let rate = Rate::measure(
+        let mut repeated = None;
+        let rate = Rate::measure_with(
             &mut series,
             &plan,
             symptom,
             Instant::now() + args.time_limit,
+            |it| repeated = Some(it.clone()),
         );
         // The next search removes whatever is left.
         let _ = std::fs::remove_dir_all(run.scratch());
         let rate = rate?;
         runs += rate.runs;
-        if rate.shown > 0 {
+        if let Some(repeated) = repeated.filter(|_| rate.shown > 0) {
             let added = addition
-                .after(&plan, &results)
+                .after(&plan, &results, &repeated)
                 .write(plan, symptom.clone(), rate)
                 .map_err(Failure::harness)?;
             crate::cli::print_either(&added, args.json, text);

@@ -45,7 +45,11 @@ pub fn main(args: &MergeArgs) -> CommandResult {
     let parts = args.parts.iter().map(|dir| Part::find(dir));
     let parts: Vec<Part> = parts.collect::<Result<_, _>>().map_err(Failure::usage)?;
     let brief = shards::brief_of(&parts)?;
-    let Merged { folder, set_aside } = Merged::of(&parts, &args.store).map_err(Failure::usage)?;
+    let home = brief
+        .as_ref()
+        .and_then(|it| shards::folder_of(it, &args.store));
+    let merged = Merged::of(&parts, &args.store, home);
+    let Merged { folder, set_aside } = merged.map_err(Failure::usage)?;
     if let Some(earlier) = set_aside {
         errln!(
             "faultbench: the store's earlier results are not in this verdict; to count them, merge \

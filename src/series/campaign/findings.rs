@@ -106,6 +106,11 @@ impl Finding {
         )
     }
 
+    /// The symptoms that its title leaves out.
+    pub(crate) fn other_symptoms(&self) -> impl Iterator<Item = &Symptom> {
+        self.symptoms.iter().filter(|it| **it != self.symptom)
+    }
+
     fn of(at: usize, campaign: &Campaign) -> Finding {
         let all = &campaign.judgement.findings;
         let judged = &all[at];
@@ -113,10 +118,12 @@ impl Finding {
         let implied = all.iter().filter(|it| it.implied_by == Some(at));
         let sightings = implied.chain([judged]).flat_map(|it| &it.sightings);
         let problem = campaign.accounts[best.run].record.problem();
+        let setting = campaign.tolerance.0[best.class()].setting.as_ref();
         Finding {
             symptom: judged.symptom.clone(),
             signature: judged.symptom.to_string(),
-            title: title::of(judged, &campaign.evidence[best.run], &problem),
+            title: title::of(judged, &campaign.evidence[best.run], &problem)
+                + &setting.map(|it| format!(" with {it}")).unwrap_or_default(),
             status: None,
             exit: best.exit(),
             known: match best.standing {

@@ -99,6 +99,8 @@ impl Campaign {
             .filter(|name| !is_tested(*name));
         let others = [
             self.assertions.are_missed().then_some("some assertions"),
+            self.has_overlooked_a_finding()
+                .then_some("some earlier findings, as the shards lacked memory.json"),
             (!self.silent_shards.is_empty()).then_some("the work of some shards"),
         ];
         Vec::from_iter(named.chain(strategies).chain(others.into_iter().flatten()))

@@ -50,6 +50,9 @@ pub struct Remembered {
     /// It has never counted, but only awaited a contrast run.
     #[serde(default, rename = "open", skip_serializing_if = "std::ops::Not::not")]
     is_open: bool,
+    /// The campaign has not begun with it.
+    #[serde(skip)]
+    is_inherited: bool,
 }
 
 /// What has become of an earlier finding.
@@ -110,7 +113,10 @@ impl Campaign {
         for finding in &replaced.findings {
             let mut own = self.memory.findings.iter().chain(&self.carried);
             if !own.any(|it| it.is_like(finding)) {
-                self.carried.push(finding.clone());
+                self.carried.push(Remembered {
+                    is_inherited: true,
+                    ..finding.clone()
+                });
             }
         }
     }
@@ -167,6 +173,12 @@ impl Campaign {
                 is_kept && is_its && it.failure.symptom.as_ref() == Some(&carried.symptom)
             })
         })
+    }
+
+    /// Whether the shards have begun without a finding that this store remembers.
+    pub(super) fn has_overlooked_a_finding(&self) -> bool {
+        let is_overlooked = |it: &Remembered| it.is_inherited && !it.is_open && it.gone == 0;
+        self.is_merged && self.still_carried().any(is_overlooked)
     }
 
     /// Brings the status of each earlier and each present finding up to date.
@@ -238,6 +250,7 @@ impl Campaign {
                 .filter(|it| it.len() <= PLAN_BYTES_MAX)
                 .or(replayed),
             gone: 0,
+            is_inherited: false,
             is_open: finding.is_open && self.earlier_of(at).is_none_or(|it| it.is_open),
         }
     }

@@ -139,6 +139,7 @@ impl<'a> Exploration<'a> {
     /// Takes in the runs of shards, and makes none.
     pub fn sum_up(self, mut shards: Earlier) {
         shards.is_final = true;
+        self.campaign.is_merged = true;
         self.campaign.interrupted_shards = shards.interrupted_shards();
         self.search(shards, || Duration::ZERO);
     }

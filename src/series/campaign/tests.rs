@@ -177,6 +177,28 @@ fn a_merge_names_an_interrupted_shard() {
 }
 
 #[test]
+fn a_merge_does_not_pass_if_its_shards_lacked_the_memory() {
+    let mut night = Night::new(1, &[]);
+    search(&mut night, &[loss(&["kill"])]);
+    night.journal.clear();
+    let store = Store::new(Vec::new(), 0.0, 1);
+    for shard in Shard::all(2) {
+        night.search(
+            &store,
+            Process {
+                shard,
+                ..Process::default()
+            },
+        );
+    }
+    expect(
+        &night.merge(),
+        Exit::Coverage,
+        &["the shards lacked memory.json"],
+    );
+}
+
+#[test]
 fn a_narrower_resume_keeps_the_finding() {
     let mut night = Night::new(1, &["power"]);
     let store = Store::new(vec![loss(&["power"])], 0.0, 1);

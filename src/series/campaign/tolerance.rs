@@ -54,7 +54,7 @@ pub struct Row {
     #[serde(skip)]
     is_refused_here: bool,
     #[serde(skip)]
-    setting: Option<OptionValue>,
+    pub(super) setting: Option<OptionValue>,
     /// The runs with its setting that served no call; `None` once one has.
     #[serde(skip)]
     failed_starts: Option<u32>,

@@ -1,7 +1,8 @@
 //! Aims the trigger of a regression case again. In a new build, a file may have another name, or a
 //! count may reach another event, while the bug is still there.
 
-use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Trigger};
+use super::expect::Surroundings;
+use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Side, Trigger};
 use crate::faults::{DISK, REQUEST};
 use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
@@ -40,6 +41,22 @@ struct Aim {
     nth: u32,
 }
 
+impl Recorded {
+    /// The harm of another operation may begin on either side of it.
+    fn sides(&self) -> Vec<Event> {
+        let on = |own: &FileEvent, side| {
+            Event::File(FileEvent {
+                side,
+                ..own.clone()
+            })
+        };
+        match &self.event {
+            Event::File(own) if !self.is_alike => vec![on(own, Side::After), on(own, Side::Before)],
+            own => vec![own.clone()],
+        }
+    }
+}
+
 impl Aiming {
     /// `None` unless a trigger waits for a file operation or a request. Only these are recorded.
     pub fn of(plan: &Plan, results: &Results) -> Option<Aiming> {
@@ -69,22 +86,26 @@ impl Aiming {
     }
 
     /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.
-    pub fn plans(&self, recording: &Results, seeds: usize, routine: &[Event]) -> Vec<Plan> {
+    pub fn plans(&self, recording: &Results, seeds: usize, then: &Surroundings) -> Vec<Plan> {
         let mut classes = self.recorded(recording);
+        let has_lost_work = !self.has_fired && self.has_lost_work(&classes, then);
         // These faults fail the operation itself, so at another one they would be other faults.
         let needs_operation = [DISK.name, REQUEST.name].contains(&self.fault.fault.family());
         classes.retain(|it| it.is_alike || !self.has_fired && !needs_operation);
-        if !self.has_fired && !classes.iter().any(|it| self.can_stand_in(it, routine)) {
+        let can_stand_in = |it: &Recorded| self.can_stand_in(it, &then.routine);
+        if has_lost_work || !self.has_fired && !classes.iter().any(can_stand_in) {
             return Vec::new();
         }
         let mut aims = Vec::new();
         for class in classes {
-            let counts = self.counts(&class).into_iter().enumerate();
-            aims.extend(counts.map(|(rank, nth)| Aim {
-                rank: rank + if class.is_alike { 0 } else { HANDS },
-                event: class.event.clone(),
-                nth,
-            }));
+            for event in class.sides() {
+                let counts = self.counts(&class).into_iter().enumerate();
+                aims.extend(counts.map(|(rank, nth)| Aim {
+                    rank: rank + if class.is_alike { 0 } else { HANDS },
+                    event: event.clone(),
+                    nth,
+                }));
+            }
         }
         aims.retain(|it| it.event != self.trigger.event || it.nth != self.trigger.nth);
         aims.sort_by_key(|it| it.rank);
@@ -110,8 +131,33 @@ impl Aiming {
                 && (is_of_data(&self.trigger.event) || !is_of_data(&class.event))
     }
 
+    /// Whether a file or request that was rare beside the trigger's event is gone too, and nothing
+    /// new has come instead. What is left of the rare events is then other work.
+    fn has_lost_work(&self, now: &[Recorded], then: &Surroundings) -> bool {
+        let is_left = |earlier: &Event| {
+            now.iter().any(|it| match (&it.event, earlier) {
+                (Event::File(own), Event::File(other)) => own.pattern == other.pattern,
+                (own, other) => own == other,
+            })
+        };
+        let is_new =
+            |it: &Recorded| !then.rare.contains(&it.event) && self.can_stand_in(it, &then.routine);
+        !then.rare.iter().all(is_left) && !now.iter().any(is_new)
+    }
+
+    /// `failed` is the run that the case comes from, and `repeated` one of the case's own plan.
+    pub fn surroundings(&self, failed: &Results, repeated: &Results) -> Surroundings {
+        let routine = self.routine(failed);
+        let mut rare = self.recorded(repeated);
+        rare.retain(|it| !(routine.contains(&it.event) || it.is_alike && it.is_named));
+        Surroundings {
+            routine,
+            rare: rare.into_iter().map(|it| it.event).collect(),
+        }
+    }
+
     /// The events that the failed run had far more often than the trigger's.
-    pub fn routine(&self, failed: &Results) -> Vec<Event> {
+    fn routine(&self, failed: &Results) -> Vec<Event> {
         let mut classes = self.recorded(failed);
         let own = classes
             .iter()
@@ -231,7 +277,10 @@ mod tests {
             let ran = Store::new(Vec::new(), 0.0, 1).run(plan.clone().into());
             let mut results = ran.fresh().unwrap().results.clone();
             results.file_operations[0].count = 500;
-            let plans = Aiming::of(&plan, &results).unwrap().plans(&results, 3, &[]);
+            let plans =
+                Aiming::of(&plan, &results)
+                    .unwrap()
+                    .plans(&results, 3, &Surroundings::default());
             assert_eq!(plans.len(), AIMS_MAX);
             counts.extend(
                 plans
@@ -268,7 +317,16 @@ mod tests {
             let aiming = Aiming::of(&plan, &results).unwrap();
             let routine = Vec::from_iter(routine.map(|it| it.parse().unwrap()));
             assert_eq!(
-                aiming.plans(&results, 3, &routine).is_empty(),
+                aiming
+                    .plans(
+                        &results,
+                        3,
+                        &Surroundings {
+                            routine: routine.clone(),
+                            rare: Vec::new()
+                        }
+                    )
+                    .is_empty(),
                 !is_aimed,
                 "{event}"
             );
@@ -279,5 +337,44 @@ mod tests {
             results.file_operations[1].files = "./snapshot".to_owned();
             assert_eq!(aiming.routine(&results), routine, "{event}");
         }
+    }
+
+    #[test]
+    fn other_work_does_not_stand_in_for_a_compaction_that_no_longer_comes() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = model::target(dir.path(), 1);
+        let schedule = "--schedule=kill when rename:./log.new";
+        let spec = RunSpec::parse(&["-t", &target, "--rate=1", schedule]).unwrap();
+        let plan = spec.plan(1).unwrap();
+        let ran = Store::new(Vec::new(), 0.0, 1).run(plan.clone().into());
+        let recording = |events: &str| {
+            let mut results = ran.fresh().unwrap().results.clone();
+            let like = results.file_operations.remove(0);
+            for event in events.split(' ') {
+                let Ok(Event::File(event)) = event.parse() else {
+                    panic!("{event}")
+                };
+                let mut seen = like.clone();
+                seen.operation = event.operation;
+                seen.files = event.pattern;
+                results.file_operations.push(seen);
+            }
+            results.faults.clear();
+            results
+        };
+        let failed = recording("create:./log.new rename:./log.new rename:./stats");
+        let aiming = Aiming::of(&plan, &failed).unwrap();
+        let then = aiming.surroundings(&failed, &failed);
+        let aims = |events| {
+            let plans = aiming.plans(&recording(events), 1, &then).into_iter();
+            Vec::from_iter(plans.map(|it| it.faults[0].when.as_ref().unwrap().event.to_string()))
+        };
+        assert_eq!(aims("rename:./stats"), [""; 0]);
+        assert!(!aims("create:./log.new rename:./stats").is_empty());
+        let in_place = aims("truncate:./log rename:./stats");
+        assert!(
+            in_place.contains(&"after truncate:./log".to_owned()),
+            "{in_place:?}"
+        );
     }
 }

@@ -145,6 +145,12 @@ impl Source for Conducted<'_, '_> {
             }
     }
 
+    fn annotate(&mut self, ran: &mut Ran) {
+        if ran.judged.is_some() {
+            ran.record.builds.clone_from(&self.started[0].builds);
+        }
+    }
+
     fn take(&mut self, ran: Ran) -> Next {
         let case = self.started.pop_front().expect("each run was started");
         if ran.is_void() {

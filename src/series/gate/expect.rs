@@ -34,11 +34,20 @@ pub struct Expectation {
     /// The symptom that the plan failed with, if the case says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) guards: Option<Named>,
-    /// The events that cannot take the place of its trigger's.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) routine: Vec<Event>,
+    #[serde(flatten)]
+    pub(crate) surroundings: Surroundings,
     #[serde(default, skip_serializing_if = "Known::is_empty")]
     pub known: Known,
+}
+
+/// The other events of the build in which a regression case's trigger found the bug.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Surroundings {
+    /// They came far more often than the trigger's, and cannot take its place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routine: Vec<Event>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rare: Vec<Event>,
 }
 
 /// An unexpected result.
@@ -164,6 +173,11 @@ impl Expectation {
                     format!("the run had a known finding, but {missed}"),
                 )
             }
+            Some(Gap::Unchecked) => {
+                let problem = "a known failure has kept the store from serving after the fault, so \
+                               this regression case cannot tell whether its bug is there";
+                Surprise::new(exit, "preempted", problem)
+            }
             Some(Gap::Unaimed) => {
                 let problem = "the trigger of this regression case no longer fires, and no other \
                                event can take its place; change it in the plan, or remove the case";
@@ -243,7 +257,7 @@ mod tests {
             fixed_in: None,
             regression: false,
             guards: None,
-            routine: Vec::new(),
+            surroundings: Surroundings::default(),
             known: Known::default(),
             minimum: Minimum {
                 ok: 10,

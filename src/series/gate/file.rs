@@ -21,11 +21,13 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::expect::{Expectation, Minimum, VALID};
+use super::expect::{Expectation, Minimum, Surroundings, VALID};
 use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
+use crate::faults::trigger::Event;
 use crate::plan::portable::DIR;
 use crate::series::known::Known;
+use crate::series::record::Builds;
 use crate::series::spec::{Given, RunSpec};
 use crate::targets::version;
 use crate::text::names::same;
@@ -50,6 +52,9 @@ pub struct Case {
     /// Whether some of the case's seeds belong to other shards.
     #[serde(skip)]
     pub is_part: bool,
+    /// What its runs test, once the gate has begun.
+    #[serde(skip)]
+    pub(crate) builds: Builds,
     /// An optional explanation of the expected result.
     pub about: String,
 }
@@ -65,6 +70,7 @@ impl Case {
             seeds: Seeds::These(seeds.to_vec()),
             expectation: Expectation::default(),
             is_part: false,
+            builds: Builds::default(),
             about: String::new(),
         }
     }
@@ -134,6 +140,10 @@ struct RawCase {
     /// these are left, the plan no longer reaches the code that had the bug.
     #[serde(default)]
     routine: Vec<String>,
+    /// The other events of its plan. If their files are gone as well, and no new ones have come,
+    /// the plan no longer reaches that code either.
+    #[serde(default)]
+    rare: Vec<String>,
     #[serde(default)]
     minimum: Minimum,
     #[serde(default)]
@@ -223,6 +233,7 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
                 seeds: raw.seeds.clone(),
                 expectation: expectation.clone(),
                 is_part: false,
+                builds: Builds::default(),
                 about: raw.about.clone(),
             });
         }
@@ -238,6 +249,10 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
 }
 
 /// `seeds` is the number of seeds, or `None` if the case is open-ended.
+fn events(texts: &[String]) -> Result<Vec<Event>, String> {
+    texts.iter().map(|it| it.parse()).collect()
+}
+
 fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String> {
     let expected = match &raw.expect {
         Expect::Nothing => &[][..],
@@ -290,11 +305,10 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
             .clone()
             .map(|it| Named::parse(&[it]))
             .transpose()?,
-        routine: raw
-            .routine
-            .iter()
-            .map(|it| it.parse())
-            .collect::<Result<_, _>>()?,
+        surroundings: Surroundings {
+            routine: events(&raw.routine)?,
+            rare: events(&raw.rare)?,
+        },
         known: Known::default(),
     })
 }

@@ -40,9 +40,14 @@ impl Folder {
     /// The directory for a gate file. If several gate files with the same name share a store, they
     /// get `NAME`, `NAME~2` and so on. Call [`Folder::claim`] before writing.
     pub fn of_file(store: &Path, file: &Path) -> Folder {
-        let (name, file) = (stem(file), file.canonicalize().ok());
+        Folder::owned_by(store, &stem(file), file)
+    }
+
+    /// Like [`Folder::of_file`], with a name of its own.
+    pub(crate) fn owned_by(store: &Path, name: &str, file: &Path) -> Folder {
+        let file = file.canonicalize().ok();
         let mut free = None;
-        let mut folder = Folder::of(store, &name);
+        let mut folder = Folder::of(store, name);
         for next in 2_u64.. {
             let owner = fs::read_to_string(folder.0.join(OWNER)).map(PathBuf::from);
             // A directory without an owner can be reused. Either its gate file is gone (say, the
@@ -115,6 +120,15 @@ impl Folder {
 
     pub fn name(&self) -> &OsStr {
         self.0.file_name().unwrap_or_default()
+    }
+
+    /// Its name without the number that tells it from others of its store.
+    pub(super) fn gate(&self) -> String {
+        let name = self.name().to_string_lossy();
+        let numbered = name
+            .rsplit_once('~')
+            .filter(|it| it.1.parse::<u64>().is_ok());
+        numbered.map_or(&*name, |it| it.0).to_owned()
     }
 
     /// Creates the directory and writes `cases.json`. Unless `resume` is set, deletes this shard's

@@ -36,6 +36,14 @@ fn suite(case: &CaseOutcome) -> TestSuite {
         test.set_classname(&*case.name);
         suite.add_test_case(test);
     }
+    if let Some(shortfall) = case.shortfall() {
+        let mut test = TestCase::new(
+            "other seeds",
+            failed(Exit::Coverage, &shortfall, &shortfall),
+        );
+        test.set_classname(&*case.name);
+        suite.add_test_case(test);
+    }
     suite
 }
 
@@ -101,6 +109,16 @@ mod tests {
         ] {
             assert!(xml.contains(part), "no {part} in\n{xml}");
         }
+    }
+
+    #[test]
+    fn a_gate_that_has_stopped_early_is_not_green() {
+        let mut summary = crate::series::gate::summary::tests::summary();
+        summary.cases.truncate(1);
+        summary.cases[0].runs.truncate(1);
+        let xml = document(&summary).unwrap();
+        assert_eq!(Report::deserialize_from_str(&xml).unwrap().failures, 1);
+        assert!(!crate::series::gate::markdown::document(&summary).contains('✅'));
     }
 
     proptest::proptest! {

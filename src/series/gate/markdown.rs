@@ -12,6 +12,7 @@ pub fn document(summary: &Summary) -> String {
     out.push_str("| | case | expected | runs | time |\n|---|---|---|---|---|\n");
     for case in &summary.cases {
         let mark = match case.surprises().next() {
+            None if case.shortfall().is_some() => "⏳",
             None => "✅",
             Some(_) => "❌",
         };

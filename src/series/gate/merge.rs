@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::file::Case;
 use super::journal::{Folder, Reader};
-use crate::series::record::Record;
+use crate::series::record::{Builds, Record};
 use runs::Importer;
 
 /// A campaign has this file beside its journals, unless an early version made it.
@@ -106,7 +106,7 @@ pub(crate) struct Merged {
 /// Copies the shards' records and saved runs into `store`, and returns the gate's directory. Fails
 /// if the shards belong to different gates.
 pub fn merge(parts: &[Part], store: &Path) -> Result<Folder, String> {
-    Merged::of(parts, store).map(|it| it.folder)
+    Merged::of(parts, store, None).map(|it| it.folder)
 }
 
 /// The cases that all parts share.
@@ -118,7 +118,7 @@ fn common_cases(parts: &[Part]) -> Result<Vec<Case>, String> {
     };
     let cases = read(first)?;
     for other in &parts[1..] {
-        if other.folder.name() != first.folder.name() || read(other)? != cases {
+        if other.folder.gate() != first.folder.gate() || read(other)? != cases {
             return Err(format!(
                 "{} and {} are shards of different gates",
                 first.folder.path().display(),
@@ -130,10 +130,15 @@ fn common_cases(parts: &[Part]) -> Result<Vec<Case>, String> {
 }
 
 impl Merged {
-    /// Like [`merge`].
-    pub(crate) fn of(parts: &[Part], store: &Path) -> Result<Merged, String> {
+    /// Like [`merge`]. Without a `folder`, the results go to one with the first part's name.
+    pub(crate) fn of(
+        parts: &[Part],
+        store: &Path,
+        folder: Option<Folder>,
+    ) -> Result<Merged, String> {
         let cases = common_cases(parts)?;
-        let folder = Folder::of(store, &parts[0].folder.name().to_string_lossy());
+        let name = parts[0].folder.name().to_string_lossy();
+        let folder = folder.unwrap_or_else(|| Folder::of(store, &name));
         match copy(parts, &cases, store, &folder) {
             Ok(set_aside) => Ok(Merged { folder, set_aside }),
             Err(error) => Err(format!(
@@ -159,6 +164,13 @@ fn copy(parts: &[Part], cases: &[Case], store: &Path, into: &Folder) -> io::Resu
         for record in part.records(cases)?.into_iter().filter(|_| !is_here(part)) {
             records.push(importer.import(record, &part.store)?);
         }
+    }
+    let own = earlier.iter().filter(|_| is_a_part);
+    if !Builds::agree(own.chain(&records).map(|it| &it.builds)) {
+        return Err(io::Error::other(
+            "the shards have tested different builds of a store, or different plans; build it \
+             once, and give each shard a copy",
+        ));
     }
     let mut seen = lines(&earlier)?;
     let mut aside = None;
@@ -301,7 +313,7 @@ mod tests {
         assert!(merge(&[broken], &home.store).is_err());
         assert_eq!(known(&home.folder)[0].seed, 1);
 
-        let merged = Merged::of(&[part(2)], &home.store).unwrap();
+        let merged = Merged::of(&[part(2)], &home.store, None).unwrap();
         assert_eq!(known(&merged.folder).len(), 1);
         let both =
             [&home.store, merged.set_aside.unwrap().path()].map(|it| Part::find(it).unwrap());
@@ -310,6 +322,23 @@ mod tests {
             BTreeSet::from_iter(runs.iter().filter_map(Record::place)).len(),
             2
         );
+    }
+
+    #[test]
+    fn shards_of_different_builds_are_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let cases = file::parse("[[case]]\nseeds = '1-3'").unwrap().cases;
+        let built = |seed, digest: &str| {
+            let part = part(folder.path(), &cases, seed);
+            let mut run = known(&part.folder).remove(0);
+            run.builds.0.insert("store".to_owned(), digest.to_owned());
+            part.folder.journal(None).unwrap().write(&run).unwrap();
+            part
+        };
+        let parts = [built(1, "new"), built(2, "new"), built(3, "old")];
+        assert!(merge(&parts[..2], folder.path()).is_ok());
+        let refusal = merge(&parts, folder.path()).unwrap_err();
+        assert!(refusal.contains("different builds"), "{refusal}");
     }
 
     #[test]

@@ -9,6 +9,7 @@ use serde::Serialize;
 use toml::Value;
 
 use super::aims::Aiming;
+use super::expect::Surroundings;
 use super::file::{self, GateFileError};
 use super::seeds::Seeds;
 use crate::backend::{self, RunError};
@@ -48,6 +49,17 @@ impl Rate {
         symptom: &Symptom,
         until: Instant,
     ) -> Result<Rate, RunError> {
+        Rate::measure_with(series, plan, symptom, until, |_| ())
+    }
+
+    /// Also passes each run that has shown the symptom to `look`.
+    pub(crate) fn measure_with(
+        series: &mut Series,
+        plan: &Plan,
+        symptom: &Symptom,
+        until: Instant,
+        mut look: impl FnMut(&Results),
+    ) -> Result<Rate, RunError> {
         let seeds = (1..=MEASURED_RUNS).take_while(|seed| *seed == 1 || Instant::now() < until);
         let jobs = seeds.map(|seed| {
             let mut plan = plan.clone();
@@ -57,13 +69,11 @@ impl Rate {
         let mut rate = Rate::default();
         let ending = series.each(jobs, Keep::Failures(0), |judged| {
             rate.runs += 1;
-            rate.shown += u32::from(
-                judged
-                    .results
-                    .symptoms
-                    .iter()
-                    .any(|it| it.has_same_cause(symptom)),
-            );
+            let symptoms = &judged.results.symptoms;
+            if symptoms.iter().any(|it| it.has_same_cause(symptom)) {
+                rate.shown += 1;
+                look(&judged.results);
+            }
             Ok(ControlFlow::Continue(()))
         })?;
         Ok(if ending == Ending::Interrupted { Rate::default() } else { rate })
@@ -103,7 +113,7 @@ pub struct Addition {
     gate: PathBuf,
     text: String,
     name: String,
-    routine: Vec<Event>,
+    surroundings: Surroundings,
 }
 
 /// What `gate add` has done.
@@ -168,14 +178,16 @@ impl Addition {
             gate: gate.to_owned(),
             text,
             name,
-            routine: Vec::new(),
+            surroundings: Surroundings::default(),
         })
     }
 
     /// Notes what later builds need for aiming the plan's trigger again.
-    pub(crate) fn after(self, plan: &Plan, failed: &Results) -> Addition {
-        let routine = Aiming::of(plan, failed).map_or(Vec::new(), |it| it.routine(failed));
-        Addition { routine, ..self }
+    pub(crate) fn after(mut self, plan: &Plan, failed: &Results, repeated: &Results) -> Addition {
+        if let Some(aiming) = Aiming::of(plan, failed) {
+            self.surroundings = aiming.surroundings(failed, repeated);
+        }
+        self
     }
 
     /// Saves the plan and appends its case. The rest of the gate file stays as it is.
@@ -200,16 +212,14 @@ impl Addition {
             .ok()
             .filter(|it| it.has(&symptom));
         let guards = guards.map(|_| format!("guards = {}\n", Value::from(symptom.to_string())));
-        let routine = Vec::from_iter(self.routine.iter().map(Event::to_string));
-        let routine =
-            (!routine.is_empty()).then(|| format!("routine = {}\n", Value::from(routine)));
         let case = format!(
             "[[case]]\nname = \"{name}\"\nabout = {}\nplan = \"{DIR}/{PLANS}/{name}.json\"\n\
-             seeds = \"{}\"\nregression = true\n{}{}",
+             seeds = \"{}\"\nregression = true\n{}{}{}",
             Value::from(about),
             Seeds::These(seeds),
             guards.unwrap_or_default(),
-            routine.unwrap_or_default(),
+            listed("routine", &self.surroundings.routine),
+            listed("rare", &self.surroundings.rare),
         );
         let gap = match self.text.chars().last() {
             None => "",
@@ -231,6 +241,12 @@ impl Addition {
             absolute,
         })
     }
+}
+
+/// The line of a case with these events, if there are any.
+fn listed(key: &str, events: &[Event]) -> String {
+    let texts = Value::from(Vec::from_iter(events.iter().map(Event::to_string)));
+    if events.is_empty() { String::new() } else { format!("{key} = {texts}\n") }
 }
 
 /// Reads the file again, because the user may have edited it while the plan was measured.

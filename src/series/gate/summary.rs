@@ -138,12 +138,20 @@ impl CaseOutcome {
         remarks
     }
 
+    /// Says how many of its runs were not made, if any.
+    pub(super) fn shortfall(&self) -> Option<String> {
+        let left = self.planned.saturating_sub(self.runs.len());
+        (left > 0).then(|| format!("the gate stopped with {} left", counted(left, "run")))
+    }
+
     pub fn exits(&self) -> Vec<Exit> {
         self.runs.iter().map(RunOutcome::exit).collect()
     }
 
     pub fn seconds(&self) -> f64 {
-        self.runs.iter().map(|run| run.record.seconds).sum()
+        self.runs
+            .iter()
+            .fold(0.0, |sum, run| sum + run.record.seconds)
     }
 }
 

@@ -135,7 +135,7 @@ impl<'a> Seed<'a> {
             .plans(
                 &recording,
                 seeds.unwrap_or(usize::MAX),
-                &self.case.expectation.routine,
+                &self.case.expectation.surroundings,
             )
             .into_iter();
         plans.try_for_each(|plan| self.follow_with(plan, None, |_| ()))

@@ -18,6 +18,9 @@ const PARTIAL_CONTRASTS_MIN: usize = 3;
 /// must pass before the promised fault in front of it gets the blame.
 const PASSES_WITH_CUT_MIN: usize = 2;
 
+/// A search makes many other runs with the milder faults, and a gate makes none.
+const PASSES_IN_GATE_MIN: usize = 2;
+
 struct Scales<'a> {
     runs: &'a [Run],
     policy: &'a Policy<'a>,
@@ -132,7 +135,7 @@ impl<'a> Scales<'a> {
             standing,
             cause,
             contrasts,
-            passes_min: 1,
+            passes_min: if policy.is_search { 1 } else { PASSES_IN_GATE_MIN },
             is_certain: false,
         };
         let symptom = failure.symptom.as_ref();

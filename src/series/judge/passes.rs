@@ -5,12 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Judgement;
 use super::policy::Policy;
 use super::replays::Status;
-use super::ruling::{Gap, Need, Standing};
+use super::ruling::{Gap, Need, Sighting, Standing};
 use super::run::{Fault, Lack, Purpose, Reach, Run};
 use super::table::Answer;
+use crate::verdict::Exit;
 
 pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
     demand_verdicts(runs, policy, judgement);
+    let is_preempted = |it: &Sighting| {
+        let run = &runs[it.run];
+        matches!(it.standing, Standing::Known(_))
+            && !matches!(run.purpose, Purpose::Contrast(_))
+            && run.exit == Exit::Liveness
+            && !run.facts.was_checked
+    };
+    if policy.guard.is_some() && judgement.sightings.iter().any(is_preempted) {
+        judgement.gaps.push(Gap::Unchecked);
+    }
     let tests = runs
         .iter()
         .filter(|it| it.purpose == Purpose::Test && it.has_verdict());

@@ -64,14 +64,19 @@ impl Policy<'_> {
             .is_none_or(|it| it.is_promised)
     }
 
-    /// The smallest plan for a crash may have no calls. It then passes if the store is live.
+    /// The smallest plan for a crash may have no calls. It then passes if the store is live. One
+    /// for damage may have no read before it, and passes if the node refuses the files.
     pub(super) fn is_passed_by(&self, run: &Run) -> bool {
         let needs_no_data = match &self.guard {
             None => false,
             Some(Guard::Any) => run.purpose == Purpose::Aim,
             Some(Guard::Only(named)) => named.is_of_liveness(),
         };
-        run.exit == Exit::Valid || needs_no_data && run.facts.lack == Some(Lack::Data)
+        match run.facts.lack {
+            Some(Lack::Data) => needs_no_data,
+            Some(Lack::Refusal) => self.guard.is_some(),
+            _ => run.exit == Exit::Valid,
+        }
     }
 
     /// A name does not stand for the other variants of its cycle.

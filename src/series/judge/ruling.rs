@@ -43,6 +43,8 @@ pub(crate) enum Gap {
     TooLittle(Shortfall),
     /// A gate's run had a known finding, and no run had this fault, or served at all.
     Preempted(Option<String>),
+    /// A known failure has ended a run of a regression case before its data was read.
+    Unchecked,
     /// No run of a regression case had its faults.
     Unaimed,
     /// The user has named the promise of this class.

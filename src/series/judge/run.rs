@@ -58,6 +58,7 @@ pub(crate) struct Removal {
 pub(crate) enum Milder {
     Power,
     Kill,
+    RollingRestart,
 }
 
 /// What happened in a run, whatever the policy. Journals store this.
@@ -73,6 +74,9 @@ pub(crate) struct Facts {
     pub unsynced: Option<String>,
     /// Its search of crash states has left out some that were asked for.
     pub ended_early: bool,
+    /// Although the store was not live, enough was read after its faults to find the data right.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_checked: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -127,6 +131,8 @@ pub(crate) enum Lack {
     Fault,
     /// The store was live, but a shrunk plan left the checker nothing to decide on.
     Data,
+    /// The same, because a node has refused its damaged files, as it may.
+    Refusal,
     /// The machine was too busy for the store's deadlines.
     Overload,
     /// The cluster never served.
@@ -139,6 +145,7 @@ impl Milder {
         match self {
             Milder::Power => "power",
             Milder::Kill => "kill",
+            Milder::RollingRestart => "rolling-restart",
         }
     }
 }
@@ -178,7 +185,7 @@ impl Run {
     pub(super) fn is_thin(&self) -> bool {
         matches!(
             self.facts.lack,
-            Some(Lack::Calls | Lack::Fault | Lack::Data)
+            Some(Lack::Calls | Lack::Fault | Lack::Data | Lack::Refusal)
         ) && self.has_served()
     }
 

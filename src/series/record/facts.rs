@@ -1,12 +1,12 @@
 //! Turns a run's plan and results into the facts that the judge reads.
 
-use faultbench_checkers::check::report::Report;
+use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite::HUNG;
 
 use super::Record;
 use crate::faults::disk_fault::Failure as DiskFailure;
 use crate::faults::trigger::START_UP;
-use crate::faults::{DISK, KILL, fail_once};
+use crate::faults::{DISK, KILL, MEMORY, fail_once};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
@@ -46,6 +46,29 @@ pub(super) fn is_suspect(results: &Results) -> bool {
         || is_doubted
         || verdict.cause() == Some(Cause::UpdatesDeclined)
         || results.report.as_ref().is_some_and(is_unread)
+}
+
+fn has_refused(results: &Results) -> bool {
+    let refusals = [
+        Reaction::RefusedToRun,
+        Reaction::RefusedToServe,
+        Reaction::RefusedEmptyDisk,
+    ];
+    refusals
+        .iter()
+        .any(|it| results.disk_reactions.contains(it))
+}
+
+/// Whether the store has served after its faults, or on some crash states, with the right data.
+fn was_checked(results: &Results) -> bool {
+    let verdict = &results.verdict;
+    match &results.crash_states {
+        Some(states) => states.tried > states.failed,
+        None => {
+            let has_recovered = results.times_ms.recovery.is_some();
+            has_recovered && verdict.safety == Validity::Valid && verdict.coverage.ok()
+        }
+    }
 }
 
 /// What became of a planned fault. A crash state that fails gets a number of its own.
@@ -121,10 +144,14 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
     }
     let is_left =
         |it: &Milder| fault.includes(it.word()) && ![it.word(), START_UP].contains(&&*fault.word);
-    fault.milder = [Milder::Power, Milder::Kill]
+    fault.milder = [Milder::Power, Milder::Kill, Milder::RollingRestart]
         .into_iter()
         .filter(is_left)
         .collect();
+    // A node without memory may well have died.
+    fault
+        .milder
+        .extend((planned.fault.family() == MEMORY.name).then_some(Milder::Kill));
     fault
 }
 
@@ -138,7 +165,11 @@ impl Record {
             (Exit::Unknown, _) if results?.verdict.is_overloaded() => Some(Lack::Overload),
             (Exit::Unknown, _) | (Exit::Coverage, Some(Cause::NothingTested)) => {
                 let is_whole = results?.faults.iter().all(FaultRecord::observed) && self.ok_ops > 0;
-                let lack = if is_whole { Lack::Data } else { Lack::Fault };
+                let lack = match is_whole {
+                    true if has_refused(results?) => Lack::Refusal,
+                    true => Lack::Data,
+                    false => Lack::Fault,
+                };
                 (results?.setting.origin.is_some() && self.anomalies.is_empty()).then_some(lack)
             }
             (Exit::Coverage, Some(Cause::FaultNotObserved | Cause::NoFailover)) => {
@@ -193,6 +224,7 @@ impl Record {
             // Older results say that of every search.
             ended_early: states
                 .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),
+            was_checked: self.exit() == Exit::Liveness && results.is_some_and(was_checked),
             faults,
         }
     }

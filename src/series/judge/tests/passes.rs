@@ -235,6 +235,52 @@ fn a_known_finding_does_not_stand_in_for_the_fault_of_a_case() {
     }
 }
 
+#[test]
+fn a_known_crash_leaves_a_regression_case_unchecked() {
+    let known = "[[known]]\nsymptoms = ['crash', 'stale']\nfaults = []\nwhy = 'x'";
+    let known = Known::parse(known).unwrap();
+    for (guard, events, was_checked, expected) in [
+        (Some("lost"), "kill !crash:x", false, Exit::Coverage),
+        (Some("lost"), "kill !crash:x", true, Exit::Valid),
+        (Some("lost"), "kill !stale", false, Exit::Valid),
+        (None, "kill !crash:x", false, Exit::Valid),
+    ] {
+        let policy = Policy {
+            known: &known.0,
+            guard: guard.map(|it| Guard::Only(named(it))),
+            ..Policy::default()
+        };
+        let mut run = run(events);
+        run.facts.was_checked = was_checked;
+        assert_eq!(
+            judge(&[run], &policy).exit(),
+            expected,
+            "{guard:?} {events}"
+        );
+    }
+}
+
+#[test]
+fn a_regression_case_passes_if_the_node_refuses_its_damaged_files() {
+    let refused = [lacking(Lack::Refusal, 1, "kill")];
+    let mut policy = Policy::default();
+    assert_eq!(judge(&refused, &policy).exit(), Exit::Coverage);
+    policy.guard = Some(Guard::Only(named("lost")));
+    assert_eq!(judge(&refused, &policy).exit(), Exit::Valid);
+}
+
+#[test]
+fn a_gate_needs_two_contrast_runs() {
+    let policy = Policy {
+        is_search: false,
+        ..knowing(&[&["power"]])
+    };
+    let after = |contrasts| contrasted(runs(&["power !lost"]), runs(contrasts), &policy).exit();
+    assert_eq!(after(&["kill"]), Exit::Coverage);
+    assert_eq!(after(&["kill", "kill"]), Exit::Valid);
+    assert_eq!(after(&["kill", "kill !lost"]), Exit::Safety);
+}
+
 fn earlier() -> EarlierFinding {
     EarlierFinding {
         symptom: symptom("lost"),
