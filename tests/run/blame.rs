@@ -9,6 +9,7 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     a_node_may_stop_on_a_full_disk_but_not_crash,
+    a_failed_read_may_end_a_node_with_a_bus_error,
     a_panic_after_a_deliberate_stop_is_reported,
     a_wiped_node_may_stop_but_not_crash,
     a_crash_for_another_reason_is_a_symptom_of_its_own,
@@ -84,6 +85,21 @@ fn a_node_may_stop_on_a_full_disk_but_not_crash() -> Outcome {
         expect(&ends(how), 0, "n1 exited and had to be restarted");
     }
     expect(&ends("echo ENOSPC >&2; kill -SEGV $$"), 3, "SIGSEGV");
+    expect(&ends("kill -BUS $$"), 3, "SIGBUS");
+    Ok(())
+}
+
+fn a_failed_read_may_end_a_node_with_a_bus_error() -> Outcome {
+    let lab = with_disks()?;
+    let reads = "echo x >data; while cat data >/dev/null; do sleep 0.05; done";
+    for how in [
+        "kill -BUS $$",
+        "echo fatal error: fault >&2; echo [signal SIGBUS >&2; exit 2",
+    ] {
+        let fault = "disk:fail-once=eio when read:data for 1ms";
+        let run = run(&lab, &format!("{reads}; {how}"), "", fault);
+        expect(&run, 0, "n1 exited and had to be restarted");
+    }
     Ok(())
 }
 

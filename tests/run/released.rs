@@ -467,6 +467,11 @@ fn released_searches_go_on_where_they_stopped() -> Outcome {
     // One of the stored runs is not the campaign's.
     let counted = format!(" {} runs: ", after.len() - 1);
     assert!(resumed.stdout.contains(&counted), "{resumed}");
-    assert_eq!(BTreeSet::from_iter(&after).len(), after.len(), "{resumed}");
+    let is_stored = |seed: &&String| before.contains(seed);
+    assert_eq!(
+        after.iter().filter(is_stored).count(),
+        before.len(),
+        "{resumed}"
+    );
     Ok(())
 }

@@ -41,6 +41,14 @@ pub(super) fn blames_io_error(output: &str) -> bool {
         || last.any(|it| announces(it) && names_io_error(it))
 }
 
+/// Whether a runtime such as Go's or Java's has caught SIGBUS, and ends because of it.
+pub(super) fn is_bus_error(output: &str) -> bool {
+    let starts = ["[signal SIGBUS", "SIGBUS: bus error", "#  SIGBUS"];
+    output
+        .lines()
+        .any(|line| starts.iter().any(|it| line.starts_with(it)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

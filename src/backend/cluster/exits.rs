@@ -146,6 +146,9 @@ impl Cluster {
         if may_panic && signal.is_none_or(|it| it == libc::SIGABRT) {
             return true;
         }
+        if signal == Some(libc::SIGBUS) && self.has_failed_a_read(node) {
+            return true;
+        }
         let is_retrying = is_restarted && self.started_in.lock().is_zero();
         let may_exit = disk.is_failing || disk.has_failed || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
@@ -163,7 +166,18 @@ impl Cluster {
         if outputs.iter().any(has_panic) {
             outputs.retain(has_panic);
         }
-        outputs.iter().any(|it| deliberate::blames_io_error(it))
+        let has_bus_error =
+            |output| self.has_failed_a_read(node) && deliberate::is_bus_error(output);
+        outputs
+            .iter()
+            .any(|it| deliberate::blames_io_error(it) || has_bus_error(it))
+    }
+
+    /// If that read was for a memory map, the kernel has reported its error with SIGBUS.
+    fn has_failed_a_read(&self, node: NodeId) -> bool {
+        self.disks
+            .of(node)
+            .is_some_and(|it| it.health().has_failed_a_read())
     }
 
     /// For a process that has ended. Keeps its panic from the search of its logs.

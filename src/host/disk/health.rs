@@ -18,6 +18,7 @@ struct State {
     has_struck: bool,
     met: u64,
     has_failed: bool,
+    has_failed_a_read: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,8 +90,15 @@ impl Health {
         self.0.lock().has_failed
     }
 
+    /// Like [`Health::has_failed`], for reads alone.
+    pub(crate) fn has_failed_a_read(&self) -> bool {
+        self.0.lock().has_failed_a_read
+    }
+
     pub fn forget_failures(&self) {
-        self.0.lock().has_failed = false;
+        let mut state = self.0.lock();
+        state.has_failed = false;
+        state.has_failed_a_read = false;
     }
 
     /// The number of file operations affected by faults so far.
@@ -127,6 +135,7 @@ impl Health {
         state.met += 1;
         state.has_struck = true;
         state.has_failed |= !matches!(result, Ok(Effect::Whole | Effect::Ignored));
+        state.has_failed_a_read |= op == FileOp::Read && result.is_err();
         drop(state);
         if let Some(DiskFault::Slow(by)) = fault {
             std::thread::sleep(by);
