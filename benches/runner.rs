@@ -69,6 +69,8 @@ fn plan() -> Plan {
         mixed: false,
         simulated: false,
         whole_disk: false,
+        disk_model: Default::default(),
+        sequel: false,
         virtual_time: None,
         concurrency: 10,
         rate_per_s: RATE_PER_S,

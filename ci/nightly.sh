@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests packages disk selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -96,6 +96,12 @@ check_disk() {
     use_release
     PATH=$PWD/target/suites/bin:$PATH ci/disk.sh
     PROPTEST_CASES=1000 cargo test --workspace --locked --test host disk::
+}
+
+# Real ext4 and XFS leave nothing that the virtual disk could not, in 1,800 power cuts of each.
+check_file_systems() {
+    install_packages e2fsprogs xfsprogs
+    FAULTBENCH_REAL_PROGRAMS=150 cargo test --workspace --locked --lib host::disk::tests -- --ignored --nocapture
 }
 
 # Runs a gate as two parallel shards, because one run leaves half of the machine idle.

@@ -1,6 +1,7 @@
 //! The places where a plan can run. A [`Backend`] only records a history. The [`lifecycle`] around
 //! that, from the run directory to the saved verdict, is the same for all of them.
 
+pub(crate) mod build;
 pub mod cluster;
 pub mod crash_states;
 mod crashes;
@@ -188,6 +189,9 @@ pub struct Options {
     /// Ends a run that shares its process, at once and without a result.
     #[serde(skip)]
     pub abandoned: Option<Stop>,
+    /// A run whose failed crash states are tried before any other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replayed: Option<PathBuf>,
     /// Save every file operation of a run in virtual time.
     pub traces_files: bool,
     /// Set in the guest of a run in virtual time.
@@ -220,6 +224,7 @@ impl Default for Options {
             twice: Twice::Never,
             forks: None,
             abandoned: None,
+            replayed: None,
             traces_files: false,
             in_guest: None,
             messages: maelstrom::options::Output::default(),

@@ -201,6 +201,11 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
         None
     }
 
+    /// Whether it makes a disk answer with errors.
+    fn fails_file_operations(&self) -> bool {
+        false
+    }
+
     /// The crash states that it asks for.
     fn crash_states(&self) -> Option<crash_states::CrashStates> {
         None
@@ -304,6 +309,9 @@ pub struct Needs {
     /// If true, reads go around the page cache, so that a trigger sees them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reads: bool,
+    /// If true, writes go around the page cache, so that a refused one leaves no trace.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub refusals: bool,
 }
 
 impl Needs {
@@ -326,6 +334,7 @@ impl Needs {
             .any(any_of),
             strict_names: any_of(&power::STRICT),
             reads: false,
+            refusals: faults.clone().any(|it| it.action.fails_file_operations()),
         }
     }
 }

@@ -119,6 +119,13 @@ pub struct Setting {
     /// files outside its volumes. New plans with virtual disks have this; older ones do not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub whole_disk: bool,
+    /// The rules of its virtual disks: 2 in new plans, and 1 in those that do not say.
+    #[serde(default, skip_serializing_if = "DiskModel::is_first")]
+    pub disk_model: DiskModel,
+    /// A lone node that has crashed or met an I/O error is used further, and restarted once more.
+    /// New plans have this; older ones do not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sequel: bool,
     /// The run happens in a deterministic user-mode Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,
@@ -128,6 +135,38 @@ pub struct Setting {
     /// The run that this plan was derived from; `None` for a generated plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
+}
+
+/// An edition of the rules by which a virtual disk loses data and fills up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(try_from = "u32")]
+pub struct DiskModel(u32);
+
+impl DiskModel {
+    const LATEST: DiskModel = DiskModel(2);
+
+    pub(crate) fn is_first(&self) -> bool {
+        *self == DiskModel::default()
+    }
+}
+
+impl Default for DiskModel {
+    fn default() -> DiskModel {
+        DiskModel(1)
+    }
+}
+
+impl TryFrom<u32> for DiskModel {
+    type Error = String;
+
+    fn try_from(number: u32) -> Result<DiskModel, String> {
+        let latest = DiskModel::LATEST.0;
+        let known = (1..=latest).contains(&number).then_some(DiskModel(number));
+        known.ok_or_else(|| {
+            format!("disk_model is {number}; expected 1 to {latest}, or upgrade faultbench")
+        })
+    }
 }
 
 impl Setting {
@@ -345,6 +384,10 @@ impl Plan {
             ops,
         };
         plan.setting.whole_disk = plan.needs().disks && !plan.setting.simulated;
+        if plan.setting.whole_disk {
+            plan.setting.disk_model = DiskModel::LATEST;
+        }
+        plan.setting.sequel = plan.may_have_sequel();
         plan.validate().map(|()| plan)
     }
 

@@ -19,6 +19,7 @@ mod queue;
 pub mod recorder;
 mod recovery;
 pub mod sdk;
+pub(crate) mod sequel;
 mod start;
 pub mod start_up_faults;
 pub mod stop;
@@ -50,6 +51,7 @@ use crate::plan::{Plan, PlanError};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use answers::Answers;
+pub(crate) use answers::Unprovoked;
 pub use answers::{Malformed, Unsupported};
 use client::{Client, System};
 use disks::{DiskFacts, Reactions};
@@ -60,6 +62,7 @@ pub use final_updates::RefusedUpdate;
 use load::Loaded;
 use overload::CpuMeter;
 use recorder::Recorder;
+pub(crate) use sequel::live::Taken;
 use start::StartAllowance;
 use stop::Stop;
 use trouble::ClientTrouble;
@@ -224,6 +227,11 @@ pub struct RunFacts {
     /// For each node, the invocation time of its last successful call.
     pub(crate) last_served_ns: Vec<Option<i64>>,
     pub(crate) lapses: Vec<Lapse>,
+    pub(crate) sequel: Option<Taken>,
+    /// A number that no call of the load has.
+    pub(crate) calls_planned: u64,
+    /// The first error that a lone library has answered with, if no fault had begun.
+    pub(crate) unprovoked: Option<Unprovoked>,
     /// When the first malformed reply came.
     pub(crate) malformed_ns: Option<i64>,
     /// The nodes' file operations until the end of the load, if a trigger watches files.
@@ -266,6 +274,7 @@ impl RunFacts {
         self.unsettled.is_none()
             && self.recovery.iter().all(|(_, served)| served.is_ok())
             && self.final_reads_missing.is_empty()
+            && self.sequel.as_ref().is_none_or(|it| it.failure.is_none())
             && self.updates_refused.is_empty()
     }
 }
@@ -302,6 +311,12 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
         .first_malformed()
         .map(|it| context.time_ns(it));
     facts.injections = std::mem::take(&mut context.injections.lock());
+    let is_unprovoked = |it: &Unprovoked| {
+        let mut faults = context.plan.faults.iter();
+        !faults.any(|it| it.is_at_start_up())
+            && facts.injections.iter().all(|fault| it.at_ns < fault.start)
+    };
+    facts.unprovoked = context.answers.first_error().filter(is_unprovoked);
     facts.first_update_ns = context.updates.first_ns();
     let nodes = context.topology.nodes();
     facts.last_served_ns = nodes.map(|it| context.answers.last_made_ns(it)).collect();
@@ -384,7 +399,11 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     if facts.has_recovered() && !facts.interrupted && !context.lacks_majority() {
         enter(context, Phase::FinalUpdates);
         let planned = loaded.calls.max(loaded.planned);
-        facts.updates_refused = final_updates::make(context, planned).await;
+        facts.calls_planned = planned;
+        facts.sequel = sequel::live::take(context, facts, loaded.calls).await;
+        if facts.has_recovered() {
+            facts.updates_refused = final_updates::make(context, planned).await;
+        }
     }
     if had_recovered && !facts.has_recovered() {
         facts.overload = facts.overload.take().or(meter.overload(&*context.system));

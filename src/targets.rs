@@ -99,6 +99,7 @@ pub struct Target {
     /// See [`Setting::whole_disk`].
     #[cfg(can_run)]
     pub(crate) whole_disk: bool,
+    pub(crate) disk_model: crate::plan::DiskModel,
     #[cfg(can_run)]
     pub(crate) suite: Option<faultbench_workloads::suite::Suite>,
     options: Options,
@@ -258,6 +259,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         is_built_in: is_built_in(&setting.target),
         #[cfg(can_run)]
         whole_disk: setting.whole_disk,
+        disk_model: setting.disk_model,
         #[cfg(can_run)]
         suite: setting.suite.clone(),
         options,

@@ -7,6 +7,7 @@ pub(crate) mod attempts;
 pub mod budget;
 mod checker;
 pub mod commands;
+pub mod durability;
 mod foresight;
 mod initial;
 pub(crate) mod kept;
@@ -35,6 +36,7 @@ use crate::{Op, OpType, Process, Value};
 use assertions::Assertions;
 use budget::Budget;
 use commands::CommandChecks;
+use durability::Durability;
 use foresight::Foresight;
 pub(crate) use foresight::Reads;
 pub use keys::Separator;
@@ -60,6 +62,7 @@ pub struct Check {
     has_observation: bool,
     /// The number of rejected events and unreadable lines.
     left_out: u64,
+    durability: Option<Box<Durability>>,
     commands: CommandChecks,
     assertions: Assertions,
     /// Present if the operations are transactions.
@@ -86,6 +89,7 @@ impl Check {
             is_asked: false,
             has_observation: false,
             left_out: 0,
+            durability: None,
             commands: CommandChecks::default(),
             assertions: Assertions::default(),
             requests: (functions == ["txn"]).then(Requests::default),
@@ -154,6 +158,12 @@ impl Check {
         }
     }
 
+    /// Also reports an update that is missing after [`durability::RECOVERED`]. The history must be
+    /// that of a built-in workload for this model.
+    pub fn require_durability(&mut self, model: &str) {
+        self.durability = Durability::of(model).map(Box::new);
+    }
+
     /// Records that `lines` lines of the history could not be read.
     pub fn leave_out(&mut self, lines: u64) {
         self.left_out += lines;
@@ -199,6 +209,7 @@ impl Check {
         self.clients.see(op);
         self.checker.event(op);
         self.commands.event(op);
+        self.durability.iter_mut().for_each(|it| it.event(op));
         Ok(())
     }
 
@@ -241,6 +252,9 @@ impl Check {
             foresight.take(op);
         }
         self.succeeded += u64::from(op.kind == OpType::Ok);
+        if let Some(durability) = &mut self.durability {
+            durability.take(call, op);
+        }
         self.is_asked = self.is_asked || self.observer.asks(op);
         self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;
         Ok(())
@@ -276,6 +290,9 @@ impl Check {
             foresight.conclude(&mut report);
         }
         report.warn(self.pairing.warnings());
+        if let Some(durability) = self.durability {
+            durability.conclude(&mut report);
+        }
         let is_unasked = self.succeeded > 0 && !self.is_asked;
         report.shows_nothing |= !self.has_observation && report.validity != Validity::Invalid;
         if report.shows_nothing && report.validity == Validity::Valid && is_unasked {

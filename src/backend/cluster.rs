@@ -154,7 +154,7 @@ impl Cluster {
             })
         };
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
-        let disks = Disks::new(&members, needs);
+        let disks = Disks::new(&members, needs, target.disk_model);
         let mut cluster = Cluster {
             clients: network(target.description.clients),
             watch: network(ClientPlacement::Outside),
@@ -346,6 +346,18 @@ impl System for Cluster {
 
     fn supports(&self, call: &Call) -> bool {
         self.target.description.supports(call)
+    }
+
+    fn is_library(&self) -> bool {
+        self.library().is_some()
+    }
+
+    fn maintenance(&self) -> Vec<&'static str> {
+        let all = self.target.description.maintenance.iter();
+        let suiting = all.filter(|(_, it)| it.suits(&self.target.workload));
+        suiting
+            .map(|(name, _)| crate::text::names::intern(name))
+            .collect()
     }
 
     fn inbox(&self) -> Option<&Inbox> {

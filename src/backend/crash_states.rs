@@ -1,10 +1,12 @@
 //! Tries the crash states of a run that has ended.
 //!
 //! `search` picks the states, and `trial` recovers the store on one of them. Its `story` is the
-//! history up to the crash, followed by the reads after it. If a state fails, its story becomes the
+//! history up to the crash, followed by the calls after it. If a state fails, its story becomes the
 //! run's history, so that the verdict, the page and shrinking treat it like any power cut.
 
 mod account;
+mod agenda;
+mod kept;
 mod search;
 mod session;
 mod story;
@@ -14,22 +16,21 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use faultbench_workloads::{Call, Driver};
-
 use super::cluster::Cluster;
 use super::outcome::FinishedRun;
-use crate::faults::crash_states::{CrashStates, FAMILY, Variant};
+use crate::faults::crash_states::{CrashStates, FAMILY, Flaw, Variant};
 use crate::faults::evidence::Evidence;
 use crate::faults::{LOSE_DISK, POWER, STRICT_POWER, UPGRADE, corrupt_file};
 use crate::plan::{Plan, Setting};
-use crate::runner::Malformed;
 use crate::runner::faults::FaultRecord;
 use crate::runner::stop::Stop;
+use crate::runner::{Malformed, sequel};
 use crate::targets::description::Description;
 use crate::topology::node::NodeId;
 use crate::verdict::analysis::Limits;
 use crate::verdict::run_dir::{RunDir, cannot_write};
-use search::{Found, Search};
+use search::{Found, Recorded, Search};
+use std::path::PathBuf;
 use story::Story;
 use trial::{Problem, Trials};
 
@@ -46,8 +47,6 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
         return Ok(());
     };
     let workload = plan.setting.workload().map_err(|error| error.to_string())?;
-    let shows_state = |it: &Call| it.is_read() && !it.is_stream() || *it == Call::Drain;
-    let reads = workload.final_reads(1);
     let mut faults = plan.faults.iter().map(|it| &it.fault);
     let changing = [
         &POWER,
@@ -63,10 +62,7 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
         "its name, which the target file has taken; rename that fault or maintenance".to_owned()
     } else if target.has_containers() {
         "a node that is not a container".to_owned()
-    } else if workload.driver() != Driver::Client
-        || reads.is_empty()
-        || !reads.iter().all(shows_state)
-    {
+    } else if !sequel::suits(&*workload) {
         "a workload whose final reads show the data, such as `set`".to_owned()
     } else if let Some(other) = faults.find(|it| {
         changing.contains(&it.family()) || it.action.crash_states().is_some_and(|it| it != asked)
@@ -85,6 +81,10 @@ pub struct Recording {
     pub setting: Setting,
     pub dir: RunDir,
     pub limits: Limits,
+    /// See [`Options::replayed`](super::Options::replayed).
+    pub replayed: Option<PathBuf>,
+    /// The version that the target reports.
+    pub version: Option<String>,
     pub stop: Stop,
 }
 
@@ -96,6 +96,7 @@ impl Recording {
             && run.crashes.is_empty()
             && facts.client_broken.is_none()
             && facts.malformed.is_none()
+            && facts.unprovoked.is_none()
             && !facts.interrupted;
         let Some((trace, zero)) = self.cluster.take_trace().zip(facts.zero) else {
             return Ok(run);
@@ -108,23 +109,20 @@ impl Recording {
             &facts.faults,
             self.asked.variant,
         );
-        let trials = Trials::new(&self)?;
+        let sequel = facts.sequel.clone().unwrap_or_default();
+        let trials = Trials::new(&self, &sequel, facts.calls_planned)?;
         let is_sound = is_sound && !trials.is_violated(&story)?;
         let Some(load) = story.load().filter(|_| is_sound) else {
             let reason = "the run did not pass even without a crash".to_owned();
             set_evidence(&mut run, &Evidence::Skipped { reason });
             return Ok(run);
         };
-        let mut search = Search::new(&self, trials);
-        let warning = trace
-            .cut
-            .as_ref()
-            .map(|it| format!("the recording of the disk ended early: {}", it.why));
-        search.tally.warnings.extend(warning);
+        let mut search = Search::new(&self, trials, run.facts.faults.clone());
+        let recorded = Recorded::new(&trace, &story, load, &sequel);
         tokio::select! {
             biased;
             () = self.stop.requested() => run.facts.interrupted = true,
-            done = search.carry_out(&trace, &story, load) => done?,
+            done = search.carry_out(&recorded) => done?,
         }
         self.conclude(search, run)
     }
@@ -133,13 +131,16 @@ impl Recording {
     fn conclude(&self, search: Search<'_>, mut run: FinishedRun) -> Result<FinishedRun, String> {
         let Search {
             mut tally,
-            found,
-            mut symptoms,
+            mut found,
             mut trials,
+            doubt,
             ..
         } = search;
         trials.retire();
         tally.warnings.append(&mut trials.warnings);
+        // The verdict is of the first failure, unless a violation follows it.
+        found.sort_by_key(|it| !matches!(it.failure.problem, Problem::Violation));
+        tally.fails_without_loss = !found.is_empty() && found.iter().all(Found::needs_only_kills);
         if let Some(ending) = trials.stray_failure.take() {
             tally.fails_without_loss &= self.asked.variant == Variant::Kills;
             run.crashes = ending.crashes;
@@ -148,30 +149,43 @@ impl Recording {
         // This uncovers the node's directory.
         drop(trials);
         tally.ended_early |= run.facts.interrupted;
-        set_evidence(&mut run, &tally.evidence());
-        symptoms.retain(|it| {
-            found
-                .iter()
-                .all(|found| !found.failure.symptoms.contains(it))
-        });
-        if let Some(account) = &mut tally.account {
-            account.extend(
-                symptoms
-                    .iter()
-                    .map(|it| format!(" Another state failed with `{it}`.")),
-            );
+        let doubt = doubt.filter(|_| found.is_empty());
+        set_evidence(
+            &mut run,
+            &doubt.map_or_else(|| tally.evidence(), Evidence::indeterminate),
+        );
+        kept::save(self, &found)?;
+        run.failed_states = found.iter().map(Found::in_results).collect();
+        let mut found = found.into_iter();
+        let main = found.next();
+        if let Some(Flaw::Unsynced(files)) = main.as_ref().and_then(|it| it.account.flaw.as_ref()) {
+            tally.unsynced = Some(files.clone());
         }
-        run.further_symptoms = symptoms;
+        tally.account = main.as_ref().map(|it| it.account.text.clone());
+        for other in found {
+            let symptoms = &other.failure.symptoms;
+            let told = symptoms
+                .first()
+                .map(|it| format!(" Another state failed with `{it}`. {}", other.account.text));
+            tally
+                .account
+                .iter_mut()
+                .for_each(|it| it.extend(told.clone()));
+            run.further_symptoms.extend_from_slice(symptoms);
+        }
         run.facts.crash_states = Some(tally);
-        if let Some(found) = found {
-            self.adopt(found, &mut run)?;
-        }
+        main.map_or(Ok(()), |it| self.adopt(it, &mut run))?;
         Ok(run)
     }
 
     /// Makes the run end as it would have with this crash.
     fn adopt(&self, found: Found, run: &mut FinishedRun) -> Result<(), String> {
-        let Found { failure, image } = found;
+        let Found {
+            failure,
+            image,
+            faults: earlier,
+            ..
+        } = found;
         self.cluster.put_files(&image)?;
         let history = self.dir.history();
         let replaced = fs::rename(&history, self.dir.recording())
@@ -191,6 +205,7 @@ impl Recording {
         let own = faults.iter().find(|it| it.family == FAMILY.name).cloned();
         let crashes = &failure.story.crashes;
         let crash_ns = crashes.first().map(|it| it.at_ns);
+        *faults = earlier;
         faults.retain(|it| it.family != FAMILY.name && it.was_injected() && it.begin_ns < crash_ns);
         faults.extend(crashes.iter().filter_map(|crash| {
             Some(FaultRecord {
@@ -207,6 +222,7 @@ impl Recording {
         run.facts.disks.reactions.clear();
         run.facts.recovery.clear();
         run.facts.injections.retain(|it| Some(it.end) < crash_ns);
+        run.facts.sequel = None;
         run.times.recovery = None;
         match failure.problem {
             Problem::Violation => {}

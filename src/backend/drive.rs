@@ -27,12 +27,12 @@ use crate::runner::recorder::Recorder;
 use crate::runner::start_up_faults::StartUpFaults;
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
-use crate::verdict::Symptom;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::results::Times;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 use crate::verdict::symptom::Shown;
+use crate::verdict::{Cause, Symptom};
 
 /// The nodes of one run.
 pub trait Deployment: System + Testbed {
@@ -151,7 +151,11 @@ pub fn drive(
     if let Some(Err(error)) = recorder.map(Recorder::close) {
         harness.push(format!("the history is incomplete: {error}"));
     }
+    let unprovoked = facts.unprovoked.as_ref().filter(|_| crashes.is_empty());
+    let failure_output =
+        unprovoked.map_or(failure_output, |it| FailureOutput::of(vec![it.why.clone()]));
     let run = FinishedRun {
+        failed_states: Vec::new(),
         further_symptoms: crashes::further_symptoms(&noticed, &facts),
         shown: shown(&noticed, &facts),
         times: Times::of(&facts, reached.ready, options.started),
@@ -175,7 +179,14 @@ fn shown(noticed: &[Noticed], facts: &RunFacts) -> Vec<Shown> {
         ))
     });
     let malformed = |ns| Shown::noticed(Symptom::MalformedReply, ns, &facts.injections);
-    shown.chain(facts.malformed_ns.map(malformed)).collect()
+    let erred = facts.unprovoked.as_ref().map(|it| {
+        let output = FailureOutput::of(vec![it.why.clone()]);
+        Shown::noticed(Symptom::of_liveness(Cause::Erred, &output), it.at_ns, &[])
+    });
+    shown
+        .chain(facts.malformed_ns.map(malformed))
+        .chain(erred)
+        .collect()
 }
 
 /// Begins to stamp the logs, and saves what is needed to read them.

@@ -171,6 +171,8 @@ pub(super) fn record(
         setting: plan.setting.clone(),
         dir: dir.clone(),
         limits: options.limits,
+        replayed: options.replayed.clone(),
+        version: target_version.clone(),
         stop: stop.clone(),
     });
     if recording.is_some() {

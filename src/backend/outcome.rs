@@ -23,7 +23,7 @@ use crate::verdict::explanation::Context;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
-use crate::verdict::results::{RESULTS_VERSION, Results, Times};
+use crate::verdict::results::{FailedState, RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
 use crate::verdict::symptom::Shown;
@@ -41,6 +41,7 @@ pub struct FinishedRun {
     pub(crate) shown: Vec<Shown>,
     /// Those of later crashes and of other crash states, which the verdict's first problem hides.
     pub(crate) further_symptoms: Vec<Symptom>,
+    pub(crate) failed_states: Vec<FailedState>,
     /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
@@ -111,6 +112,12 @@ impl FinishedRun {
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
             shown: symptoms.iter().filter_map(first).cloned().collect(),
             symptoms,
+            failed_states: std::mem::take(&mut self.failed_states),
+            restarted_ns: self
+                .facts
+                .sequel
+                .as_ref()
+                .and_then(|it| it.down_ns.first().copied()),
             first_update_ns: self.facts.first_update_ns,
             setting,
             verdict,

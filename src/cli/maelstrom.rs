@@ -180,6 +180,8 @@ impl TestOptions {
             recovery_deadline_ms: maelstrom::RECOVERY.as_millis() as u64,
             simulated: false,
             whole_disk: false,
+            disk_model: Default::default(),
+            sequel: false,
             virtual_time: None,
             asked: Vec::new(),
             origin: None,

@@ -38,6 +38,10 @@ pub struct ReplayArgs {
           value_parser = value_parser!(u64).range(1..))]
     runs: u64,
 
+    /// Do not begin with the crash states that have failed in that run
+    #[arg(long)]
+    afresh: bool,
+
     #[command(flatten)]
     backend: RunOptions<ReplayArgs>,
 
@@ -69,6 +73,9 @@ pub fn main(args: ReplayArgs) -> CommandResult {
     if let Some(looked) = args.look.carry_out(&plan, original.as_ref(), &options) {
         return looked;
     }
+    options.replayed = original
+        .filter(|_| !args.afresh)
+        .and_then(|it| it.path().canonicalize().ok());
     let job = |plan: Plan| Job::drawn(RunId::of_seed(plan.setting.seed), |_| Ok(plan));
     let runs = Runs {
         like: plan.clone(),

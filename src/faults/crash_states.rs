@@ -40,7 +40,7 @@ pub const FAMILY: Family = Family {
         mode!(Variant::Usual, ""),
         mode!(
             Variant::Strict,
-            "also lose unsynced names, as strict-power does"
+            "leave whatever POSIX allows, as strict-power does"
         ),
         mode!(
             Variant::Controls,
@@ -74,12 +74,18 @@ pub struct CrashStates {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct StatesTried {
-    /// The distinct states that were derived.
+    /// The distinct states, counting each that was not made as one.
     pub distinct: u64,
     /// Those that have a verdict.
     pub tried: u64,
     /// Those of the tried ones that a second crash leaves, in a recovery or after it.
     pub of_second_crashes: u64,
+    /// Those of the tried ones that have had the sequel, and the time that they took.
+    pub(crate) with_sequel: u64,
+    pub(crate) sequels_took_ms: u64,
+    /// The commonest numbers of writes in one commit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) commit_writes: Vec<u32>,
     pub failed: u64,
     /// The attempts that got no verdict.
     pub(crate) undecided: u64,
@@ -104,6 +110,34 @@ pub struct StatesTried {
     /// Why some states were not derived, or were slow to try.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+}
+
+/// What a crash state fails by, as other states at the same point show.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(tag = "kind", content = "files", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Flaw {
+    /// It fails even if every write survives.
+    Kill,
+    /// This class of file lacks a sync.
+    Unsynced(String),
+    /// The store bears the loss of this class of file's unsynced data, but not that of a part.
+    Torn(String),
+    /// A directory lacks a sync.
+    Names,
+}
+
+impl Flaw {
+    /// Ends a finding's title.
+    pub(crate) fn in_words(&self) -> String {
+        match self {
+            Flaw::Kill => String::new(),
+            Flaw::Unsynced(files) => format!(", with `{}` unsynced", files.escape_debug()),
+            Flaw::Torn(files) => format!(", with `{}` torn", files.escape_debug()),
+            Flaw::Names => ", with a directory unsynced".to_owned(),
+        }
+    }
 }
 
 fn may_have() -> bool {
@@ -141,12 +175,14 @@ impl fmt::Display for StatesTried {
             tried,
             distinct,
             of_second_crashes,
+            with_sequel,
             failed,
             ..
         } = self;
         write!(
             f,
-            "tried: {tried} of {distinct} distinct ones, {of_second_crashes} of them after a second crash; {failed} failed"
+            "tried: {tried} of up to {distinct} distinct ones, {with_sequel} with the sequel and {of_second_crashes} \
+             after a second crash; {failed} failed"
         )
     }
 }

@@ -129,6 +129,10 @@ impl Action for DiskAction {
         &FAMILY
     }
 
+    fn fails_file_operations(&self) -> bool {
+        !matches!(self.0, DiskFault::Slow(_) | DiskFault::LyingSync)
+    }
+
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let mut before = Vec::new();
         for &node in &selected.nodes {

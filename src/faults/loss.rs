@@ -89,6 +89,49 @@ impl fmt::Display for Loss {
     }
 }
 
+/// Where a power cut can leave a state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum LeftBy {
+    #[serde(rename = "ext4-and-xfs")]
+    Both,
+    Ext4,
+    Xfs,
+    /// POSIX allows it, whether or not ext4 or XFS does.
+    Posix,
+}
+
+impl LeftBy {
+    fn sentence(self) -> &'static str {
+        match self {
+            LeftBy::Both => "This can happen on ext4 and on XFS.",
+            LeftBy::Ext4 => "This can happen on ext4, but not on XFS.",
+            LeftBy::Xfs => "This can happen on XFS. ext4 is meant to prevent it.",
+            LeftBy::Posix => "POSIX allows this, but ext4 and XFS may not do it.",
+        }
+    }
+}
+
+/// All that a crash takes from one disk.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Losses {
+    pub all: Vec<Loss>,
+    pub left_by: Option<LeftBy>,
+}
+
+impl Losses {
+    pub fn has_ignored_sync(&self) -> bool {
+        self.all.iter().any(|it| it.reason == Reason::SyncIgnored)
+    }
+
+    pub fn of(&self, node: NodeId) -> Option<Discarded> {
+        let left_by = self.left_by;
+        Discarded::new(node, &self.all).map(|it| Discarded { left_by, ..it })
+    }
+}
+
 /// What one node lost in one power cut.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -98,14 +141,28 @@ pub struct Discarded {
     pub losses: Vec<Loss>,
     /// The number of further losses.
     pub more: usize,
+    /// Absent in simulations and for plans with `disk_model` 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_by: Option<LeftBy>,
 }
 
 impl Discarded {
+    /// A sentence on the file systems that can lose this, with a leading space.
+    pub(crate) fn where_in_words(&self) -> String {
+        self.left_by
+            .map_or(String::new(), |it| format!(" {}", it.sentence()))
+    }
+
     /// `None` if nothing was lost.
     pub fn new(node: NodeId, all: &[Loss]) -> Option<Discarded> {
         let losses = foremost(all, RECORDED_MAX);
         let more = all.len() - losses.len();
-        (!all.is_empty()).then_some(Discarded { node, losses, more })
+        (!all.is_empty()).then_some(Discarded {
+            node,
+            losses,
+            more,
+            left_by: None,
+        })
     }
 }
 

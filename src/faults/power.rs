@@ -26,14 +26,8 @@ pub const TORN: Mode = Mode {
     is_usual: true,
     strength: Strength::Drawn {
         example: "7 (a seed that selects the surviving data)",
-        draw: |rng| {
-            let seed = rng.random_range(0..1000);
-            cut(&FAMILY, "torn", Some(seed))
-        },
-        parse: |text| match text.parse() {
-            Ok(seed) => Ok(cut(&FAMILY, "torn", Some(seed))),
-            Err(_) => Err("expected a non-negative integer".to_owned()),
-        },
+        draw: |rng| cut(&FAMILY, "torn", Some(rng.random_range(0..1000))),
+        parse: |text| torn(&FAMILY, text),
     },
 };
 
@@ -46,13 +40,26 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
-/// A power cut that also loses unsynced directory entries. POSIX allows this loss, although ext4
-/// usually keeps such entries.
+const STRICT_TORN: Mode = Mode {
+    name: "torn",
+    about: "unsynced names and writes partly survive, in any order and at any byte",
+    is_usual: false,
+    strength: Strength::Drawn {
+        example: "7 (a seed that selects the surviving data)",
+        draw: |rng| cut(&STRICT, "torn", Some(rng.random_range(0..1000))),
+        parse: |text| torn(&STRICT, text),
+    },
+};
+
+/// A power cut that leaves whatever POSIX allows, although ext4 and XFS keep more.
 pub const STRICT: Family = Family {
     name: "strict-power",
     about: "like power, but a directory entry survives only if the directory was synced",
     strikes: Scope::Nodes,
-    modes: &[Mode::unnamed(Strength::Only(|| cut(&STRICT, "", None)))],
+    modes: &[
+        Mode::unnamed(Strength::Only(|| cut(&STRICT, "", None))),
+        STRICT_TORN,
+    ],
     bearable: false,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
@@ -67,6 +74,13 @@ struct Cut {
 
 fn cut(family: &'static Family, mode: &'static str, tear: Option<u64>) -> Arc<dyn Action> {
     Arc::new(Cut { family, mode, tear })
+}
+
+fn torn(family: &'static Family, seed: &str) -> Result<Arc<dyn Action>, String> {
+    let seed = seed
+        .parse()
+        .map_err(|_| "expected a non-negative integer")?;
+    Ok(cut(family, "torn", Some(seed)))
 }
 
 impl fmt::Display for Cut {
@@ -92,7 +106,10 @@ impl Action for Cut {
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
         let cuts = RefCell::new(Vec::new());
         let cut = |node| {
-            let cut = testbed.disks()?.cut_power(node, self.tear)?;
+            let cut = match self.family.name == STRICT.name {
+                true => testbed.disks()?.cut_power_strictly(node, self.tear)?,
+                false => testbed.disks()?.cut_power(node, self.tear)?,
+            };
             cuts.borrow_mut().extend(cut.clone());
             Ok(cut.map(|cut| cut.observed))
         };

@@ -187,6 +187,15 @@ pub trait Disks: Sync {
     /// Kills the node and discards its unsynced writes. If a `tear` seed is given, a random subset
     /// of the writes survives. Returns `None` if the node was down. Requires a virtual disk.
     fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String>;
+
+    /// Like [`Disks::cut_power`], for `strict-power`.
+    fn cut_power_strictly(
+        &self,
+        node: NodeId,
+        tear: Option<u64>,
+    ) -> Result<Option<PowerCut>, String> {
+        self.cut_power(node, tear)
+    }
 }
 
 /// Disks with real files.

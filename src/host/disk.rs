@@ -3,10 +3,12 @@
 //!
 //! `files` answers the kernel, and `backing` keeps the files in a host directory. `model` decides
 //! what a crash may leave. `health` injects disk faults, `tripwires` holds operations for triggers,
-//! and `syncs` catches the calls that FUSE does not deliver. `trace` records the changes, and
+//! and `syncs` and `cache` make up for what FUSE does not deliver.
+//! `trace` records the changes, and
 //! `states` derives crash states from such a recording, each as an `image` in memory.
 
 mod backing;
+mod cache;
 mod files;
 mod health;
 mod image;
@@ -26,22 +28,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use fuser::{BackgroundSession, Config, MountOption, Session, SessionACL};
 use nix::unistd::syncfs;
 use parking_lot::Mutex;
-use rand::{Rng, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use super::refused::Refused;
 pub use crate::compat::disk::*;
 use crate::faults::disk_fault::{Defects, DiskFault};
-use crate::faults::loss::Loss;
+use crate::faults::loss::{Loss, Losses};
 use crate::host::{listener, mark};
 use backing::Backing;
+use cache::Cache;
 use files::{Files, Shared};
 pub use health::Health;
 pub use image::Image;
-use model::{Change, Rules};
-pub use states::{Recipe, Shape, State, States};
+use model::{Change, Model};
+pub use model::{Rules, Shape};
+pub(crate) use states::{Kind, Place};
+pub use states::{Recipe, State, States};
 pub use syncs::Syncs;
-pub use trace::{Conduct, Trace};
+pub use trace::{Conduct, Remedies, Trace};
 pub use tripwires::Tripwires;
 
 const DEVICE: &str = "/dev/fuse";
@@ -53,7 +56,6 @@ pub struct Disk {
     backing: PathBuf,
     parking: PathBuf,
     shared: Arc<Shared>,
-    strict_names: bool,
     session: Arc<Mutex<Option<BackgroundSession>>>,
 }
 
@@ -62,6 +64,14 @@ impl Disk {
     /// created if needed. With `strict_names`, a directory entry survives a power cut only if its
     /// directory was synced. Fails if the host does not allow FUSE mounts.
     pub fn mount(mountpoint: &Path, backing: &Path, strict_names: bool) -> Result<Disk, Refused> {
+        let rules = Rules {
+            is_strict: strict_names,
+            is_first: false,
+        };
+        Disk::mount_with(mountpoint, backing, rules)
+    }
+
+    pub fn mount_with(mountpoint: &Path, backing: &Path, rules: Rules) -> Result<Disk, Refused> {
         let meaning = "cannot create a virtual disk for a node";
         if std::env::var_os(mark::RUN).is_some() {
             let refused = io::Error::from_raw_os_error(libc::EPERM);
@@ -76,9 +86,10 @@ impl Disk {
         }
         let root = backing.join("files");
         let parking = backing.join("removed");
-        let rules = if strict_names { Rules::Posix } else { Rules::Ext4 };
         let backing = Backing::new(&root, &parking, rules);
+        let session = Arc::default();
         let shared = Shared {
+            cache: Cache::new(mountpoint, &session),
             backing: Mutex::new(backing.map_err(|error| Refused::io("mkdir", &error, meaning))?),
             health: Health::default(),
             tripwires: Arc::default(),
@@ -90,8 +101,7 @@ impl Disk {
             backing: root,
             parking,
             shared: Arc::new(shared),
-            strict_names,
-            session: Arc::default(),
+            session,
         };
         disk.attach().map_err(|error| Refused {
             way_round: format!("make {DEVICE} readable and writable for the user, or run as root"),
@@ -109,7 +119,9 @@ impl Disk {
         // Allow all users, because a node may run as another user.
         config.acl = SessionACL::All;
         let files = Files::new(Arc::clone(&self.shared));
-        let session = Session::new(files, &self.mountpoint, &config)?.spawn()?;
+        let session = Session::new(files, &self.mountpoint, &config)?;
+        self.shared.cache.attach(session.notifier());
+        let session = session.spawn()?;
         *self.session.lock() = Some(session);
         Ok(())
     }
@@ -117,6 +129,7 @@ impl Disk {
     /// Unmounting flushes the page cache, but the flushed writes still count as unsynced.
     fn detach(&self) -> io::Result<()> {
         let session = self.session.lock().take();
+        self.shared.cache.detach();
         session.map_or(Ok(()), BackgroundSession::umount_and_join)
     }
 
@@ -142,6 +155,13 @@ impl Disk {
     /// Lets triggers see the reads of files that are opened from now on. This makes reads slower.
     pub fn watch_reads(&self) {
         self.shared.watches_reads.store(true, Ordering::Relaxed);
+        self.shared.cache.bypass();
+    }
+
+    /// Keeps refused writes out of the page cache, for files that are opened from now on. This
+    /// makes reads slower.
+    pub fn expect_refusals(&self) {
+        self.shared.cache.bypass();
     }
 
     /// Records all changes from now on. The disk must be unused, and get no power cut.
@@ -154,16 +174,14 @@ impl Disk {
     }
 
     pub fn has_strict_names(&self) -> bool {
-        self.strict_names
+        self.shared.backing.lock().rules().is_strict
     }
 
     /// What a process needs so that its `sync` and `syncfs` reach this disk. `None` if the host
     /// does not let us intercept them.
     pub fn syncs(&self) -> Option<Syncs> {
         listener::is_available().then(|| Syncs {
-            mountpoint: self.mountpoint.clone(),
             shared: Arc::clone(&self.shared),
-            session: Arc::downgrade(&self.session),
         })
     }
 
@@ -204,13 +222,20 @@ impl Disk {
     /// If the disk is still in use, the call fails and the disk stays mounted and unchanged. If the
     /// rollback fails, the disk stays unmounted, because its contents are inconsistent.
     pub fn lose_power(&self, tear: Option<u64>) -> io::Result<Vec<Loss>> {
+        Ok(self.cut(tear, self.has_strict_names())?.all)
+    }
+
+    /// Like [`Disk::lose_power`]. Only a disk with strict names can have a strict cut.
+    pub(crate) fn cut(&self, tear: Option<u64>, is_strict: bool) -> io::Result<Losses> {
         if let Err(error) = self.detach() {
             self.attach()?;
             return Err(error);
         }
-        let mut rng = tear.map(ChaCha8Rng::seed_from_u64);
-        let mut choose = |n| rng.as_mut().map_or(0, |rng| draw(rng, n));
-        let crashed = self.shared.backing.lock().crash(&mut choose);
+        let draw = |model: &Model| {
+            let shape = tear.map_or(Shape::Nothing, |seed| Shape::of_tear(seed, model));
+            shape.crash(model, tear.unwrap_or_default(), &[])
+        };
+        let crashed = self.shared.backing.lock().crash(is_strict, draw);
         let losses = crashed.and_then(|losses| self.attach().map(|()| losses));
         losses.inspect_err(|error| {
             self.shared.defects.lock().failed = Some(format!("a power cut: {error}"))
@@ -231,11 +256,5 @@ impl Disk {
     }
 }
 
-/// Draws one of `n` possibilities. All and nothing are likelier than the others, as on a real disk.
-fn draw(rng: &mut ChaCha8Rng, n: u64) -> u64 {
-    match rng.random_range(0..8) {
-        0 => 0,
-        1 => n - 1,
-        _ => rng.random_range(0..n),
-    }
-}
+#[cfg(test)]
+mod tests;

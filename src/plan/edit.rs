@@ -34,6 +34,7 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
             .any(|fault| fault.kind.as_ref() == Some(asked))
     };
     plan.setting.nemesis.retain(is_used);
+    plan.setting.sequel &= plan.may_have_sequel();
     ending_with_its_last_event(plan)
 }
 

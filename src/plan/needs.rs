@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::Plan;
 use super::schedule::PlannedFault;
-use crate::faults::Needs;
 use crate::faults::link::{Link, one_way};
 use crate::faults::trigger::{Event, FileEvent, Operation};
+use crate::faults::{Needs, Outage};
 use crate::topology::node::NodeId;
 
 impl Plan {
@@ -20,8 +20,24 @@ impl Plan {
             needs.disks |= kept.disks;
             needs.strict_names |= kept.strict_names;
             needs.reads |= kept.reads;
+            needs.refusals |= kept.refusals;
         }
         needs
+    }
+
+    /// Whether its node is alone, and a fault may stop it or fail its disk.
+    pub(crate) fn may_have_sequel(&self) -> bool {
+        let harms = |it: &PlannedFault| {
+            let action = &it.fault.action;
+            action.outage() == Outage::Nodes
+                || action.fails_file_operations()
+                || action.crash_states().is_some()
+        };
+        let setting = &self.setting;
+        setting.nodes == 1
+            && !setting.simulated
+            && !setting.is_maelstrom()
+            && self.faults.iter().any(harms)
     }
 
     /// Whether a fault is on a link between the clients and a node.

@@ -30,6 +30,8 @@ pub(crate) fn setting() -> Setting {
         mixed: false,
         simulated: false,
         whole_disk: false,
+        disk_model: Default::default(),
+        sequel: false,
         virtual_time: None,
         concurrency: 10,
         rate_per_s: 100,

@@ -18,6 +18,14 @@ const UPDATES_IN_A_ROW: u32 = 3;
 
 pub struct Answers(Mutex<Noted>);
 
+/// An error in a library's answer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Unprovoked {
+    pub f: String,
+    pub why: String,
+    pub at_ns: i64,
+}
+
 struct Noted {
     servers: Vec<NodeId>,
     nodes: PerNode<Node>,
@@ -28,6 +36,7 @@ struct Noted {
     unsupported: BTreeMap<Name, Unsupported>,
     malformed: Option<Malformed>,
     first_malformed: Option<Instant>,
+    first_error: Option<Unprovoked>,
 }
 
 #[derive(Default)]
@@ -66,6 +75,7 @@ impl Answers {
             unsupported: BTreeMap::new(),
             malformed: None,
             first_malformed: None,
+            first_error: None,
         }))
     }
 
@@ -92,6 +102,14 @@ impl Answers {
 
     pub fn note_unsupported(&self, call: &Call) {
         self.0.lock().lacks(call);
+    }
+
+    pub(super) fn note_error(&self, error: impl FnOnce() -> Unprovoked) {
+        self.0.lock().first_error.get_or_insert_with(error);
+    }
+
+    pub(super) fn first_error(&self) -> Option<Unprovoked> {
+        self.0.lock().first_error.clone()
     }
 
     pub fn note_fault(&self) {

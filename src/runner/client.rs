@@ -109,6 +109,16 @@ pub trait System: Send + Sync {
         true
     }
 
+    /// Whether the calls go to the driver of a library.
+    fn is_library(&self) -> bool {
+        false
+    }
+
+    /// The names of the target's maintenance for this workload.
+    fn maintenance(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Whether a healthy cluster may have nodes that refuse all calls, even reads.
     fn followers_may_refuse(&self) -> bool {
         false

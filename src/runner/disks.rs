@@ -76,11 +76,11 @@ pub(super) struct Reactions {
 }
 
 impl RunContext {
-    fn files(&self) -> Option<&dyn Files> {
+    pub(super) fn files(&self) -> Option<&dyn Files> {
         self.testbed.as_ref()?.files().ok()
     }
 
-    fn disk_report(&self, node: NodeId) -> DiskReport {
+    pub(super) fn disk_report(&self, node: NodeId) -> DiskReport {
         self.files()
             .map(|files| files.disk_report(node))
             .unwrap_or_default()

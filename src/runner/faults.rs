@@ -295,10 +295,10 @@ async fn keep_until(
     }
     let begin = note(context, record, "begin");
     record.begin_ns = Some(begin);
-    context
-        .injections
-        .lock()
-        .push(context.time_ns(began)..begin);
+    // The recording for crash states does no harm.
+    let harms = planned.fault.action.crash_states().is_none();
+    let injection = harms.then(|| context.time_ns(began)..begin);
+    context.injections.lock().extend(injection);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
     tokio::select! {

@@ -108,6 +108,18 @@ impl Worker {
         };
         let answers = &self.context.answers;
         answers.note(self.caller.node, made, call, &outcome);
+        // Nothing but its disk can be the reason, since it has no peers and no network.
+        if let Outcome::Info(why) = &outcome
+            && !late
+            && self.context.topology.size() == 1
+            && self.context.system.is_library()
+        {
+            answers.note_error(|| super::Unprovoked {
+                f: call.f().to_owned(),
+                why: why.clone(),
+                at_ns: self.context.time_ns(Instant::now()),
+            });
+        }
         let span_ns = || made..self.context.time_ns(Instant::now());
         self.context.updates.note(call, &outcome, span_ns);
         if let (Some(shown), Outcome::Ok(Some(result))) = (&mut self.shown, &outcome) {

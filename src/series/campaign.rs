@@ -31,8 +31,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::backend::build::build_of;
 pub use crate::compat::campaign_findings::*;
-pub use crate::series::build::build_of;
 use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
 use crate::series::judge::{self, Judgement, Standing};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::judge::{Milder, Removal};
+use super::judge::{Milder, Removal, SEQUEL_RESTART};
 use crate::faults::crash_states::Variant;
 use crate::faults::request::Request;
 use crate::faults::{Action, KILL, POWER, POWER_CLEAN, ROLLING_RESTART};
@@ -25,6 +25,14 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
     let mut edited = edit::with_faults(&plan, &faults);
     edited.setting.time_limit_ms = plan.setting.time_limit_ms;
     edited.setting.asked.clear();
+    // Without its kill, a run must not be restarted either.
+    let ends_restarts = |removal: &Removal| {
+        let removed = plan.faults.iter().find(|it| it.id == removal.fault);
+        let stops = removed.is_none_or(|it| !it.fault.action.fails_file_operations());
+        removal.leaves.is_none() && stops
+    };
+    edited.setting.sequel |= plan.setting.sequel && !removals.iter().any(ends_restarts);
+    edited.setting.sequel &= removals.iter().all(|it| it.fault != SEQUEL_RESTART);
     edited
 }
 

@@ -20,7 +20,9 @@ pub(crate) use replays::Recall;
 pub use replays::Status;
 pub(crate) use replays::Tally;
 pub(crate) use ruling::{Gap, Need, Sighting, Standing};
-pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run};
+pub(crate) use run::{
+    Contrast, Facts, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run, SEQUEL_RESTART,
+};
 pub use table::Answer;
 pub(crate) use table::Row;
 

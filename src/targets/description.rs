@@ -59,6 +59,9 @@ pub use survives::Survives;
 
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// Closes a library's engine. `reopen` is this, and then `start`.
+pub(super) const STOP: &str = "stop";
+
 /// A system under test.
 #[derive(Debug, Clone, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

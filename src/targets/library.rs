@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
-use super::description::Description;
+use super::description::{Description, STOP};
 use super::location::Pipes;
 use super::outcomes::unavailable;
 use super::stdio::Running;
@@ -19,6 +19,8 @@ use crate::topology::Topology;
 
 #[derive(Clone, Default)]
 pub struct Library {
+    /// The target file says that the driver has no `stop`.
+    lacks_stop: bool,
     turn: Arc<tokio::sync::Mutex<Turn>>,
     /// The process that has started since the last request.
     started: Arc<Mutex<Option<Process>>>,
@@ -37,6 +39,7 @@ struct Process {
     data: Json,
     requests: u64,
     is_open: bool,
+    lacks_stop: bool,
 }
 
 enum Request {
@@ -51,7 +54,13 @@ const DOWN: &str = "the driver is not running";
 /// One for each node that is a driver.
 pub(super) fn all(target: &Description, topology: &Topology) -> Vec<Library> {
     let drivers = topology.servers().filter(|_| target.is_library());
-    drivers.map(|_| Library::default()).collect()
+    let lacks_stop = !target.supports(&StorageCall::Reopen.into());
+    drivers
+        .map(|_| Library {
+            lacks_stop,
+            ..Library::default()
+        })
+        .collect()
 }
 
 impl Library {
@@ -62,6 +71,7 @@ impl Library {
             data: data.to_string_lossy().into(),
             requests: 0,
             is_open: false,
+            lacks_stop: self.lacks_stop,
         });
     }
 
@@ -161,7 +171,10 @@ impl Process {
 
     /// After an error, the engine counts as closed, as a file does.
     async fn close(&mut self) -> Outcome {
-        let outcome = self.tell("stop", Json::Null).await;
+        if self.lacks_stop {
+            return Outcome::Fail(Failure::Unsupported(format!("the driver has no `{STOP}`")));
+        }
+        let outcome = self.tell(STOP, Json::Null).await;
         self.is_open &= matches!(outcome, Outcome::Fail(Failure::Unsupported(_)));
         outcome
     }

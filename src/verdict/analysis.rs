@@ -133,7 +133,11 @@ impl Request {
         params: &Params,
     ) -> Result<(Check, Arc<OnceLock<String>>), String> {
         let Some(path) = &self.model_program else {
-            return Ok((model.checker(params), Arc::default()));
+            let mut check = model.checker(params);
+            if self.is_recorded {
+                check.require_durability(model.name);
+            }
+            return Ok((check, Arc::default()));
         };
         let program = ModelProgram::start(path, self.budget.wall)?;
         let failure = Arc::clone(&program.failure);

@@ -37,10 +37,22 @@ pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
     let loss = failed.find_map(|(node, _)| discarded.clone().rfind(|it| it.node == *node));
     loss.map_or(String::new(), |loss| {
         format!(
-            ". On {}, the last power cut had discarded {loss}",
-            topology.name(loss.node)
+            ". On {}, the last power cut had discarded {loss}.{}",
+            topology.name(loss.node),
+            loss.where_in_words()
         )
+        .trim_end_matches('.')
+        .to_owned()
     })
+}
+
+/// The restart in a sequel is none of the run's faults, but can be what a violation needs.
+pub fn sequel(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
+    let mut downs = facts.sequel.iter().flat_map(|it| &it.down_ns);
+    match downs.any(|it| Some(*it) < shown_ns) {
+        true => ". It showed after one more restart, which follows the faults of a lone node",
+        false => "",
+    }
 }
 
 /// The sentences about a crash state that has failed, with a leading full stop.

@@ -15,6 +15,10 @@ pub fn failures(findings: &VerdictInputs<'_>) -> Part {
     let mut part = Part::default();
     part.add(Cause::Crashed, findings.crashes.iter().cloned());
     part.add(Cause::Malformed, malformed);
+    let unprovoked = findings.facts.and_then(|it| it.unprovoked.as_ref());
+    let erred =
+        unprovoked.map(|it| format!("`{}` failed although no fault had begun: {}", it.f, it.why));
+    part.add(Cause::Erred, erred);
     part
 }
 
@@ -57,5 +61,12 @@ fn failed_calls<'a>(facts: &'a RunFacts, topology: &Topology) -> Vec<(String, &'
         let what = format!("no `{f}` through {node} succeeded {IN_TIME}");
         (what, &refused.why)
     });
-    silent.chain(reads).chain(updates).collect()
+    let sequel = facts.sequel.iter().flat_map(|it| &it.failure);
+    let sequel = sequel.map(|(what, why)| {
+        (
+            format!("the store had recovered, but then {what} failed"),
+            why,
+        )
+    });
+    silent.chain(reads).chain(sequel).chain(updates).collect()
 }

@@ -21,6 +21,8 @@ pub enum Cause {
     Crashed,
     /// The store sent a reply that does not fit its request.
     Malformed,
+    /// A library has answered with an error before any fault.
+    Erred,
     SetupFailed,
     NotRecovered,
     Unsettled,

@@ -13,7 +13,7 @@ use faultbench_checkers::statistics::Statistics;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
-use crate::faults::crash_states::{self, StatesTried};
+use crate::faults::crash_states::{self, Flaw, StatesTried};
 use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
@@ -55,6 +55,12 @@ pub struct Results {
     /// For some of the symptoms, a time by which they had shown. No later fault is their cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) shown: Vec<Shown>,
+    /// One for each way in which crash states have failed, beginning with that of the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) failed_states: Vec<FailedState>,
+    /// When the node was first down in the sequel, on the history's clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) restarted_ns: Option<i64>,
     /// When the first update after the setup was acknowledged, on the history's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_update_ns: Option<i64>,
@@ -105,6 +111,17 @@ pub struct Results {
     pub times_ms: Times,
     /// Where the run is stored.
     pub dir: String,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub(crate) struct FailedState {
+    pub symptoms: Vec<Symptom>,
+    /// Absent if it was not found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<Flaw>,
+    /// What the store did wrong, what the crash had discarded, and what that means.
+    pub text: String,
 }
 
 /// Identifies a run in virtual time.

@@ -25,6 +25,9 @@ pub struct RunDir {
 /// The file name of the minimized plan.
 pub const SMALLEST: &str = "smallest.json";
 
+/// In a node's directory, this one has a folder for each crash state that has failed.
+pub(crate) const STATES: &str = "states";
+
 /// The file names of the messages between Maelstrom nodes, in a run and in its minimized plan.
 pub const MESSAGES: &str = "messages.jsonl";
 pub const SMALLEST_MESSAGES: &str = "smallest-messages.jsonl";
@@ -151,7 +154,7 @@ impl RunDir {
         for node in fs::read_dir(self.nodes())? {
             let node = node?.path();
             // A virtual disk that was not unmounted in order has left its files in `disk`.
-            for data in ["data", "disk", "container"].map(|name| node.join(name)) {
+            for data in ["data", "disk", "container", STATES].map(|name| node.join(name)) {
                 if data.exists() {
                     fs::remove_dir_all(data)?;
                 }

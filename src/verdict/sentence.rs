@@ -23,7 +23,11 @@ pub fn of_run(
     facts: &RunFacts,
 ) -> String {
     let reactions = match verdict.exit() {
-        Exit::Valid | Exit::Safety => disks::reactions(facts, &setting.topology()),
+        Exit::Valid => disks::reactions(facts, &setting.topology()),
+        Exit::Safety => {
+            let shown_ns = report.and_then(|it| it.findings.first()?.time);
+            disks::reactions(facts, &setting.topology()) + disks::sequel(facts, shown_ns)
+        }
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),
     };
@@ -82,7 +86,12 @@ fn outcome(
             let problem = first_problem(&verdict.liveness);
             format!("{target} did not start: {problem}")
         }
-        Exit::Liveness if matches!(verdict.cause(), Some(Cause::Crashed | Cause::Malformed)) => {
+        Exit::Liveness
+            if matches!(
+                verdict.cause(),
+                Some(Cause::Crashed | Cause::Malformed | Cause::Erred)
+            ) =>
+        {
             format!("{target} failed: {}", first_problem(&verdict.liveness))
         }
         Exit::Liveness => format!(

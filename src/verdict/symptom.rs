@@ -42,6 +42,12 @@ pub enum Symptom {
     NoRecovery,
     /// Maelstrom nodes missed a required availability, latency or message count.
     RequirementMissed,
+    /// A library has answered with an error before any fault.
+    Error {
+        /// The fixed words of that error.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
     /// A violation without a finding, or a kind that a later version added.
     #[serde(other)]
     Other,
@@ -68,6 +74,7 @@ impl Symptom {
         match cause {
             Cause::Crashed => Symptom::Crash { reason },
             Cause::SetupFailed => Symptom::NoStart { reason },
+            Cause::Erred => Symptom::Error { reason },
             Cause::Malformed => Symptom::MalformedReply,
             Cause::RequirementMissed => Symptom::RequirementMissed,
             _ => Symptom::NoRecovery,
@@ -95,7 +102,9 @@ impl Symptom {
     pub fn detail(&self) -> Option<&str> {
         match self {
             Symptom::Anomaly { subject, .. } => subject.as_deref(),
-            Symptom::Crash { reason } | Symptom::NoStart { reason } => reason.as_deref(),
+            Symptom::Crash { reason } | Symptom::NoStart { reason } | Symptom::Error { reason } => {
+                reason.as_deref()
+            }
             _ => None,
         }
     }
@@ -117,6 +126,7 @@ impl Symptom {
             Symptom::MalformedReply => "malformed reply",
             Symptom::NoRecovery => "no recovery",
             Symptom::RequirementMissed => "requirement missed",
+            Symptom::Error { .. } => "error",
             Symptom::Other => "violation",
         }
     }

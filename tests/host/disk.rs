@@ -3,6 +3,7 @@
 mod calls;
 mod random;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use faultbench::faults::disk_fault::{DiskFault, Failure};
 use faultbench::faults::loss::Loss;
-use faultbench::host::disk::Disk;
+use faultbench::host::disk::{Disk, Rules};
 use faultbench::host::process::Spawn;
 
 use crate::harness::{self, As, Scenario};
@@ -18,7 +19,7 @@ use crate::trials::{Test, tests};
 
 pub const TESTS: &[Test] = tests![
     power_cut_discards_unsynced_data => harness::succeeds("power-cut", As::Oneself),
-    leaves_a_rewritten_file_old_or_new => harness::succeeds("rewritten", As::Oneself),
+    only_a_synced_file_is_replaced_atomically => harness::succeeds("rewritten", As::Oneself),
     power_cut_fails_cleanly_while_in_use => harness::succeeds("disk-in-use", As::Oneself),
     supports_common_file_operations => harness::succeeds("files", As::Oneself),
     random_calls_behave_as_in_a_plain_directory => harness::succeeds("like-plain", As::Oneself),
@@ -26,6 +27,7 @@ pub const TESTS: &[Test] = tests![
     removing_while_listing_leaves_nothing_behind => harness::succeeds("sweep", As::Oneself),
     sync_and_syncfs_are_seen => harness::succeeds("syncfs", As::Oneself),
     a_lost_attribute_is_a_loss => harness::succeeds("attribute", As::Oneself),
+    a_refused_write_cannot_be_read => harness::succeeds("refused", As::Oneself),
     a_failed_sync_drops_its_pages => harness::succeeds("failed-sync", As::Oneself),
 ];
 
@@ -39,6 +41,7 @@ pub const SCENARIOS: &[Scenario] = &[
     ("sweep", sweep),
     ("syncfs", syncfs),
     ("attribute", attribute),
+    ("refused", refused),
     ("failed-sync", failed_sync),
 ];
 
@@ -52,14 +55,14 @@ impl OnDisk {
     /// Exits with `EXIT_REFUSED` if the host denies the mount.
     fn mount() -> OnDisk {
         harness::enter();
-        OnDisk::another(false)
+        OnDisk::another(Rules::default())
     }
 
-    fn another(strict_names: bool) -> OnDisk {
+    fn another(rules: Rules) -> OnDisk {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
         fs::create_dir(&data).unwrap();
-        let mounted = Disk::mount(&data, &dir.path().join("backing"), strict_names);
+        let mounted = Disk::mount_with(&data, &dir.path().join("backing"), rules);
         let disk = mounted.unwrap_or_else(|refused| {
             eprint!("{refused}");
             std::process::exit(harness::EXIT_REFUSED)
@@ -104,26 +107,34 @@ fn power_cut() -> i32 {
     0
 }
 
-/// Saves files in the two common ways: truncate and rewrite, or write and rename.
+/// Replaces `a` by a file that is synced first, and `b` by one that is not.
 fn rewritten() -> i32 {
     let on = OnDisk::mount();
-    let mut seen = std::collections::BTreeSet::new();
-    for tear in 0..12 {
+    let mut seen = [BTreeSet::new(), BTreeSet::new()];
+    for tear in 0..24 {
         on.run("for f in a b; do seq 1 900 >$f; sync $f; done; sync .");
-        on.run("seq 2001 2400 >a; seq 2001 2400 >new; mv new b");
+        on.run("seq 1 400 >new; sync new; mv new a; seq 1 400 >new; mv new b");
         on.disk.lose_power(Some(tear)).unwrap();
-        let left = on.run("for f in a b; do head -n 1 $f; wc -l <$f; done; ls | wc -l");
-        for of in left.split_whitespace().collect::<Vec<_>>()[..4].chunks(2) {
-            assert!(
-                [["1", "900"], ["2001", "400"]].contains(&[of[0], of[1]]),
-                "{left}"
-            );
+        for (seen, file) in seen.iter_mut().zip(["a", "b"]) {
+            seen.insert(on.run(&format!("wc -l <{file}")).trim().to_owned());
         }
-        seen.insert(left);
         on.run("rm -f *");
         on.disk.sync_all().unwrap();
     }
-    assert!(seen.len() > 1, "{seen:?}");
+    assert_eq!(Vec::from_iter(&seen[0]), ["400", "900"]);
+    assert!(seen[1].contains("0"), "{seen:?}");
+    0
+}
+
+/// An append that a full disk has refused, and an overwrite that it has taken.
+fn refused() -> i32 {
+    let on = OnDisk::mount();
+    on.disk.expect_refusals();
+    on.run("printf old >db");
+    on.disk.set_fault(Some(DiskFault::Full));
+    assert_eq!(on.run("! printf er >>db; printf O 1<>db; cat db"), "Old");
+    on.disk.set_fault(Some(DiskFault::Once(Failure::Io)));
+    assert_eq!(on.run("! printf new 1<>db; cat db"), "Old");
     0
 }
 

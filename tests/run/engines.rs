@@ -19,6 +19,11 @@ pub const TESTS: &[Test] = tests![
     half_a_batch_is_found => gives("splits-batches", STATES, 1, "Unsynced changes that survived").map(drop),
     damaged_values_are_found => gives("clips-values", STATES, 1, "1000 damaged bytes").map(drop),
     a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", "--schedule=crash-states", 1, "A second power cut").map(drop),
+    a_rename_needs_a_sync_on_xfs => gives("unsynced-snapshot", STATES, 3, "This can happen on XFS.").map(drop),
+    every_way_to_read_is_tried => gives("gets-nothing-after-repair", STATES, 1, "lost-write").map(drop),
+    the_sequel_shows_what_a_recovery_has_left_behind,
+    three_bugs_are_three_findings,
+    a_lost_write_counts_at_any_isolation_level,
     only_strict_states_lose_names,
     the_search_goes_on_after_a_driver_has_failed,
     a_driver_must_stop_after_its_recovery,
@@ -157,6 +162,60 @@ fn a_buffered_engine_owes_only_what_it_has_flushed() -> Outcome {
         "lost-write",
     )
     .map(drop)
+}
+
+fn the_sequel_shows_what_a_recovery_has_left_behind() -> Outcome {
+    let live = "--schedule=kill when sync:snapshot.new for 1ms";
+    for (fault, text) in [
+        (STATES, "even if every write survives"),
+        (live, "Extra data"),
+    ] {
+        gives("reuses-temporary", fault, 3, text)?;
+    }
+    Ok(())
+}
+
+fn three_bugs_are_three_findings() -> Outcome {
+    let flaws = "buffers+unsynced-snapshot+reuses-temporary";
+    let run = gives(flaws, "--schedule=crash-states=300", 1, "lost-write")?;
+    let states = run["failed_states"].as_array().unwrap();
+    let flaws = Vec::from_iter(states.iter().map(|it| it["flaw"].to_string()));
+    for flaw in [r#""log""#, r#""snapshot""#, r#""kill""#] {
+        assert!(flaws.iter().any(|it| it.contains(flaw)), "{flaw}: {run}");
+    }
+    Ok(())
+}
+
+const FORGETS: &str = r#"
+client = "stdio"
+workloads = ["list-append"]
+promises = { list-append = ["serializable"] }
+[[process]]
+command = ["python3", "-c", """
+import json, sys
+lists = {}
+log = open("log", "ab", buffering=0)
+for request in map(json.loads, sys.stdin):
+    steps = request["value"] if request["f"] == "txn" else []
+    for step in steps:
+        if step[0] == "append":
+            lists.setdefault(step[1], []).append(step[2])
+            log.write(b"x")
+        else:
+            step[2] = list(lists.get(step[1], []))
+    print(json.dumps(dict(id=request["id"], type="ok", value=steps)), flush=True)
+"""]
+"#;
+
+fn a_lost_write_counts_at_any_isolation_level() -> Outcome {
+    let lab = lab()?;
+    fs::write(lab.path("it.toml"), FORGETS).unwrap();
+    let run = until_covered(|factor| {
+        let limit = format!("--time-limit={factor}s");
+        lab.run(&["--target=it.toml", "--rate=50", &limit, STATES])
+    });
+    expect(&run, 1, "lost-write");
+    Ok(())
 }
 
 fn only_strict_states_lose_names() -> Outcome {

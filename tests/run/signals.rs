@@ -25,7 +25,8 @@ pub const TESTS: &[Test] = tests![
     probe => stops("probe ./s.toml --op-timeout 1h", &[Start, End]),
     maelstrom => stops("maelstrom -w echo --node-count 1 --runs 2 {time} --real-time --bin {node}", &[Load]),
     sim => stops("sim --runs 100000 --rate 20 --nodes 1 --time-limit 5s", &[Listening]),
-    selftest => stops("selftest", &[Load]),
+    // Its runs are short, so the signal can come just after one has ended.
+    selftest => stops("selftest --keep", &[Load]),
 ];
 
 const SIGNALS: [Signal; 4] = [

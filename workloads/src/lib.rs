@@ -37,4 +37,6 @@ pub use call::{Call, CustomCall, Past, Step, ints};
 pub use faultbench_checkers::check::name;
 pub use outcome::{Failure, Outcome};
 pub use table::{WITHOUT_CLIENT, WORKLOADS, build_workload, workload_named};
-pub use workload::{Claim, Driver, Evidence, Pace, Paces, Workload, WorkloadKind};
+pub use workload::{
+    Claim, Driver, Evidence, NUMBERS_PER_REVISION, Pace, Paces, Workload, WorkloadKind,
+};

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use crate::call::Call;
 pub use crate::call::storage::{StorageCall, Write};
-use crate::workload::{Claim, Pace, Paces, Workload};
+use crate::workload::{Claim, NUMBERS_PER_REVISION, Pace, Paces, Workload};
 
 /// Half of the writes go to the hot keys. The others stay long enough to reach the engine's oldest
 /// files.
@@ -19,6 +19,7 @@ const WRITES_PER_BATCH_MAX: usize = 8;
 const CALLS_PER_STRETCH: u64 = 80;
 /// No call of the load writes a value this large.
 const FINAL_VALUE_MIN: i64 = 1_000_000_000;
+const REVISED_VALUE_MIN: i64 = 2 * FINAL_VALUE_MIN;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Storage {
@@ -87,6 +88,49 @@ impl Workload for Storage {
             .into_iter()
             .chain(flush)
             .chain([StorageCall::Maintain, StorageCall::Reopen])
+            .map(Call::from)
+            .collect()
+    }
+
+    fn all_reads(&self, _: u64) -> Vec<Call> {
+        let part = |from| StorageCall::Scan {
+            from,
+            to: from + KEYS / 4,
+        };
+        let others = (0..KEYS)
+            .map(StorageCall::Get)
+            .chain([1, KEYS / 2 + 1].map(part));
+        [self.probe()]
+            .into_iter()
+            .chain(others.map(Call::from))
+            .collect()
+    }
+
+    /// Of each eight keys, it overwrites one, deletes one for good, and has one come and go. The
+    /// others must outlast that.
+    fn revision(&self, n: u64) -> Vec<Call> {
+        let round = (n / NUMBERS_PER_REVISION) as i64;
+        let batch = |first: i64| {
+            let sets = |nth: i64| {
+                (0..KEYS)
+                    .step_by(8)
+                    .filter(move |it| it % 16 == first)
+                    .map(move |it| it + nth)
+            };
+            let write = |key, is_set: bool| Write {
+                key,
+                value: is_set.then_some(REVISED_VALUE_MIN + round * KEYS + key),
+            };
+            let writes = (sets(0).map(|key| write(key, true)))
+                .chain(sets(1 + round % 2).map(|key| write(key, false)))
+                .chain(sets(3).map(|key| write(key, round % 2 == 0)));
+            StorageCall::Batch(writes.collect())
+        };
+        let flush = self.is_buffered.then_some(StorageCall::Flush);
+        [0, 8]
+            .map(batch)
+            .into_iter()
+            .chain(flush)
             .map(Call::from)
             .collect()
     }

@@ -114,6 +114,24 @@ pub trait Workload: Sync + Send {
         vec![self.probe()]
     }
 
+    /// Reads the old data too, and in every way that the workload has. The default is the final
+    /// reads of several moments of the load.
+    fn all_reads(&self, issued: u64) -> Vec<Call> {
+        let moments = (0..=READ_MOMENTS).map(|it| issued * it / READ_MOMENTS);
+        let mut reads = Vec::new();
+        for read in moments.flat_map(|it| self.final_reads(it)) {
+            reads.extend((!reads.contains(&read)).then_some(read));
+        }
+        reads
+    }
+
+    /// Overwrites and deletes old data, as far as the workload can. Each round takes the numbers
+    /// from `n` to `n + NUMBERS_PER_REVISION`, which no other call has.
+    fn revision(&self, n: u64) -> Vec<Call> {
+        let updates = (n..n + NUMBERS_PER_REVISION).flat_map(|it| self.final_updates(it));
+        updates.filter(|it| !it.is_optional()).collect()
+    }
+
     /// Whether only the final reads must be up to date. They are then marked in the history.
     fn converges(&self) -> bool {
         false
@@ -182,6 +200,9 @@ pub trait Workload: Sync + Send {
     }
 }
 
+/// See [`Workload::revision`].
+pub const NUMBERS_PER_REVISION: u64 = 3;
+const READ_MOMENTS: u64 = 8;
 const RATE_PER_S: u32 = 400;
 const CLIENTS_PER_SERVER: usize = 2;
 const OP_TIMEOUT: Duration = Duration::from_secs(1);

@@ -62,6 +62,18 @@ pub const CLOCK: &str = "clock";
 /// The process that records faults.
 pub const NEMESIS: &str = "nemesis";
 
+/// The faults that cannot hold a request back.
+pub const LOCAL_FAULTS: [&str; 8] = [
+    "kill",
+    "restart",
+    "power",
+    "strict-power",
+    "crash-states",
+    "disk",
+    "corrupt-file",
+    "lose-disk",
+];
+
 /// The phases of a run, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {

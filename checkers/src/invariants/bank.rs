@@ -4,7 +4,7 @@
 //! accounts. Under snapshot isolation or a stronger model, every read therefore sees the initial
 //! total. The check makes one pass over the history and needs constant memory per call.
 
-mod balances;
+pub(crate) mod balances;
 pub mod order;
 
 use std::collections::BTreeSet;

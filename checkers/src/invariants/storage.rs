@@ -2,10 +2,11 @@
 //!
 //! Each read must see the result of some of the batches so far, each whole and in order. These
 //! include every acknowledged batch. One with an unknown outcome may count for one read and not for
-//! the next: an engine can recover it from the page cache, and then lose it in a power cut.
+//! the next: an engine can recover it from the page cache, and then lose it in a power cut. It may
+//! also take effect after later ones, unless all faults of the history are [`LOCAL_FAULTS`].
 //!
 //! A *buffered* engine owes less after a crash: a prefix of its batches that includes the last
-//! flush. The history shows a crash as a call that did not succeed.
+//! flush. The history shows a crash as a call that was neither done nor declined.
 
 mod batches;
 
@@ -17,13 +18,17 @@ use crate::check::report::Report;
 use crate::check::words::Moment;
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
-use crate::{Op, OpType, Value};
+use crate::history::events::LOCAL_FAULTS;
+use crate::statistics::availability::is_declined;
+use crate::{Op, OpType, Process, Value};
 use batches::{Batches, Read, Row};
 
 pub const FUNCTIONS: &[&str] = &["batch", "get", "scan", "flush", "maintain", "reopen"];
 
 pub struct Storage {
     is_buffered: bool,
+    /// `None` until the first fault.
+    are_faults_local: Option<bool>,
     /// The calls in progress, by their numbers.
     open: BTreeMap<usize, Open>,
     events: Vec<Event>,
@@ -66,6 +71,7 @@ impl Storage {
     pub fn new(is_buffered: bool) -> Storage {
         Storage {
             is_buffered,
+            are_faults_local: None,
             open: BTreeMap::new(),
             events: Vec::new(),
             batches: 0,
@@ -99,6 +105,7 @@ impl Storage {
     fn judge(self, report: &mut Report, budget: &Budget) -> Result<(), Exhausted> {
         let meter = &mut budget.meter();
         let mut batches = Batches::default();
+        batches.may_be_late = self.are_faults_local != Some(true);
         for event in self.events {
             match event {
                 Event::Begin { writes, at } => batches.begin(writes, at),
@@ -152,9 +159,16 @@ impl Checker for Storage {
             Some(&Open::Flush { owed }) if is_ok => self.events.push(Event::Flush { owed }),
             _ => {}
         }
-        self.events.extend((!is_ok).then_some(Event::Failure));
+        let may_be_crash = !is_ok && !op.error.as_ref().is_some_and(is_declined);
+        self.events.extend(may_be_crash.then_some(Event::Failure));
         self.open.remove(&number);
         Ok(())
+    }
+
+    fn event(&mut self, op: &Op) {
+        if op.process == Process::NEMESIS {
+            *self.are_faults_local.get_or_insert(true) &= LOCAL_FAULTS.contains(&&*op.f);
+        }
     }
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {

@@ -9,9 +9,9 @@ use super::Cluster;
 use super::member::Member;
 use crate::faults::Needs;
 use crate::faults::disk_fault::DiskFault;
-use crate::faults::loss::Discarded;
 use crate::faults::testbed::{Contents, DiskReport, PowerCut};
-use crate::host::disk::{Disk, Health, Tripwires};
+use crate::host::disk::{Disk, Health, Rules, Tripwires};
+use crate::plan::DiskModel;
 use crate::topology::node::NodeId;
 
 /// One virtual disk per node, or an error that explains why the run has no virtual disks. Also
@@ -24,7 +24,7 @@ const BACKING: &str = "disk";
 impl Disks {
     /// Virtual disks slow down every file operation, so they are mounted only if the plan needs
     /// them.
-    pub fn new(members: &[Member], needs: Needs) -> Disks {
+    pub fn new(members: &[Member], needs: Needs, model: DiskModel) -> Disks {
         let names = members.iter().map(Member::name).collect();
         if !needs.disks {
             return Disks(
@@ -37,7 +37,14 @@ impl Disks {
         }
         let mount = |member: &Member| {
             let backing: &Path = &member.dir().join(BACKING);
-            Disk::mount(&member.data(), backing, needs.strict_names).inspect(|disk| {
+            let rules = Rules {
+                is_strict: needs.strict_names,
+                is_first: model.is_first(),
+            };
+            Disk::mount_with(&member.data(), backing, rules).inspect(|disk| {
+                if needs.refusals {
+                    disk.expect_refusals();
+                }
                 if needs.reads {
                     disk.watch_reads();
                 }
@@ -150,6 +157,7 @@ impl Cluster {
         &self,
         node: NodeId,
         tear: Option<u64>,
+        is_strict: bool,
     ) -> Result<Option<PowerCut>, String> {
         let disks = self.disks.0.as_ref().map_err(String::clone)?;
         let Some(killed) = self.kill_node(node)? else {
@@ -158,10 +166,10 @@ impl Cluster {
         // The target's commands run on the node too, and would keep its disk in use.
         let _no_commands = self.members[node.0].commands.end_all();
         let disk = &disks[node.0];
-        let losses = disk.lose_power(tear);
+        let losses = disk.cut(tear, is_strict);
         let losses =
             losses.map_err(|error| format!("the disk of {}: {error}", self.topology.name(node)))?;
-        let discarded = Discarded::new(node, &losses);
+        let discarded = losses.of(node);
         Ok(Some(PowerCut {
             observed: match &discarded {
                 Some(discarded) => format!("{killed}, losing {discarded}"),

@@ -93,6 +93,13 @@ impl Cluster {
         Ok(())
     }
 
+    /// Stops the node as an operator would, and starts it again.
+    pub(in crate::backend) async fn restart_alone(&self, within: Duration) -> Result<(), String> {
+        self.ended();
+        tokio::task::block_in_place(|| self.stop_node(NODE))?;
+        self.recover(within).await
+    }
+
     pub(in crate::backend) fn library(&self) -> Option<&Library> {
         self.target.libraries.first()
     }

@@ -178,7 +178,7 @@ impl Leaders for Cluster {
 }
 
 impl Cluster {
-    fn stop_node(&self, node: NodeId) -> Result<Option<String>, String> {
+    pub(super) fn stop_node(&self, node: NodeId) -> Result<Option<String>, String> {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
             tripwires.release(true);
         }
@@ -226,7 +226,16 @@ impl Disks for Cluster {
 
     fn cut_power(&self, node: NodeId, tear: Option<u64>) -> Result<Option<PowerCut>, String> {
         self.watch();
-        self.power_off(node, tear)
+        self.power_off(node, tear, false)
+    }
+
+    fn cut_power_strictly(
+        &self,
+        node: NodeId,
+        tear: Option<u64>,
+    ) -> Result<Option<PowerCut>, String> {
+        self.watch();
+        self.power_off(node, tear, true)
     }
 }
 

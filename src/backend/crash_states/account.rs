@@ -2,8 +2,11 @@
 
 use std::fmt::Write;
 
+use serde::{Deserialize, Serialize};
+
 use super::story::Story;
-use super::trial::{Trials, Tried};
+use super::trial::{Depth, Failure, Trials, Tried};
+use crate::faults::crash_states::Flaw;
 use crate::faults::loss::{Discarded, Loss, Reason};
 use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
@@ -13,57 +16,101 @@ use crate::verdict::Symptom;
 
 /// The most files that are tried as the cause, and the most surviving changes that are named.
 const FILES_MAX: usize = 6;
+/// The most points before a failure at which a kill is tried.
+const EARLIER_KILLS_MAX: usize = 4;
 
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Account {
     pub text: String,
-    /// The class of the file that lacks a sync, if it is one.
-    pub unsynced: Option<String>,
-    /// The same symptoms show if no crash of the story loses anything.
-    pub fails_without_loss: bool,
+    pub flaw: Option<Flaw>,
+    /// The classes of the names that the flawed file had while it was written.
+    #[serde(skip)]
+    pub classes: Vec<String>,
 }
 
+#[derive(Clone, Copy)]
 pub struct Crash<'a> {
     pub states: &'a States<'a>,
     pub recipe: &'a Recipe,
+    /// The earlier states in which every write survives, in the order of their times.
+    pub kills: &'a [Recipe],
     pub before: &'a Story,
-    /// Whether updates follow the recovery.
-    pub goes_on: bool,
+    pub depth: Depth,
 }
 
-impl Crash<'_> {
+pub struct Kill<'a> {
+    pub crash: Crash<'a>,
+    pub state: State,
+    pub failure: Failure,
+}
+
+/// Whether both are violations, or neither. A store has many ways to refuse a file.
+fn are_of_a_side(own: &[Symptom], other: &[Symptom]) -> bool {
+    own.first().map(Symptom::is_of_liveness) == other.first().map(Symptom::is_of_liveness)
+}
+
+pub fn are_alike(own: &[Symptom], other: &[Symptom]) -> bool {
+    own.iter()
+        .any(|it| other.iter().any(|other| it.has_same_cause(other)))
+}
+
+impl<'a> Crash<'a> {
+    pub fn story(&self, state: &State) -> Story {
+        self.before.cut(self.recipe, &state.losses)
+    }
+
     pub async fn try_on(&self, trials: &mut Trials<'_>, state: &State) -> Result<Tried, String> {
-        let story = self.before.cut(self.recipe, &state.losses);
-        match self.goes_on {
-            true => trials.go_on(&state.image, &story).await,
-            false => trials.read(&state.image, &story).await,
+        trials
+            .examine(&state.image, &self.story(state), self.depth)
+            .await
+    }
+
+    /// Empty if the state passes.
+    async fn symptoms(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+    ) -> Result<Vec<Symptom>, String> {
+        Ok(match self.try_on(trials, state).await? {
+            Tried::Failed(failure) => failure.symptoms,
+            _ => Vec::new(),
+        })
+    }
+
+    /// A loss can merely take the files back to a moment at which a kill does the same harm. No sync
+    /// is missing then.
+    pub async fn earlier_kill(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+        symptoms: &[Symptom],
+    ) -> Result<Option<Kill<'a>>, String> {
+        let most = if state.losses.all.is_empty() { 0 } else { EARLIER_KILLS_MAX };
+        for recipe in self.kills.iter().rev().take(most) {
+            let crash = Crash { recipe, ..*self };
+            let state = self.states.shaped(recipe, Shape::All);
+            if state.losses.all.is_empty()
+                && let Tried::Failed(failure) = crash.try_on(trials, &state).await?
+                && are_alike(&failure.symptoms, symptoms)
+            {
+                return Ok(Some(Kill {
+                    crash,
+                    state,
+                    failure: *failure,
+                }));
+            }
         }
-    }
-
-    async fn fails(&self, trials: &mut Trials<'_>, state: &State) -> Result<bool, String> {
-        Ok(matches!(
-            self.try_on(trials, state).await?,
-            Tried::Failed(_)
-        ))
-    }
-
-    fn shaped(&self, shape: Shape) -> State {
-        let mut recipe = self.recipe.clone();
-        recipe.shape = shape;
-        self.states.make(&[recipe]).remove(0)
+        Ok(None)
     }
 
     fn crashes_in_words(&self, state: &State) -> String {
         let mut text = String::new();
-        let story = self.before.cut(self.recipe, &state.losses);
-        for (lead, crash) in ["A", "The store recovered from that. A second"]
-            .iter()
-            .zip(&story.crashes)
-        {
-            let lost = crash
-                .discarded
-                .as_ref()
-                .map_or("nothing".to_owned(), Discarded::to_string);
-            let _ = write!(text, "{lead} {} discarded {lost}. ", crash.what);
+        let leads = ["A", "The store recovered from that. A second"];
+        for (lead, crash) in leads.iter().zip(&self.story(state).crashes) {
+            let lost = crash.discarded.as_ref();
+            let place = lost.map(Discarded::where_in_words).unwrap_or_default();
+            let lost = lost.map_or("nothing".to_owned(), Discarded::to_string);
+            let _ = write!(text, "{lead} {} discarded {lost}.{place} ", crash.what);
         }
         text
     }
@@ -74,51 +121,53 @@ impl Crash<'_> {
         state: &State,
         symptoms: &[Symptom],
     ) -> Result<Account, String> {
-        let mut text = self.crashes_in_words(state);
-        let clean = self.shaped(Shape::Nothing);
+        let mut account = Account {
+            text: self.crashes_in_words(state),
+            ..Account::default()
+        };
+        let losses = &state.losses.all;
+        let clean = self.states.shaped(self.recipe, Shape::Nothing);
         let survivors = Vec::from_iter(
             clean
                 .losses
+                .all
                 .iter()
-                .filter_map(|it| survivor(it, &state.losses)),
+                .filter_map(|it| survivor(it, losses)),
         );
         if !survivors.is_empty() {
             let more = if survivors.len() > FILES_MAX { ", and more" } else { "" };
             let named = survivors[..survivors.len().min(FILES_MAX)].join(", ");
-            let _ = write!(text, "Unsynced changes that survived: {named}{more}. ");
+            let _ = write!(
+                account.text,
+                "Unsynced changes that survived: {named}{more}. "
+            );
         }
-        let whole = self.shaped(Shape::All);
-        let of_whole = if state.losses.is_empty() {
-            Some(symptoms.to_vec())
-        } else if let Tried::Failed(failure) = self.try_on(trials, &whole).await? {
-            Some(failure.symptoms)
-        } else {
-            None
-        };
-        if let Some(of_whole) = of_whole {
-            text += "The store fails at this point even if every write survives.";
-            return Ok(Account {
-                text,
-                unsynced: None,
-                fails_without_loss: whole.losses.is_empty()
-                    && self.before.has_lost_nothing()
-                    && symptoms.iter().all(|it| of_whole.contains(it)),
-            });
+        let whole = self.states.shaped(self.recipe, Shape::All);
+        if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {
+            account.text += "The store fails at this point even if every write survives.";
+            let has_lost_nothing = whole.losses.all.is_empty() && self.before.has_lost_nothing();
+            account.flaw = has_lost_nothing.then_some(Flaw::Kill);
+            return Ok(account);
         }
-        let file = self.needed_file(trials, state).await?;
-        let has_lost_names = state.losses.iter().any(Loss::is_of_a_name);
-        let what = match &file {
-            Some(file) => format!("all of `{}`", file.escape_debug()),
-            None if has_lost_names
-                && !self
-                    .fails(trials, &self.states.sparing(self.recipe, None))
-                    .await? =>
-            {
+        let lacks_sync =
+            survivors.is_empty() || are_of_a_side(&self.symptoms(trials, &clean).await?, symptoms);
+        let what = match self.needed(trials, state, symptoms).await? {
+            Needed::File(loss) => {
+                let class = file_class(&loss.file);
+                account.classes.push(class.clone());
+                if let Reason::RenamedFirst { from } = &loss.reason {
+                    account.classes.push(file_class(from));
+                }
+                account.flaw =
+                    Some(if lacks_sync { Flaw::Unsynced(class) } else { Flaw::Torn(class) });
+                format!("all of `{}`", loss.file.escape_debug())
+            }
+            Needed::Names => {
+                account.flaw = Some(Flaw::Names);
                 "each directory".to_owned()
             }
-            None => "what was discarded".to_owned(),
+            Needed::Unknown => "what was discarded".to_owned(),
         };
-        let lacks_sync = survivors.is_empty() || self.fails(trials, &clean).await?;
         let conclusion = match lacks_sync {
             true => "so a sync of it is missing before this point",
             false => {
@@ -126,36 +175,51 @@ impl Crash<'_> {
                  only a sync between them would give"
             }
         };
-        Ok(Account {
-            text: format!("{text}The store recovers if {what} is kept, {conclusion}."),
-            unsynced: file.filter(|_| lacks_sync).map(|it| file_class(&it)),
-            fails_without_loss: false,
-        })
+        let _ = write!(
+            account.text,
+            "The store recovers if {what} is kept, {conclusion}."
+        );
+        Ok(account)
     }
 
-    /// The file without whose loss the state passes.
-    async fn needed_file(
+    /// Keeps more and more of what the state has lost, until it no longer fails in this way. The
+    /// last of these is needed, even if another bug needs one of the others.
+    async fn needed(
         &self,
         trials: &mut Trials<'_>,
         state: &State,
-    ) -> Result<Option<String>, String> {
-        let foremost = Discarded::new(NodeId(0), &state.losses)
+        symptoms: &[Symptom],
+    ) -> Result<Needed, String> {
+        let foremost = state
+            .losses
+            .of(NodeId(0))
             .map(|it| it.losses)
             .unwrap_or_default();
+        let mut spared = Vec::new();
         for loss in foremost
             .iter()
             .filter(|it| !it.is_of_a_name())
             .take(FILES_MAX)
         {
-            if !self
-                .fails(trials, &self.states.sparing(self.recipe, Some(&loss.file)))
-                .await?
-            {
-                return Ok(Some(loss.file.clone()));
+            spared.push(loss.file.as_str());
+            let other = self.states.sparing(self.recipe, &spared, false);
+            if !are_alike(&self.symptoms(trials, &other).await?, symptoms) {
+                return Ok(Needed::File(loss.clone()));
             }
         }
-        Ok(None)
+        if !state.losses.all.iter().any(Loss::is_of_a_name) {
+            return Ok(Needed::Unknown);
+        }
+        let other = self.states.sparing(self.recipe, &spared, true);
+        let still_fails = are_alike(&self.symptoms(trials, &other).await?, symptoms);
+        Ok(if still_fails { Needed::Unknown } else { Needed::Names })
     }
+}
+
+enum Needed {
+    File(Loss),
+    Names,
+    Unknown,
 }
 
 /// What remains of a change that a clean cut would have taken.

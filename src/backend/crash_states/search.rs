@@ -1,130 +1,207 @@
-//! Goes through the states of a recording. Some of them get further updates and a second crash.
+//! Goes through the states of a recording. After a failure, it goes on without that one's cause.
 
-use std::collections::{BTreeMap, HashSet};
+mod controls;
+
 use std::ops::Range;
 use std::time::Instant;
 
 use rand_chacha::ChaCha8Rng;
 
+use super::account::{Account, Crash, Kill, are_alike};
+use super::agenda::Agenda;
 use super::story::Story;
-use super::trial::{Failure, Problem, Trials, Tried};
-use super::{Recording, account};
-use crate::faults::crash_states::{StatesTried, Variant};
-use crate::host::disk::{Conduct, Image, Recipe, Shape, State, States, Trace};
+use super::trial::{Depth, Failure, Problem, Trials, Tried};
+use super::{Recording, kept};
+use crate::faults::crash_states::{Flaw, StatesTried, Variant};
+use crate::host::disk::{Conduct, Image, Recipe, Rules, Shape, State, States, Trace};
+use crate::runner::Taken;
+use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
-use crate::verdict::Symptom;
+use crate::verdict::analysis::Examples;
+use crate::verdict::results::FailedState;
+use controls::Control;
 
-/// The number of states in memory at once.
-const STATES_PER_REPLAY: usize = 512;
-/// A violation ends the search at once. Any other failure may hide one, but costs new processes.
-/// So a shape is given up after this many, and the others go on.
-const FAILURES_PER_SHAPE_MAX: u32 = 8;
-/// Kills have only one shape.
-const FAILURES_OF_KILLS_MAX: u32 = 40;
-/// The failures that take the whole recovery deadline. Each counts as [`FAILURES_PER_SHAPE_MAX`].
-const HANGS_MAX: u32 = 4;
-/// Of this many states, at most one has its recovery recorded. That costs two new processes.
-const STATES_PER_RECOVERY: usize = 200;
-/// The same, for the first state of each kind.
-const FIRSTS_PER_RECOVERY: usize = 8;
+/// One replay of the recording makes at first this many states, and at last this many.
+const STATES_PER_REPLAY_MIN: usize = 16;
+const STATES_PER_REPLAY_MAX: usize = 512;
+/// Each failure costs several new processes.
+const FAILURES_MAX: u64 = 48;
+/// The failures that take the whole recovery deadline.
+const HANGS_MAX: u32 = 3;
 /// The states that are tried of one recovery; fewer if each needs a process.
 const STATES_OF_RECOVERY: usize = 12;
 const SLOW_STATES_OF_RECOVERY: usize = 4;
+/// The commonest numbers of writes in a commit that are reported.
+const COMMIT_SIZES_MAX: usize = 3;
+
+/// A disk's changes, and the calls beside them.
+pub struct Recorded<'a> {
+    pub trace: &'a Trace,
+    pub story: &'a Story,
+    /// The crashes come within this.
+    pub time: Range<Instant>,
+    /// The node was down then, and has recovered from these very files.
+    down: Option<Instant>,
+}
 
 pub struct Found {
     pub failure: Failure,
     pub image: Image,
+    pub account: Account,
+    /// It ends with the last crash.
+    pub story: Story,
+    pub depth: Depth,
+    pub planned: u64,
+    /// Those of the run that was recorded.
+    pub faults: Vec<FaultRecord>,
 }
 
 pub struct Search<'a> {
     of: &'a Recording,
+    faults: Vec<FaultRecord>,
     pub trials: Trials<'a>,
     pub tally: StatesTried,
-    pub found: Option<Found>,
-    /// Those of all states that failed.
-    pub symptoms: Vec<Symptom>,
-    /// For each shape, the part of its budget that is used up.
-    failures: BTreeMap<Shape, u32>,
+    /// One for each flaw and symptom.
+    pub found: Vec<Found>,
+    /// Why a pass of its states would prove nothing.
+    pub doubt: Option<String>,
+    agenda: Agenda,
+    /// See [`Recorded::down`].
+    control: Option<Control>,
     hangs: u32,
     attempts: u32,
-    /// The digests of the states that were derived, and of those with a verdict.
-    derived: HashSet<u64>,
-    tried: HashSet<u64>,
+    is_void: bool,
     rng: ChaCha8Rng,
 }
 
+impl<'a> Recorded<'a> {
+    /// The load of a run, and its sequel.
+    pub fn new(
+        trace: &'a Trace,
+        story: &'a Story,
+        load: Range<Instant>,
+        sequel: &Taken,
+    ) -> Recorded<'a> {
+        Recorded {
+            trace,
+            story,
+            time: load.start..load.end.max(story.at(sequel.end_ns)),
+            down: sequel.down_ns.last().map(|it| story.at(*it)),
+        }
+    }
+}
+
+impl Found {
+    pub fn needs_only_kills(&self) -> bool {
+        self.account.flaw == Some(Flaw::Kill)
+    }
+
+    pub fn in_results(&self) -> FailedState {
+        FailedState {
+            symptoms: self.failure.symptoms.clone(),
+            flaw: self.account.flaw.clone(),
+            text: format!("{}\n{}", self.failure.summary, self.account.text),
+        }
+    }
+}
+
 impl<'a> Search<'a> {
-    pub fn new(of: &'a Recording, trials: Trials<'a>) -> Search<'a> {
+    pub fn new(of: &'a Recording, trials: Trials<'a>, faults: Vec<FaultRecord>) -> Search<'a> {
         Search {
             of,
+            faults,
             trials,
             tally: StatesTried::default(),
-            found: None,
-            symptoms: Vec::new(),
-            failures: BTreeMap::new(),
+            found: Vec::new(),
+            doubt: None,
+            agenda: Agenda::default(),
+            control: None,
             hangs: 0,
             attempts: 0,
-            derived: HashSet::new(),
-            tried: HashSet::new(),
+            is_void: false,
             rng: Seed(of.setting.seed).stream("crash-states", 0),
         }
     }
 
-    pub async fn carry_out(
-        &mut self,
-        trace: &Trace,
-        story: &Story,
-        load: Range<Instant>,
-    ) -> Result<(), String> {
-        let first = story
-            .first_update(&*self.trials.workload)
-            .filter(|it| *it < load.end && trace.has_writes(&load));
-        let Some(load) = first.map(|first| first..load.end) else {
+    pub async fn carry_out(&mut self, run: &Recorded<'_>) -> Result<(), String> {
+        kept::try_again(
+            self.of,
+            run.story,
+            &mut self.trials,
+            &mut self.found,
+            &mut self.tally,
+        )
+        .await?;
+        let first = run.story.first_update(&*self.trials.workload);
+        let first = first.filter(|it| *it < run.time.end && run.trace.has_writes(&run.time));
+        let Some(first) = first.filter(|_| self.found.is_empty()) else {
             return Ok(());
         };
+        let run = &Recorded {
+            time: first..run.time.end,
+            ..*run
+        };
+        self.note_recording(run);
         let began = Instant::now();
-        self.go_through(trace, story, load.clone()).await?;
+        self.go_through(run).await?;
         self.tally.took_ms = began.elapsed().as_millis() as u64;
-        if self.of.asked.variant == Variant::Controls && self.found.is_none() {
-            self.trials.retire();
-            let of_real_states = self.trials.stray_failure.take();
-            for class in trace.synced(&load) {
-                let states = States {
-                    trace,
-                    conduct: Conduct {
-                        strict_names: false,
-                        ignored: Some(class.clone()),
-                    },
-                };
-                let is_caught = self.is_caught(&states, story, load.clone()).await?;
-                self.tally.controls.insert(class, is_caught);
-            }
-            self.trials.retire();
-            self.trials.stray_failure = of_real_states;
+        if self.of.asked.variant == Variant::Controls && self.found.is_empty() && !self.is_void {
+            self.try_controls(run).await?;
         }
         Ok(())
     }
 
+    fn note_recording(&mut self, run: &Recorded<'_>) {
+        let commits = run.story.acknowledgments(&*self.trials.workload);
+        self.tally.commit_writes = run.trace.commonest_writes(&commits, COMMIT_SIZES_MAX);
+        let cut = run.trace.cut.as_ref().filter(|it| it.at < run.time.end);
+        if let Some(cut) = cut {
+            let warning = format!("the recording of the disk ended early: {}", cut.why);
+            let half = run.time.start + (run.time.end - run.time.start) / 2;
+            self.doubt =
+                (cut.at < half).then(|| format!("{warning}; lower --rate or --time-limit"));
+            self.tally.warnings.push(warning);
+            self.tally.ended_early = true;
+        }
+        if cut.is_none() {
+            self.keep_copy(run);
+        }
+    }
+
+    fn conduct(&self) -> Conduct {
+        let variant = self.of.asked.variant;
+        Conduct {
+            rules: Rules {
+                is_strict: variant == Variant::Strict,
+                is_first: self.of.setting.disk_model.is_first(),
+            },
+            ignored: None,
+            are_kills: variant == Variant::Kills,
+            remedies: self.agenda.remedies.clone(),
+        }
+    }
+
+    /// Shrinking asks only whether the run still fails.
     fn is_over(&self) -> bool {
-        self.attempts >= self.of.asked.states_max
+        let is_violation = |it: &Found| matches!(it.failure.problem, Problem::Violation);
+        self.is_void
+            || self.tally.failed >= FAILURES_MAX
             || self.hangs >= HANGS_MAX
-            || self
-                .found
-                .as_ref()
-                .is_some_and(|it| matches!(it.failure.problem, Problem::Violation))
+            || self.of.limits.examples == Examples::Unseen && self.found.iter().any(is_violation)
     }
 
     /// The states to try, in order.
-    fn recipes(&mut self, states: &States<'_>, story: &Story, time: Range<Instant>) -> Vec<Recipe> {
-        let is_second = !story.crashes.is_empty();
-        let mut recipes = match self.of.asked.variant {
-            Variant::Kills => states.derive_shaped(&[Shape::All], time, &mut self.rng),
-            _ => states.derive(time, &mut self.rng),
-        };
-        tracing::info!(distinct = recipes.len(), is_second, "crash states derived");
-        self.derived.extend(recipes.iter().map(|it| it.digest));
-        self.tally.distinct = self.derived.len() as u64;
-        if is_second {
+    fn pick(&mut self, mut recipes: Vec<Recipe>, recorded: &Recorded<'_>) -> Vec<Recipe> {
+        if recorded.story.crashes.is_empty() {
+            // The next compaction may well cover up what an error or a kill has done.
+            let aftermaths = recorded.story.aftermaths();
+            let is_near = |it: &Recipe| aftermaths.iter().any(|time| time.contains(&it.at));
+            recipes.sort_by_key(|it| {
+                !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
+            });
+            self.tally.distinct = self.tally.tried + recipes.len() as u64;
+            tracing::info!(states = recipes.len(), "crash states derived");
+        } else {
             // After the last update, the store has the most to lose.
             let last = recipes.iter().map(|it| it.at).max();
             recipes.sort_by_key(|it| Some(it.at) != last);
@@ -133,153 +210,160 @@ impl<'a> Search<'a> {
             } else {
                 STATES_OF_RECOVERY
             });
-        } else {
-            // The next compaction may well cover up what an error or a kill has done.
-            let aftermaths = story.aftermaths();
-            let is_near = |it: &Recipe| aftermaths.iter().any(|time| time.contains(&it.at));
-            recipes.sort_by_key(|it| {
-                !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
-            });
+            self.tally.distinct += recipes.len() as u64;
         }
         recipes
     }
 
-    async fn go_through(
-        &mut self,
-        trace: &Trace,
-        story: &Story,
-        time: Range<Instant>,
-    ) -> Result<(), String> {
-        let is_second = !story.crashes.is_empty();
-        let conduct = Conduct {
-            strict_names: self.of.asked.variant == Variant::Strict,
-            ignored: None,
-        };
-        let states = States { trace, conduct };
-        self.tally.ended_early |= trace.cut.as_ref().is_some_and(|it| it.at < time.end);
-        let are_kills = self.of.asked.variant == Variant::Kills;
-        let recipes = self.recipes(&states, story, time);
-        let failures_max = if are_kills { FAILURES_OF_KILLS_MAX } else { FAILURES_PER_SHAPE_MAX };
-        let mut since_recovery = FIRSTS_PER_RECOVERY - 2;
-        for some in recipes.chunks(STATES_PER_REPLAY) {
-            for (recipe, state) in some.iter().zip(states.make(some)) {
-                if self.is_over() {
-                    self.tally.ended_early |= self.attempts < self.of.asked.states_max;
-                    return Ok(());
-                }
-                // No power cut keeps what a failed sync has dropped, but a kill does.
-                if are_kills && !state.losses.is_empty() {
-                    continue;
-                }
-                if self.failures.get(&recipe.shape) >= Some(&failures_max) {
-                    self.tally.ended_early = true;
-                    continue;
-                }
-                since_recovery += 1;
-                let is_early = recipe.rank == 0 || self.trials.is_slow();
-                let is_due = since_recovery
-                    >= if is_early { FIRSTS_PER_RECOVERY } else { STATES_PER_RECOVERY };
-                // A recovery has the most to repair after a torn write.
-                let is_torn = !matches!(recipe.shape, Shape::All | Shape::Nothing);
-                let goes_on = !is_second
-                    && is_due
-                    && (is_torn || are_kills || since_recovery >= STATES_PER_RECOVERY);
-                since_recovery *= usize::from(!goes_on);
-                let crash = account::Crash {
-                    states: &states,
-                    recipe,
-                    before: story,
-                    goes_on,
-                };
-                let began = Instant::now();
-                let tried = crash.try_on(&mut self.trials, &state).await?;
-                self.count(recipe, &tried, is_second);
-                match tried {
-                    Tried::Passed(Some(it)) => {
-                        Box::pin(self.go_through(&it.trace, &it.story, it.time.clone())).await?
+    async fn go_through(&mut self, recorded: &Recorded<'_>) -> Result<(), String> {
+        let acknowledgments = recorded.story.acknowledgments(&*self.trials.workload);
+        'remedied: loop {
+            let states = States {
+                trace: recorded.trace,
+                conduct: self.conduct(),
+            };
+            let recipes = states.derive(recorded.time.clone(), &mut self.rng);
+            let kills = recipes.iter().filter(|it| it.shape == Shape::All);
+            let mut kills = Vec::from_iter(kills.cloned());
+            kills.sort_by_key(|it| it.at);
+            let recipes = self.pick(recipes, recorded);
+            let mut rest = &recipes[..];
+            let mut size = STATES_PER_REPLAY_MIN;
+            while !rest.is_empty() {
+                let budget = self.of.asked.states_max.saturating_sub(self.attempts) as usize;
+                let some =
+                    rest.split_off(..size.min(budget.max(STATES_PER_REPLAY_MIN)).min(rest.len()));
+                size = STATES_PER_REPLAY_MAX.min(2 * size);
+                for (recipe, state) in states.make(some.unwrap_or_default()) {
+                    if self.is_over() || self.attempts >= self.of.asked.states_max {
+                        self.tally.ended_early |= self.attempts < self.of.asked.states_max;
+                        return Ok(());
                     }
-                    Tried::Failed(failure) => {
-                        let has_hung = began.elapsed() >= self.of.setting.recovery_deadline();
-                        self.hangs += u32::from(has_hung);
-                        *self.failures.entry(recipe.shape).or_default() +=
-                            if has_hung { FAILURES_PER_SHAPE_MAX } else { 1 };
-                        self.keep(*failure, &crash, &state).await?;
+                    let owed = acknowledgments.partition_point(|it| *it < recipe.at);
+                    let mut crash = Crash {
+                        states: &states,
+                        recipe,
+                        kills: &kills[..kills.partition_point(|it| it.at < recipe.at)],
+                        before: recorded.story,
+                        depth: Depth::Plain,
+                    };
+                    self.visit(&mut crash, &state, owed).await?;
+                    if self.agenda.remedies != states.conduct.remedies {
+                        continue 'remedied;
                     }
-                    _ => {}
                 }
             }
+            return Ok(());
         }
-        Ok(())
     }
 
-    /// The verdict is of the first failure, unless a violation follows it.
-    async fn keep(
+    /// Tries a state, unless that would show nothing new. `owed` counts the acknowledged updates.
+    async fn visit(
+        &mut self,
+        crash: &mut Crash<'_>,
+        state: &State,
+        owed: usize,
+    ) -> Result<(), String> {
+        let is_second = !crash.before.crashes.is_empty();
+        if self.agenda.is_given_up(crash.recipe) {
+            self.tally.ended_early = true;
+            return Ok(());
+        }
+        let owed = if is_second { usize::MAX } else { owed };
+        let earlier = self.agenda.note(state.image.digest(), owed);
+        self.tally.distinct -= u64::from(earlier.is_some());
+        if earlier >= Some(owed) && !is_second {
+            return Ok(());
+        }
+        if !is_second {
+            crash.depth = self.agenda.depth(crash.recipe, self.trials.is_slow());
+        }
+        let began = Instant::now();
+        let tried = crash.try_on(&mut self.trials, state).await?;
+        let took = began.elapsed();
+        self.attempts += 1;
+        let tally = &mut self.tally;
+        tally.undecided += u64::from(matches!(tried, Tried::Undecided));
+        if earlier.is_none() && !matches!(tried, Tried::Undecided) {
+            tally.tried += 1;
+            tally.of_second_crashes += u64::from(is_second);
+            tally.with_sequel += u64::from(crash.depth != Depth::Plain);
+        }
+        tally.sequels_took_ms += u64::from(crash.depth != Depth::Plain) * took.as_millis() as u64;
+        match tried {
+            Tried::Passed(Some(it)) => {
+                let recovery = Recorded {
+                    trace: &it.trace,
+                    story: &it.story,
+                    time: it.time.clone(),
+                    down: None,
+                };
+                Box::pin(self.go_through(&recovery)).await
+            }
+            Tried::Failed(failure) => {
+                self.hangs += u32::from(took >= self.of.setting.recovery_deadline());
+                self.explain(*failure, crash, state).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn explain(
         &mut self,
         failure: Failure,
-        crash: &account::Crash<'_>,
+        crash: &mut Crash<'_>,
         state: &State,
     ) -> Result<(), String> {
-        let is_known = |new: &Symptom| self.symptoms.iter().any(|it| it.has_same_cause(new));
-        let is_violation = matches!(failure.problem, Problem::Violation);
-        if !is_violation && failure.symptoms.iter().all(is_known) {
+        if self.tally.failed == 0 && !self.is_copy_sound(&failure).await? {
             return Ok(());
         }
-        let is_first = self.found.is_none();
-        if is_first && !is_violation {
-            self.trials.check_scratch().await?;
-        }
+        self.tally.failed += 1;
         let symptoms = failure.symptoms.clone();
-        self.symptoms.extend_from_slice(&symptoms);
-        // An interrupt must not leave what was true only of earlier failures.
-        let were_kills = std::mem::take(&mut self.tally.fails_without_loss) || is_first;
-        let is_main = is_first || is_violation;
-        if is_main {
-            let image = state.image.clone();
-            self.found = Some(Found { failure, image });
-            self.tally.account = None;
-        } else if !were_kills {
-            return Ok(());
-        }
-        let account = crash.account(&mut self.trials, state, &symptoms).await?;
-        self.tally.fails_without_loss = were_kills && account.fails_without_loss;
-        if is_main {
-            self.tally.account = Some(account.text);
-            self.tally.unsynced = account.unsynced;
+        crash.depth = if crash.depth == Depth::Recorded { Depth::Sequel } else { crash.depth };
+        let last = self.found.len();
+        // An interrupt must not lose the failure.
+        self.found.push(self.found_in(failure, crash, state));
+        let kill = crash
+            .earlier_kill(&mut self.trials, state, &symptoms)
+            .await?;
+        let account = match kill {
+            Some(Kill {
+                crash: kill,
+                state,
+                failure,
+            }) => {
+                self.found[last] = self.found_in(failure, &kill, &state);
+                self.agenda.give_up(crash.recipe);
+                let account = kill.account(&mut self.trials, &state, &symptoms).await?;
+                self.agenda.go_on_without(&account, kill.recipe);
+                account
+            }
+            None => {
+                let account = crash.account(&mut self.trials, state, &symptoms).await?;
+                self.agenda.go_on_without(&account, crash.recipe);
+                account
+            }
+        };
+        let is_same = |it: &Found| {
+            it.account.flaw == account.flaw && are_alike(&it.failure.symptoms, &symptoms)
+        };
+        if self.found[..last].iter().any(is_same) {
+            self.found.pop();
+        } else {
+            self.found[last].account = account;
         }
         Ok(())
     }
 
-    fn count(&mut self, recipe: &Recipe, tried: &Tried, is_second: bool) {
-        self.attempts += 1;
-        self.tally.undecided += u64::from(matches!(tried, Tried::Undecided));
-        self.tally.failed += u64::from(matches!(tried, Tried::Failed(_)));
-        if !matches!(tried, Tried::Undecided) && self.tried.insert(recipe.digest) {
-            self.tally.tried += 1;
-            self.tally.of_second_crashes += u64::from(is_second);
+    fn found_in(&self, failure: Failure, crash: &Crash<'_>, state: &State) -> Found {
+        Found {
+            failure,
+            image: state.image.clone(),
+            account: Account::default(),
+            story: crash.story(state),
+            depth: crash.depth,
+            planned: self.trials.planned,
+            faults: self.faults.clone(),
         }
-    }
-
-    /// Whether the store fails on some state of a disk that ignores syncs.
-    async fn is_caught(
-        &mut self,
-        states: &States<'_>,
-        story: &Story,
-        load: Range<Instant>,
-    ) -> Result<bool, String> {
-        let mut recipes = states.derive(load, &mut self.rng);
-        recipes.retain(|it| it.lacks_ignored);
-        recipes.truncate(self.of.asked.states_max as usize);
-        for some in recipes.chunks(STATES_PER_REPLAY) {
-            for (recipe, state) in some.iter().zip(states.make(some)) {
-                let story = story.cut(recipe, &state.losses);
-                if matches!(
-                    self.trials.read(&state.image, &story).await?,
-                    Tried::Failed(_)
-                ) {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
     }
 }

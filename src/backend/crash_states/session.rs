@@ -9,13 +9,13 @@ use tokio::time::{sleep, timeout};
 
 use super::story::Story;
 use crate::backend::cluster::Cluster;
+use crate::faults::testbed::{CustomFaults, FaultStep};
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
+use crate::runner::sequel::Step;
 use crate::targets::library::Library;
 use crate::topology::node::NodeId;
 
-/// How often each kind of update is made after a recovery that is recorded.
-const UPDATE_ROUNDS: u64 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Clone)]
@@ -32,6 +32,8 @@ pub struct Session<'a> {
     /// Has the fields that all calls share.
     like: Op,
     within: Duration,
+    /// No call has followed the last restart. A library fails the first, to show it to the checker.
+    is_restarted: bool,
 }
 
 impl<'a> Session<'a> {
@@ -45,6 +47,7 @@ impl<'a> Session<'a> {
                 ..Op::default()
             },
             within: setting.recovery_deadline(),
+            is_restarted: false,
         }
     }
 
@@ -52,11 +55,11 @@ impl<'a> Session<'a> {
         self.story
     }
 
-    /// Returns the time at which the final reads began.
+    /// Starts the node, and takes the steps. Returns the time at which the first updates were over.
     pub async fn serve(
         &mut self,
         workload: &dyn Workload,
-        goes_on: bool,
+        steps: &[Step],
     ) -> Result<Instant, Unserved> {
         self.story.enter(Phase::Recover);
         // This shows the crash to the checker of a buffered engine.
@@ -67,23 +70,32 @@ impl<'a> Session<'a> {
             .recover(self.within)
             .await
             .map_err(Unserved::NotReady)?;
-        let issued = self.story.issued();
-        if goes_on {
-            self.call(&workload.probe()).await?;
-            let updates =
-                (0..UPDATE_ROUNDS).flat_map(|round| workload.final_updates(issued + round));
-            // Maintenance could repair what the recovery has left in disorder.
-            for call in updates.filter(|it| !it.is_optional()) {
-                self.call(&call).await?;
+        self.story.enter(Phase::FinalReads);
+        let mut updated = Instant::now();
+        for step in steps {
+            self.like.is_final = matches!(step, Step::Read(_)) && workload.converges();
+            match step {
+                Step::Recovered => self.story.note_recovery(),
+                Step::Read(call) | Step::Update(call) => self.call(call).await?,
+                Step::Updated => updated = Instant::now(),
+                Step::Maintain(name) => {
+                    let done = self
+                        .cluster
+                        .run_fault_step(name, FaultStep::Begin, NodeId(0));
+                    done.await
+                        .map_err(|why| Unserved::Refused { f: name, why })?;
+                }
+                Step::Restart => self.restart().await?,
             }
         }
-        let end = Instant::now();
-        self.story.enter(Phase::FinalReads);
-        self.like.is_final = workload.converges();
-        for call in workload.final_reads(issued) {
-            self.call(&call).await?;
-        }
-        Ok(end)
+        Ok(updated)
+    }
+
+    async fn restart(&mut self) -> Result<(), Unserved> {
+        let restarted = self.cluster.restart_alone(self.within).await;
+        self.client = self.cluster.connect(NodeId(0));
+        self.is_restarted = true;
+        restarted.map_err(Unserved::NotReady)
     }
 
     /// Closes a library's engine. Returns true if its process can go on with other files.
@@ -123,6 +135,8 @@ impl<'a> Session<'a> {
             let began = Instant::now();
             let outcome = in_time(self.within, self.client.call(call)).await;
             let is_in_doubt = !call.is_read() && !matches!(outcome, Outcome::Fail(_));
+            let may_fail =
+                std::mem::take(&mut self.is_restarted) && matches!(outcome, Outcome::Fail(_));
             let why = match &outcome {
                 Outcome::Ok(_) => None,
                 Outcome::Fail(Failure::Declined(_) | Failure::Unsupported(_))
@@ -141,7 +155,7 @@ impl<'a> Session<'a> {
                 break;
             };
             self.until_exit_is_known(first).await;
-            if self.cluster.library().is_some() || self.is_over(first) {
+            if self.cluster.library().is_some() && !may_fail || self.is_over(first) {
                 return Err(Unserved::Refused { f: call.f(), why });
             }
             self.client = self.cluster.connect(NodeId(0));
@@ -149,7 +163,9 @@ impl<'a> Session<'a> {
             if is_in_doubt {
                 break;
             }
-            sleep(RETRY_PAUSE).await;
+            if !may_fail {
+                sleep(RETRY_PAUSE).await;
+            }
         }
         Ok(())
     }

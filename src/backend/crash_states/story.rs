@@ -5,13 +5,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::check::durability::RECOVERED;
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::{Call, Outcome, Workload};
 
 use crate::faults::crash_states::{FAMILY, Variant};
-use crate::faults::loss::{Discarded, Loss};
+use crate::faults::loss::{Discarded, Losses};
 use crate::host::disk::Recipe;
 use crate::runner::faults::{FaultRecord, fault_event};
 use crate::runner::phase_event;
@@ -37,7 +38,7 @@ pub struct Story {
     noun: &'static str,
 }
 
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub struct Crash {
     pub id: u32,
     pub at_ns: i64,
@@ -77,6 +78,20 @@ impl Story {
         }
     }
 
+    /// One that an earlier run has kept, and that ends with its last crash.
+    pub fn of_kept(ops: Vec<Op>, crashes: Vec<Crash>, like: &Story) -> Story {
+        let processes = ops.iter().filter_map(|it| it.process.client());
+        Story {
+            process: processes.max().unwrap_or(0) + 1,
+            since_ns: crashes.last().map_or(0, |it| it.at_ns + 1),
+            shared: ops.len(),
+            run: ops.into(),
+            own: Vec::new(),
+            crashes,
+            ..like.clone()
+        }
+    }
+
     pub fn ops(&self) -> impl Iterator<Item = &Op> {
         self.run[..self.shared].iter().chain(&self.own)
     }
@@ -108,6 +123,20 @@ impl Story {
         Some(self.moment(first)? + Duration::from_nanos(1))
     }
 
+    /// When each update was acknowledged, since the run began or since the last crash.
+    pub fn acknowledgments(&self, workload: &dyn Workload) -> Vec<Instant> {
+        let mut reads = workload.examples();
+        reads.retain(Call::is_read);
+        // A transaction may update and read under one name.
+        let is_read = |op: &Op| op.f != "txn" && reads.iter().any(|it| op.f == it.f());
+        let own = self
+            .ops()
+            .filter(|it| it.kind == OpType::Ok && it.time >= Some(self.since_ns));
+        own.filter(|it| !is_read(it))
+            .filter_map(|it| self.moment(it))
+            .collect()
+    }
+
     /// The time of the next calls after each of the run's other faults.
     pub fn aftermaths(&self) -> Vec<Range<Instant>> {
         let faults = self
@@ -121,16 +150,19 @@ impl Story {
         faults.filter_map(aftermath).collect()
     }
 
-    /// Only for the run's own story.
     fn moment(&self, op: &Op) -> Option<Instant> {
-        Some(self.since + Duration::from_nanos(op.time?.unsigned_abs()))
+        Some(self.at(op.time?))
     }
 
-    /// The number of calls since the load began, until the first crash.
+    /// Only for times since the last crash.
+    pub fn at(&self, time_ns: i64) -> Instant {
+        self.since + Duration::from_nanos((time_ns - self.since_ns).max(0).unsigned_abs())
+    }
+
+    /// The number of calls of the load, until the first crash.
     pub fn issued(&self) -> u64 {
-        let load = self.run[..self.shared]
-            .iter()
-            .skip_while(|it| !begins(it, Phase::Load));
+        let load = self.ops().skip_while(|it| !begins(it, Phase::Load));
+        let load = load.take_while(|it| !begins(it, Phase::Heal) && it.f != FAMILY.name);
         load.filter(|it| it.kind == OpType::Invoke).count() as u64
     }
 
@@ -139,7 +171,7 @@ impl Story {
     }
 
     /// The story until the crash, which leaves the outcome of all open calls unknown.
-    pub fn cut(&self, recipe: &Recipe, losses: &[Loss]) -> Story {
+    pub fn cut(&self, recipe: &Recipe, losses: &Losses) -> Story {
         let at_ns = self.time_ns(recipe.at);
         let mut story = self.clone();
         story.shared = self.run[..self.shared].partition_point(|it| it.time < Some(at_ns));
@@ -165,7 +197,7 @@ impl Story {
             id: self.fault_ids[self.crashes.len()],
             at_ns,
             what: format!("{}{}", self.noun, after.unwrap_or_default()),
-            discarded: Discarded::new(NodeId(0), losses),
+            discarded: losses.of(NodeId(0)),
         };
         let [begin, end] = ["begin", "end"].map(|it| {
             event(
@@ -193,6 +225,16 @@ impl Story {
     pub fn enter(&mut self, phase: Phase) {
         let op = event(Process::Named(HARNESS.into()), "phase", phase_event(phase));
         self.push(op, self.time_ns(Instant::now()));
+    }
+
+    pub fn note_recovery(&mut self) {
+        let now_ns = self.time_ns(Instant::now());
+        let op = event(
+            Process::Named(HARNESS.into()),
+            RECOVERED,
+            Value::Int(now_ns),
+        );
+        self.push(op, now_ns);
     }
 
     /// Adds a call that has just ended.

@@ -13,6 +13,9 @@ use super::story::Story;
 use crate::backend::cluster::{Cluster, Deployment, Ending};
 use crate::host::disk::{Image, Trace};
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
+use crate::runner::Taken;
+use crate::runner::sequel::{Sequel, Step};
+use crate::text::names::{Name, intern};
 use crate::verdict::analysis::Request;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::{Cause, Symptom};
@@ -29,6 +32,15 @@ pub enum Problem {
 }
 
 impl Problem {
+    fn summary(&self, report: &Report) -> String {
+        match self {
+            Problem::Violation => report.findings.first().map(|it| it.summary.clone()),
+            Problem::Crash(ending) => ending.crashes.first().cloned(),
+            Problem::NoStart { why, .. } | Problem::Malformed(why) => Some(why.clone()),
+        }
+        .unwrap_or_default()
+    }
+
     fn symptoms(&self, report: &Report) -> Vec<Symptom> {
         vec![match self {
             Problem::Violation => return report.findings.iter().map(Symptom::of_finding).collect(),
@@ -42,9 +54,24 @@ impl Problem {
 pub struct Failure {
     pub symptoms: Vec<Symptom>,
     pub problem: Problem,
+    /// What the store did wrong.
+    pub summary: String,
     pub story: Story,
     /// What the node wrote to each log.
     pub logs: Vec<(PathBuf, String)>,
+}
+
+/// How far a state is examined.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Depth {
+    /// The final reads, in any process.
+    Plain,
+    /// Every read, in a new process like all deeper ones.
+    Reads,
+    Sequel,
+    /// The sequel, on a disk that is recorded for a second crash.
+    Recorded,
 }
 
 pub enum Tried {
@@ -88,6 +115,10 @@ pub struct Trials<'a> {
     of: &'a Recording,
     pub workload: Box<dyn Workload>,
     request: Request,
+    /// The maintenance that has succeeded in the run itself.
+    maintenance: Vec<Name>,
+    /// A number that no call of the load has.
+    pub planned: u64,
     /// A driver that has closed its engine, and can open the next state.
     idle: Option<Node>,
     reuses: bool,
@@ -98,11 +129,13 @@ pub struct Trials<'a> {
 }
 
 impl<'a> Trials<'a> {
-    pub fn new(of: &'a Recording) -> Result<Trials<'a>, String> {
+    pub fn new(of: &'a Recording, live: &Taken, planned: u64) -> Result<Trials<'a>, String> {
         let scratch = Scratch::cover(of.cluster.node_dir());
         Ok(Trials {
             workload: of.setting.workload().map_err(|error| error.to_string())?,
             request: Request::of_run(&of.setting, of.limits)?,
+            maintenance: live.maintenance.iter().map(|it| intern(it)).collect(),
+            planned,
             idle: None,
             reuses: true,
             warnings: Vec::new(),
@@ -130,17 +163,23 @@ impl<'a> Trials<'a> {
             .or(ending.filter(|it| !it.crashes.is_empty()));
     }
 
-    /// Reads the state. A failure counts only in a new process, as after a real crash.
-    pub async fn read(&mut self, image: &Image, story: &Story) -> Result<Tried, String> {
+    /// A failure counts only in a new process, as after a real crash.
+    pub async fn examine(
+        &mut self,
+        image: &Image,
+        story: &Story,
+        depth: Depth,
+    ) -> Result<Tried, String> {
         let mut has_failed = false;
-        if let Some(node) = self.idle.take_if(|it| it.states < STATES_PER_PROCESS_MAX) {
-            match self.on(node, image, story, false).await? {
+        let is_fit = |it: &mut Node| depth == Depth::Plain && it.states < STATES_PER_PROCESS_MAX;
+        if let Some(node) = self.idle.take_if(is_fit) {
+            match self.on(node, image, story, depth).await? {
                 Tried::Failed(_) => has_failed = true,
                 other => return Ok(other),
             }
         }
-        let node = self.new_node(false)?;
-        let tried = self.on(node, image, story, false).await?;
+        let node = self.new_node(depth == Depth::Recorded)?;
+        let tried = self.on(node, image, story, depth).await?;
         if has_failed && !matches!(tried, Tried::Failed(_)) {
             self.reuses = false;
             self.retire();
@@ -153,10 +192,25 @@ impl<'a> Trials<'a> {
         Ok(tried)
     }
 
-    /// Also makes updates, and records the disk.
-    pub async fn go_on(&mut self, image: &Image, story: &Story) -> Result<Tried, String> {
-        let node = self.new_node(true)?;
-        self.on(node, image, story, true).await
+    fn steps(&self, story: &Story, depth: Depth) -> Vec<Step> {
+        let sequel = Sequel {
+            workload: &*self.workload,
+            issued: story.issued(),
+            planned: self.planned,
+            earlier: story.crashes.len() as u64,
+            maintenance: &self.maintenance,
+        };
+        match depth {
+            Depth::Plain => {
+                let reads = self.workload.final_reads(sequel.issued).into_iter();
+                [Step::Recovered]
+                    .into_iter()
+                    .chain(reads.map(Step::Read))
+                    .collect()
+            }
+            Depth::Reads => sequel.reads(),
+            Depth::Sequel | Depth::Recorded => sequel.steps(),
+        }
     }
 
     /// Fails if the store cannot even start without data here, as when it needs `O_DIRECT`.
@@ -186,8 +240,9 @@ impl<'a> Trials<'a> {
         mut node: Node,
         image: &Image,
         story: &Story,
-        goes_on: bool,
+        depth: Depth,
     ) -> Result<Tried, String> {
+        let goes_on = depth == Depth::Recorded;
         node.states += 1;
         node.cluster.put_files(image)?;
         if goes_on {
@@ -195,7 +250,9 @@ impl<'a> Trials<'a> {
         }
         let mut session = Session::new(&node.cluster, &self.of.setting, story);
         let began = Instant::now();
-        let served = session.serve(&*self.workload, goes_on).await;
+        let served = session
+            .serve(&*self.workload, &self.steps(story, depth))
+            .await;
         let trace = node.cluster.take_trace();
         let closed = match &served {
             Ok(_) => session.close().await,
@@ -224,6 +281,7 @@ impl<'a> Trials<'a> {
                 let logs = node.cluster.log_ends(LOG_BYTES_MAX);
                 return Ok(Tried::Failed(Box::new(Failure {
                     symptoms: problem.symptoms(&report),
+                    summary: problem.summary(&report),
                     problem,
                     story,
                     logs,

@@ -8,6 +8,7 @@ mod attributes;
 mod data;
 mod names;
 mod restore;
+mod space;
 mod tracing;
 
 use std::collections::{HashMap, VecDeque};
@@ -18,12 +19,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use attributes::NewAttributes;
+pub use attributes::{EXTENDED_BYTES_MAX, NewAttributes, set_times};
 pub use names::{Kind, Listed, NewInode};
 
 pub use super::model::ROOT;
 use super::model::{Change, Inode, Link, Model, Rules};
 use super::trace::Trace;
+use space::Space;
 
 pub struct Backing {
     /// The root by way of a descriptor. This keeps the host's paths shorter than the node's.
@@ -34,7 +36,10 @@ pub struct Backing {
     known: HashMap<Inode, Known>,
     /// Host descriptors, with the one last used at the front.
     descriptors: VecDeque<(Inode, Arc<File>)>,
-    model: Model,
+    /// The first has the disk's own rules. A strict disk may also get a power cut that is not.
+    models: Vec<Model>,
+    /// Of the files that have holes or reserved pages.
+    spaces: HashMap<Inode, Space>,
     trace: Option<Trace>,
     was_written: bool,
 }
@@ -48,6 +53,11 @@ struct Known {
     opens: u64,
 }
 
+fn models(rules: Rules) -> Vec<Model> {
+    let usual = (rules.is_strict && !rules.is_first).then_some(Rules::default());
+    [rules].into_iter().chain(usual).map(Model::new).collect()
+}
+
 impl Backing {
     pub fn new(root: &Path, parking: &Path, rules: Rules) -> io::Result<Backing> {
         fs::create_dir_all(root)?;
@@ -59,7 +69,8 @@ impl Backing {
             parking: parking.to_owned(),
             known: HashMap::new(),
             descriptors: VecDeque::new(),
-            model: Model::new(rules),
+            models: models(rules),
+            spaces: HashMap::new(),
             trace: None,
             was_written: false,
         })
@@ -68,19 +79,30 @@ impl Backing {
     /// Tells the model, and deletes the inodes that it no longer needs.
     pub fn record(&mut self, change: Change) {
         self.add_to_trace(&change);
-        self.model.record(change);
-        for inode in self.model.take_released() {
-            self.free_if_unused(inode);
+        let mut released = Vec::new();
+        for model in &mut self.models {
+            model.record(change.clone());
+            released.extend(model.take_released());
         }
+        released.into_iter().for_each(|it| self.free_if_unused(it));
+    }
+
+    pub fn rules(&self) -> Rules {
+        self.models[0].rules()
     }
 
     /// Makes everything durable, except for the data of open files.
     pub fn sync_closed(&mut self) {
-        for file in self.model.unsynced_files() {
+        for file in self.models[0].unsynced_files() {
             if self.known.get(&file).is_none_or(|it| it.opens == 0) {
-                self.record(Change::Sync(file));
+                self.record(Change::sync(file));
             }
         }
+        let is_first = self.rules().is_first;
+        self.models
+            .iter_mut()
+            .filter(|_| !is_first)
+            .for_each(Model::sync_names);
     }
 
     /// Whether any data was written since the last call.
@@ -100,7 +122,7 @@ impl Backing {
         // In a recording, no two files may have the same number.
         if !self.known.get(&inode).is_some_and(is_unused)
             || self.is_tracing()
-            || self.model.refers_to(inode)
+            || self.models.iter().any(|it| it.refers_to(inode))
         {
             return;
         }
@@ -114,7 +136,10 @@ impl Backing {
         if freed {
             self.known.remove(&inode);
             self.descriptors.retain(|(open, _)| *open != inode);
-            self.model.record(Change::Free(inode));
+            self.spaces.remove(&inode);
+            self.models
+                .iter_mut()
+                .for_each(|it| it.record(Change::Free(inode)));
         }
     }
 

@@ -3,9 +3,11 @@
 
 mod calls;
 mod replies;
+mod writes;
 
 use std::collections::HashMap;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,15 +16,17 @@ use fuser::{FileAttr, FopenFlags};
 use parking_lot::Mutex;
 
 use super::backing::{Backing, Listed, NewInode};
+use super::cache::Cache;
 use super::health::{Effect, FileOp, Health};
-use super::model::{Change, Inode, Link};
+use super::model::{Inode, Link};
 use super::tripwires::{Release, Tripwires};
-use crate::faults::disk_fault::Defects;
+use crate::faults::disk_fault::{Defects, DiskFault};
 use crate::faults::trigger::{Operation, Side};
 
 /// What outlasts the mounts of a disk.
 pub struct Shared {
     pub backing: Mutex<Backing>,
+    pub cache: Cache,
     pub health: Health,
     pub tripwires: Arc<Tripwires>,
     pub defects: Mutex<Defects>,
@@ -31,9 +35,11 @@ pub struct Shared {
 }
 
 /// One mount.
+#[derive(Clone)]
 pub struct Files {
     shared: Arc<Shared>,
-    listings: Mutex<Listings>,
+    listings: Arc<Mutex<Listings>>,
+    synchronous: Arc<Mutex<writes::Synchronous>>,
     /// Whether the kernel can map a file whose reads go around its cache.
     maps_uncached_files: bool,
 }
@@ -52,6 +58,18 @@ struct Call {
     op: FileOp,
     /// The files that triggers know it by. With none, no trigger sees it.
     paths: Vec<PathBuf>,
+    room: Room,
+}
+
+/// What an operation needs of a full disk.
+enum Room {
+    None,
+    Some,
+    /// Blocks for these bytes, unless the file has them.
+    For {
+        file: Inode,
+        range: Range<u64>,
+    },
 }
 
 impl Shared {
@@ -74,6 +92,26 @@ impl Shared {
         })
     }
 
+    /// The effect of the disk's fault. A write to a full disk goes as far as it has blocks.
+    fn effect(&self, op: FileOp, room: &Room, was_held: bool) -> io::Result<Effect> {
+        if self.health.fault() != Some(DiskFault::Full) {
+            return self.health.effect(op, was_held);
+        }
+        let mut host = self.backing.lock();
+        let needs_room = match room {
+            _ if host.rules().is_first => op.is_change(),
+            Room::None => false,
+            Room::Some => true,
+            Room::For { file, range } => match host.fitting(*file, range) {
+                bytes if bytes == range.end - range.start => false,
+                bytes @ 1.. if op == FileOp::Write => return Ok(Effect::First(bytes)),
+                _ => true,
+            },
+        };
+        drop(host);
+        self.health.effect_on(op, needs_room, was_held)
+    }
+
     fn refuse(&self, call: &str) {
         self.defects
             .lock()
@@ -94,7 +132,8 @@ impl Files {
     pub fn new(shared: Arc<Shared>) -> Files {
         Files {
             shared,
-            listings: Mutex::default(),
+            listings: Arc::default(),
+            synchronous: Arc::default(),
             maps_uncached_files: false,
         }
     }
@@ -104,6 +143,7 @@ impl Files {
             event,
             op,
             paths: self.shared.path(file).into_iter().collect(),
+            room: Room::None,
         }
     }
 
@@ -114,6 +154,7 @@ impl Files {
             event,
             op,
             paths: paths.collect(),
+            room: Room::None,
         }
     }
 
@@ -121,7 +162,12 @@ impl Files {
     /// case this returns early and the rest happens on another thread.
     fn watched<T: Send + 'static>(
         &self,
-        Call { event, op, paths }: Call,
+        Call {
+            event,
+            op,
+            paths,
+            room,
+        }: Call,
         work: impl FnOnce(&mut Backing, Effect) -> io::Result<T> + Send + 'static,
         reply: impl FnOnce(io::Result<T>) + Send + 'static,
     ) {
@@ -135,7 +181,7 @@ impl Files {
         let rest = move |release| {
             let effect = match release {
                 Release::Abandoned => Err(io::Error::from_raw_os_error(libc::EIO)),
-                _ => shared.health.effect(op, release == Release::AfterHold),
+                _ => shared.effect(op, &room, release == Release::AfterHold),
             };
             let done = effect.and_then(|it| shared.on_host(event.name(), |host| work(host, it)));
             match done {
@@ -157,7 +203,10 @@ impl Files {
         new: NewInode,
         reply: impl FnOnce(io::Result<FileAttr>) + Send + 'static,
     ) {
-        let call = self.on_names(Operation::Create, &[&at]);
+        let call = Call {
+            room: Room::Some,
+            ..self.on_names(Operation::Create, &[&at])
+        };
         self.watched(call, move |host, _| host.create(at, &new), reply);
     }
 
@@ -166,33 +215,16 @@ impl Files {
         self.watched(call, move |host, _| host.remove(at), reply);
     }
 
-    fn sync_file(&self, file: Inode, reply: impl FnOnce(io::Result<()>) + Send + 'static) {
-        let sync = move |host: &mut Backing, effect| {
-            host.record(match effect {
-                Effect::Ignored => Change::IgnoredSync(file),
-                Effect::Dropped => Change::FailedSync(file),
-                Effect::Whole | Effect::Short => Change::Sync(file),
-            });
-            Ok(effect)
-        };
-        let reply = |synced: io::Result<Effect>| match synced {
-            Ok(Effect::Dropped) => reply(Err(io::Error::from_raw_os_error(libc::EIO))),
-            other => reply(other.map(drop)),
-        };
-        self.watched(
-            self.on_file(Operation::Sync, FileOp::Sync, file),
-            sync,
-            reply,
-        );
-    }
-
     fn watches_reads(&self) -> bool {
         self.shared.watches_reads.load(Ordering::Relaxed)
     }
 
-    /// A trigger cannot see a read that the kernel answers from its cache.
+    fn is_direct(&self) -> bool {
+        self.shared.cache.is_bypassed() && self.maps_uncached_files
+    }
+
     fn open_flags(&self) -> FopenFlags {
-        match self.watches_reads() {
+        match self.shared.cache.is_bypassed() {
             false => FopenFlags::FOPEN_KEEP_CACHE,
             true if self.maps_uncached_files => FopenFlags::FOPEN_DIRECT_IO,
             true => FopenFlags::empty(),

@@ -37,7 +37,7 @@ pub enum FileOp {
 }
 
 impl FileOp {
-    fn needs_room(self) -> bool {
+    pub fn is_change(self) -> bool {
         matches!(
             self,
             FileOp::Write | FileOp::WriteBack | FileOp::Resize | FileOp::Name
@@ -57,6 +57,8 @@ pub enum Effect {
     Ignored,
     /// See [`Failure::ShortWrite`].
     Short,
+    /// A write takes this many bytes, for which a full disk has blocks.
+    First(u64),
     /// See [`Failure::DropPages`].
     Dropped,
 }
@@ -108,15 +110,23 @@ impl Health {
 
     /// Applies the active fault before an operation, which a trigger may have held.
     pub(super) fn effect(&self, op: FileOp, was_held: bool) -> io::Result<Effect> {
+        self.effect_on(op, op.is_change(), was_held)
+    }
+
+    /// Like [`Health::effect`], if it is known whether the operation needs a new block.
+    pub(super) fn effect_on(
+        &self,
+        op: FileOp,
+        needs_room: bool,
+        was_held: bool,
+    ) -> io::Result<Effect> {
         let mut state = self.0.lock();
         state.is_aimed &= !was_held;
         let of_content = !matches!(op, FileOp::Name | FileOp::Remove);
         let fault = state.fault;
         let result = match fault {
-            Some(DiskFault::Full) if op.needs_room() => Err(libc::ENOSPC),
-            Some(DiskFault::ReadOnly) if op.needs_room() || op == FileOp::Remove => {
-                Err(libc::EROFS)
-            }
+            Some(DiskFault::Full) if needs_room => Err(libc::ENOSPC),
+            Some(DiskFault::ReadOnly) if op.is_change() || op == FileOp::Remove => Err(libc::EROFS),
             Some(DiskFault::Errors(share)) if of_content && rand::random_bool(share.fraction()) => {
                 Err(libc::EIO)
             }
@@ -125,7 +135,7 @@ impl Health {
             Some(DiskFault::Once(failure)) if !state.is_aimed && !state.has_struck => match failure
             {
                 Failure::Io => Err(libc::EIO),
-                Failure::NoSpace if op.needs_room() || op.is_sync() => Err(libc::ENOSPC),
+                Failure::NoSpace if op.is_change() || op.is_sync() => Err(libc::ENOSPC),
                 Failure::ShortWrite if op == FileOp::Write => Ok(Effect::Short),
                 Failure::DropPages if op == FileOp::Sync => Ok(Effect::Dropped),
                 _ => return Ok(Effect::Whole),

@@ -1,12 +1,14 @@
 //! The files of a disk, in memory. A copy shares all pages with the original, so it is cheap to
 //! make one for each crash state, and to tell whether two are equal.
 
+mod form;
+
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::hash::{BuildHasher, Hash};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
+use std::os::unix::fs::{FileExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -15,6 +17,7 @@ use sha2::{Digest, Sha256};
 
 use super::model::{Attribute, FileState, Inode, Link, ROOT, Relink, Repair};
 use super::restore::Restore;
+pub use form::{Form, Times};
 
 const PAGE_BYTES: usize = 4096;
 const ZEROS: [u8; PAGE_BYTES] = [0; _];
@@ -33,18 +36,10 @@ struct Names {
     links: HashMap<Inode, Vec<Link>>,
 }
 
-/// What an inode is, apart from its data.
-#[derive(Clone, Default, Hash)]
-pub struct Form {
-    /// With the type.
-    mode: u32,
-    /// Of a symbolic link.
-    target: PathBuf,
-}
-
 #[derive(Clone, Default)]
 struct Node {
     form: Form,
+    times: Option<Times>,
     size: u64,
     /// By their numbers. One that is missing holds zeros.
     pages: BTreeMap<u64, Arc<Page>>,
@@ -76,16 +71,6 @@ fn hash(value: impl Hash) -> u64 {
     let hash = FxBuildHasher.hash_one(value);
     let hash = (hash ^ hash >> 31).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash ^ hash >> 29
-}
-
-impl Form {
-    pub fn read(path: &Path) -> io::Result<Form> {
-        let metadata = fs::symlink_metadata(path)?;
-        Ok(Form {
-            mode: metadata.mode(),
-            target: if metadata.is_symlink() { fs::read_link(path)? } else { PathBuf::new() },
-        })
-    }
 }
 
 impl Node {
@@ -153,6 +138,7 @@ impl Image {
 
     fn read_below(&mut self, inode: Inode, path: &Path) -> io::Result<()> {
         let form = Form::read(path)?;
+        self.set_times(inode, Times::read(path)?);
         match form.mode & libc::S_IFMT {
             libc::S_IFDIR => {
                 for entry in fs::read_dir(path)? {
@@ -211,14 +197,15 @@ impl Image {
                 }
             }
             libc::S_IFREG => node.save(path)?,
-            libc::S_IFLNK => return symlink(&node.form.target, path),
+            libc::S_IFLNK => symlink(&node.form.target, path)?,
             _ => return Ok(()),
         }
         saved.insert(inode, path.to_owned());
-        fs::set_permissions(path, Permissions::from_mode(node.form.mode))
+        node.form.save(path)?;
+        node.times.map_or(Ok(()), |it| it.save(path))
     }
 
-    /// Equal for images with the same names, modes and data.
+    /// Equal for images that differ at most in their times.
     pub fn digest(&self) -> u64 {
         self.digest_below(ROOT)
     }
@@ -242,6 +229,10 @@ impl Image {
 
     pub(super) fn set_form(&mut self, inode: Inode, form: Form) {
         self.node(inode).form = form;
+    }
+
+    pub(super) fn set_times(&mut self, inode: Inode, times: Times) {
+        self.node(inode).times = Some(times);
     }
 
     pub(super) fn write(&mut self, file: Inode, offset: u64, data: &[u8]) {
@@ -290,6 +281,35 @@ impl Image {
     }
 }
 
+#[cfg(test)]
+impl Image {
+    /// The inode of each path below the top.
+    pub(super) fn paths(&self) -> BTreeMap<PathBuf, Inode> {
+        let links = self
+            .names
+            .links
+            .iter()
+            .flat_map(|(inode, links)| links.iter().map(move |it| (inode, it)));
+        links
+            .filter_map(|(inode, it)| Some((self.name(it.dir)?.join(&it.name), *inode)))
+            .collect()
+    }
+
+    pub(super) fn mode(&self, inode: Inode) -> u32 {
+        self.nodes[&inode].form.mode
+    }
+
+    pub(super) fn contents(&self, file: Inode) -> Vec<u8> {
+        let node = &self.nodes[&file];
+        let mut bytes = vec![0; (node.size as usize).next_multiple_of(PAGE_BYTES)];
+        for (number, page) in &node.pages {
+            bytes[*number as usize * PAGE_BYTES..][..PAGE_BYTES].copy_from_slice(&page.bytes);
+        }
+        bytes.truncate(node.size as usize);
+        bytes
+    }
+}
+
 impl Restore for Image {
     type Error = std::convert::Infallible;
 
@@ -326,10 +346,7 @@ impl Restore for Image {
     }
 
     fn reset(&mut self, inode: Inode, old: &Attribute) -> Result<(), Self::Error> {
-        if let Attribute::Access { mode, .. } = old {
-            let form = &mut self.node(inode).form;
-            form.mode = form.mode & libc::S_IFMT | mode & !libc::S_IFMT;
-        }
+        self.node(inode).form.reset(old);
         Ok(())
     }
 }

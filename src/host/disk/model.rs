@@ -3,26 +3,32 @@
 //! The model is told every [`Change`] in order, by inode, and does no I/O. It keeps the changes
 //! that are not durable yet. A [`CrashState`] says how to take some of them back.
 //!
-//! - Names, sizes and attributes go through one journal, and become durable in order. Any sync
-//!   commits the whole journal, as in ext4 with `data=ordered`. [`Rules::Posix`] promises less.
-//! - After overwrites, each sector holds one of its versions, independently of other sectors.
-//! - After appends, some prefix of the new data survives.
-//! - Writes after a truncation use new blocks, so a file never mixes old and new data.
-//! - Replacing a file is atomic, by a rename or by truncating, writing and closing it. This is
-//!   `auto_da_alloc` of ext4. XFS also flushes a truncated file on close.
+//! [`Rules`] say which states these are. `docs/reference/disks.md` lists the rules of ext4 and XFS,
+//! and the tests of `disk` hold them against both.
 
+mod choice;
 mod contents;
+mod dropped;
+mod first;
 mod journal;
+mod sectors;
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::ops::Range;
 
-use contents::{Contents, Dropped};
-pub use contents::{Edit, Repair};
-use journal::Journal;
+#[cfg(test)]
+pub use choice::Choice;
+pub use choice::{Choose, Shape, Subject};
+#[cfg(test)]
+pub use contents::SECTOR_BYTES;
+use contents::{Contents, Cut};
+pub use contents::{Edit, PAGE_BYTES, Repair};
+use dropped::Dropped;
 pub use journal::{Attribute, Entry, Link, Relink};
+use journal::{Commit, Journal};
 
-use crate::faults::loss::Reason;
+use crate::faults::loss::{LeftBy, Reason};
 
 /// Beyond these limits the model writes changes back, as a kernel does when its cache is full.
 const CHANGES_MAX: usize = 1 << 16;
@@ -34,11 +40,13 @@ pub struct Inode(pub u64);
 
 pub const ROOT: Inode = Inode(1);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rules {
-    Ext4,
-    /// A name is durable only once its directory is synced, and data only once its file is.
-    Posix,
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Rules {
+    /// Whatever POSIX allows, and not only what ext4 or XFS can leave.
+    pub is_strict: bool,
+    /// The rules of plans with `disk_model` 1. Any sync makes all names durable, an append leaves
+    /// a prefix, and replacing a file is atomic.
+    pub is_first: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -53,8 +61,15 @@ pub enum Change {
         file: Inode,
         edit: Edit,
     },
+    /// `fallocate` up to an end within the file. ext4 raises the size on the disk to that end.
+    Allocate {
+        file: Inode,
+        end: u64,
+    },
+    /// Only the times have changed.
+    Touch(Inode),
     Close(Inode),
-    Sync(Inode),
+    Sync(Synced),
     SyncDirectory(Inode),
     SyncAll,
     /// The file's changes became durable although nobody asked for it.
@@ -67,7 +82,25 @@ pub enum Change {
     Free(Inode),
 }
 
+#[derive(Debug, Clone)]
+pub struct Synced {
+    pub file: Inode,
+    /// `fdatasync`, or a write with `O_DSYNC`.
+    pub is_data: bool,
+    /// Of a write with `O_SYNC` or `O_DSYNC`.
+    pub range: Option<Range<u64>>,
+}
+
 impl Change {
+    /// `fsync`.
+    pub fn sync(file: Inode) -> Change {
+        Change::Sync(Synced {
+            file,
+            is_data: false,
+            range: None,
+        })
+    }
+
     /// The inode that it is mainly about.
     pub fn inode(&self) -> Option<Inode> {
         match self {
@@ -75,8 +108,10 @@ impl Change {
             Change::SyncAll => None,
             Change::Attribute { inode, .. }
             | Change::Data { file: inode, .. }
+            | Change::Allocate { file: inode, .. }
+            | Change::Touch(inode)
             | Change::Close(inode)
-            | Change::Sync(inode)
+            | Change::Sync(Synced { file: inode, .. })
             | Change::SyncDirectory(inode)
             | Change::WriteBack(inode)
             | Change::FailedSync(inode)
@@ -84,21 +119,28 @@ impl Change {
             | Change::Free(inode) => Some(*inode),
         }
     }
+
+    /// Whether it may make something durable.
+    pub fn is_sync(&self) -> bool {
+        use Change::{FailedSync, IgnoredSync, Sync, SyncAll, SyncDirectory, WriteBack};
+        matches!(
+            self,
+            Sync(_) | SyncDirectory(_) | SyncAll | WriteBack(_) | FailedSync(_) | IgnoredSync(_)
+        )
+    }
 }
 
-/// Picks one of `n` possibilities, from 0 to `n - 1`. The answer 0 loses the most. Each sequence of
-/// answers leads to one state, so a caller can draw a state or walk through all of them.
-pub type Choose<'a> = &'a mut dyn FnMut(u64) -> u64;
-
 /// The way from the disk's present state to one that a crash may leave.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CrashState {
     pub files: Vec<FileState>,
     /// The journal entries to take back, latest first.
     pub undone: Vec<Entry>,
+    /// `None` under the first rules.
+    pub left_by: Option<LeftBy>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileState {
     pub file: Inode,
     /// To be applied in order.
@@ -139,32 +181,37 @@ impl Model {
     }
 
     pub fn record(&mut self, change: Change) {
-        let is_ext4 = self.rules == Rules::Ext4;
+        let Rules {
+            is_strict,
+            is_first,
+        } = self.rules;
         match change {
             Change::Names(relink) => self.relink(relink),
-            Change::Attribute { inode, old } if is_ext4 => {
-                self.journal.push(Entry::Attribute { inode, old });
-            }
+            Change::Attribute { .. } if is_strict && is_first => {}
+            Change::Attribute { inode, old } => self.journal.push(Entry::Attribute { inode, old }),
             Change::Data { file, edit } => self.edit(file, edit),
-            Change::Close(file) if is_ext4 => self.change_known(file, Contents::close),
-            Change::Attribute { .. } | Change::Close(_) => {}
-            Change::Sync(file) => drop(self.settle(file)),
-            Change::SyncDirectory(_) if is_ext4 => self.journal.commit(),
-            Change::SyncDirectory(dir) => self.journal.commit_directory(dir),
+            Change::Close(file) if is_first && !is_strict => {
+                self.change_known(file, Contents::close)
+            }
+            Change::Allocate { file, end } => {
+                let number = self.journal.next_number();
+                self.change_known(file, |it| it.allocate(number, end));
+            }
+            Change::Touch(_) | Change::Close(_) => {}
+            Change::Sync(synced) => self.sync(synced),
+            Change::SyncDirectory(dir) => self.commit(Commit::Directory(dir), 0),
             Change::SyncAll => {
-                self.journal.commit();
+                self.journal.commit_all();
                 self.files.clear();
                 self.edits = 0;
                 self.replaced_bytes = 0;
             }
             Change::WriteBack(file) => self.write_back(file),
             Change::FailedSync(file) => {
-                let committed = self.committed();
-                if let Some(contents) = self.settle(file) {
-                    self.dropped
-                        .entry(file)
-                        .or_default()
-                        .add(&contents, committed);
+                let committed = if is_strict { 0 } else { self.journal.number_at(0) };
+                if let Some(contents) = self.settle(file, Commit::Data(file)) {
+                    let dropped = self.dropped.entry(file).or_default();
+                    dropped.add(&contents, committed);
                 }
             }
             Change::IgnoredSync(file) => {
@@ -173,9 +220,25 @@ impl Model {
             Change::Free(inode) => {
                 self.remove(inode);
                 self.dropped.remove(&inode);
+                self.journal.forget(inode);
             }
         }
         self.keep_within_limits();
+    }
+
+    /// Makes the changes of names, sizes and attributes durable, but no data.
+    pub fn sync_names(&mut self) {
+        self.journal.commit_all();
+    }
+
+    /// Whether a crash can take anything but the pages that a failed sync has dropped.
+    pub fn is_dirty(&self) -> bool {
+        self.edits > 0 || self.journal.len() > 0
+    }
+
+    /// The number of [`Model::unsynced_files`].
+    pub fn unsynced_count(&self) -> usize {
+        self.files.len()
     }
 
     /// Whether some crash state needs the inode, even if it has no name.
@@ -196,29 +259,57 @@ impl Model {
     }
 
     pub fn crash(&self, choose: Choose<'_>) -> CrashState {
-        let choose: Choose<'_> = &mut |n| if n > 1 { choose(n) } else { 0 };
-        let survivors = choose(self.journal.len() as u64 + 1) as usize;
-        let mut files = Vec::new();
+        let choose: Choose<'_> = &mut |it| if it.among > 1 { choose(it) } else { 0 };
+        let Rules {
+            is_strict,
+            is_first,
+        } = self.rules;
+        let mut state = CrashState::default();
+        let mut first_undone = 0;
+        if is_strict && !is_first {
+            state.undone = self.journal.undo_any(choose);
+        } else {
+            let survivors = choose(Subject::Names.among(self.journal.len() as u64 + 1)) as usize;
+            state.undone = self.journal.undone(survivors);
+            first_undone = self.journal.number_at(survivors);
+        }
+        let mut left_by =
+            if is_strict { LeftBy::Posix } else { self.journal.left_by(first_undone) };
+        let keeps_flushed = left_by == LeftBy::Ext4;
         for file in self.unsynced_files() {
             let contents = &self.files[&file];
-            let first_undone = match self.rules {
-                Rules::Ext4 => self.journal.number_at(survivors),
-                Rules::Posix => contents.choose_first_undone(choose),
+            if is_strict {
+                first_undone = contents.choose_first_undone(file, choose);
+            }
+            let cut = Cut {
+                file,
+                first_undone,
+                is_strict,
+                keeps_flushed,
             };
-            files.extend(contents.crash(file, first_undone, choose));
+            let lost = match is_first {
+                true => first::crash(contents, &cut, choose),
+                false => sectors::crash(contents, &cut, choose),
+            };
+            if lost.as_ref().is_some_and(|it| it.has_lost_flushed) {
+                left_by = LeftBy::Xfs;
+            }
+            state.files.extend(lost.map(|it| it.state));
         }
         let mut dropped = Vec::from_iter(&self.dropped);
         dropped.sort_by_key(|(file, _)| **file);
-        files.extend(dropped.into_iter().filter_map(|(file, it)| it.crash(*file)));
-        CrashState {
-            files,
-            undone: self.journal.undone(survivors),
-        }
+        let dropped = dropped.into_iter().filter_map(|(file, it)| it.crash(*file));
+        state.files.extend(dropped);
+        state.left_by = Some(left_by).filter(|_| !is_first);
+        state
     }
 
     fn relink(&mut self, relink: Relink) {
         let number = self.journal.next_number();
-        let is_ext4 = self.rules == Rules::Ext4;
+        let Rules {
+            is_strict,
+            is_first,
+        } = self.rules;
         match &relink {
             Relink::Create { inode, .. } => self.contents(*inode).reason = Reason::NeverSynced,
             Relink::Rename {
@@ -227,8 +318,11 @@ impl Model {
                 replaced,
                 ..
             } => self.change_known(*inode, |contents| {
-                if is_ext4 && replaced.is_some() {
-                    contents.flush_before(number);
+                match replaced {
+                    Some(_) if is_strict => {}
+                    Some(_) if is_first => contents.flush_before(number),
+                    Some(_) => contents.flush_fresh_before(number),
+                    None => {}
                 }
                 contents.rename(&from.name.to_string_lossy());
             }),
@@ -242,13 +336,46 @@ impl Model {
             dropped.dirty(&edit);
         }
         let number = self.journal.next_number();
-        match self.rules {
+        match self.rules.is_strict {
             _ if !edit.is_resize() => {}
-            Rules::Ext4 => self.journal.push(Entry::Size),
-            Rules::Posix => self.journal.skip_number(),
+            false => self.journal.push(Entry::Size),
+            true => self.journal.skip_number(),
         }
-        self.replaced_bytes += edit.replaced.len() as u64;
-        self.edits += usize::from(self.contents(file).push(number, edit));
+        if !(self.rules.is_first && self.contents(file).prolong(number, &edit)) {
+            self.replaced_bytes += edit.replaced.len() as u64;
+            self.edits += 1;
+            self.contents(file).push(number, edit);
+        }
+    }
+
+    fn sync(
+        &mut self,
+        Synced {
+            file,
+            is_data,
+            range,
+        }: Synced,
+    ) {
+        let commit = if is_data { Commit::Data(file) } else { Commit::Inode(file) };
+        let contents = self.files.get_mut(&file).filter(|_| !self.rules.is_first);
+        let part = contents
+            .zip(range)
+            .filter(|(it, range)| it.has_writes_beside(range));
+        match part.map(|(it, range)| it.sync_range(&range)) {
+            Some(until) => self.commit(commit, until),
+            None => drop(self.settle(file, commit)),
+        }
+    }
+
+    /// The entries with a number below `until` become durable too.
+    fn commit(&mut self, commit: Commit, until: u64) {
+        match self.rules {
+            Rules {
+                is_strict: true, ..
+            } => self.journal.commit_strictly(commit),
+            Rules { is_first: true, .. } => self.journal.commit_all(),
+            _ => self.journal.commit(commit, until),
+        }
     }
 
     fn contents(&mut self, file: Inode) -> &mut Contents {
@@ -264,14 +391,6 @@ impl Model {
         }
     }
 
-    /// All sizes and flushes with a lower number are durable.
-    fn committed(&self) -> u64 {
-        match self.rules {
-            Rules::Ext4 => self.journal.number_at(0),
-            Rules::Posix => 0,
-        }
-    }
-
     fn remove(&mut self, file: Inode) -> Option<Contents> {
         let contents = self.files.remove(&file)?;
         self.edits -= contents.edits();
@@ -280,16 +399,15 @@ impl Model {
     }
 
     /// Makes the file durable, and returns what was not.
-    fn settle(&mut self, file: Inode) -> Option<Contents> {
-        if self.rules == Rules::Ext4 {
-            self.journal.commit();
-        }
-        self.remove(file)
+    fn settle(&mut self, file: Inode, commit: Commit) -> Option<Contents> {
+        let contents = self.remove(file);
+        self.commit(commit, contents.as_ref().map_or(0, Contents::needs_until));
+        contents
     }
 
     fn write_back(&mut self, file: Inode) {
         if self
-            .settle(file)
+            .settle(file, Commit::Data(file))
             .is_some_and(|it| it.reason == Reason::NeverSynced)
         {
             self.contents(file).reason = Reason::NeverSynced;
@@ -299,7 +417,7 @@ impl Model {
     /// The busiest files go first, so that a small file that is never synced can still be lost.
     fn keep_within_limits(&mut self) {
         if self.journal.len() > CHANGES_MAX || self.journal.removed_bytes() > REMOVED_BYTES_MAX {
-            self.journal.commit();
+            self.journal.commit_all();
         }
         let load = |edits: usize, bytes: u64| {
             bytes.max(edits as u64 * (REPLACED_BYTES_MAX / CHANGES_MAX as u64))

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 
 use super::model::{Attribute, CrashState, Entry, FileState, Inode, Link, Relink};
-use crate::faults::loss::{Loss, Reason};
+use crate::faults::loss::{Loss, Losses, Reason};
 
 pub trait Restore {
     type Error;
@@ -16,7 +16,7 @@ pub trait Restore {
     fn name_again(&mut self, inode: Inode, at: &Link) -> Result<(), Self::Error>;
     fn reset(&mut self, inode: Inode, old: &Attribute) -> Result<(), Self::Error>;
 
-    fn restore(&mut self, state: CrashState) -> Result<Vec<Loss>, Self::Error> {
+    fn restore(&mut self, state: CrashState) -> Result<Losses, Self::Error> {
         let before = self.names_in(&state);
         for file in &state.files {
             self.repair(file)?;
@@ -61,7 +61,10 @@ pub trait Restore {
                 });
             }
         }
-        Ok(losses)
+        Ok(Losses {
+            all: losses,
+            left_by: state.left_by,
+        })
     }
 
     fn names_in(&self, state: &CrashState) -> HashMap<Inode, PathBuf> {

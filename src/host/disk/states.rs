@@ -1,80 +1,68 @@
 //! Derives from a recording the states that a crash could leave after each of its changes.
 //!
-//! The model allows far too many to try, so each point gets a few of each [`Shape`]. Equal states
-//! count once, and one of each kind comes before the second of any.
+//! The model allows far too many to try, so each point gets a [`Recipe`] for a few of each
+//! [`Shape`]. One of each kind comes before the second of any. A state is made only when it is due.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Instant;
 
+use rand::Rng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::image::Image;
-use super::model::{Change, CrashState, Model};
+use super::model::{Change, CrashState, Shape};
 use super::restore::Restore;
 use super::trace::{Conduct, FileOperation, Replay, Trace};
-use crate::faults::loss::{Loss, Reason};
+use crate::faults::loss::Losses;
 use crate::faults::trigger::Operation;
 use crate::text::pattern::file_class;
 
-/// Of a longer recording, only some points of each kind are used.
-const POINTS_MAX: usize = 4_000;
-/// The same if syncs are ignored, which makes each state costly.
-const POINTS_OF_CONTROL_MAX: usize = 200;
-const POINTS_PER_KIND_MIN: usize = 16;
+/// With more unsynced files than this, their classes no longer tell kinds apart.
+const TELLING_FILES_MAX: usize = 16;
 
-/// How much of what is not durable survives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Shape {
-    /// A random part of each change.
-    Torn,
-    /// Everything but one sector, one file's end, or the latest changes of names.
-    AllButOne,
-    /// Only one of those.
-    OnlyOne,
-    Nothing,
-    All,
-}
-
-const SHAPES: [Shape; 6] = [
+/// What a disk with unsynced changes gets at each point.
+const PARTIAL_SHAPES: [Shape; 5] = [
     Shape::Torn,
     Shape::Torn,
+    Shape::Short,
     Shape::AllButOne,
     Shape::OnlyOne,
-    Shape::Nothing,
-    Shape::All,
 ];
 
-/// How to make a state again.
+/// How to make a state.
 #[derive(Debug, Clone)]
 pub struct Recipe {
     /// The number of changes before the crash.
     point: usize,
     pub shape: Shape,
     seed: u64,
-    pub after: Option<FileOperation>,
+    pub after: Option<Arc<FileOperation>>,
     /// The latest time at which a crash leaves this state. The store owes the most then.
     pub at: Instant,
-    pub digest: u64,
-    /// It lacks changes of a file whose syncs are ignored.
-    pub lacks_ignored: bool,
+    /// The operation before it, and the class of its file.
+    pub(crate) place: Place,
+    pub(crate) kind: Kind,
     /// The number of states of its kind that come before it.
     pub rank: usize,
 }
 
 pub struct State {
     pub image: Image,
-    pub losses: Vec<Loss>,
+    pub(crate) losses: Losses,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Kind {
-    point: Option<(Operation, String)>,
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place(Option<(Operation, Arc<str>)>);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Kind {
+    place: Place,
     shape: Shape,
-    /// The classes of the files that lose something, and whether these were never synced.
-    losing: BTreeSet<(String, bool)>,
+    /// The classes of the files that can lose something.
+    unsynced: Arc<BTreeSet<Arc<str>>>,
 }
 
 pub struct States<'a> {
@@ -82,26 +70,24 @@ pub struct States<'a> {
     pub conduct: Conduct,
 }
 
-fn crash(model: &Model, shape: Shape, seed: u64) -> CrashState {
-    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-    let usual = |n: u64| if matches!(shape, Shape::All | Shape::AllButOne) { n - 1 } else { 0 };
-    let mut choices = 0;
-    let plain = model.crash(&mut |n| {
-        choices += 1;
-        if shape == Shape::Torn { super::draw(rng, n) } else { usual(n) }
-    });
-    if choices == 0 || !matches!(shape, Shape::AllButOne | Shape::OnlyOne) {
-        return plain;
+#[derive(Default)]
+struct Classes(HashMap<String, Arc<str>>);
+
+impl Classes {
+    fn of(&mut self, file: &str) -> Arc<str> {
+        let class = self.0.entry(file.to_owned());
+        Arc::clone(class.or_insert_with(|| file_class(file).into()))
     }
-    let mut left: i64 = rng.random_range(1..=choices);
-    model.crash(&mut |n| {
-        left -= 1;
-        match shape {
-            _ if left != 0 => usual(n),
-            Shape::AllButOne => super::draw(rng, n - 1),
-            _ => n - 1,
-        }
-    })
+
+    fn unsynced(&mut self, replay: &Replay<'_>) -> BTreeSet<Arc<str>> {
+        let model = &replay.model;
+        let files = (model.unsynced_count() <= TELLING_FILES_MAX).then(|| model.unsynced_files());
+        let names = files
+            .into_iter()
+            .flatten()
+            .filter_map(|it| replay.image.name(it));
+        names.map(|it| self.of(&it.to_string_lossy())).collect()
+    }
 }
 
 fn restored(replay: &Replay<'_>, state: CrashState) -> State {
@@ -111,134 +97,148 @@ fn restored(replay: &Replay<'_>, state: CrashState) -> State {
 }
 
 impl States<'_> {
-    /// The distinct states of crashes within a time, in the order in which to try them.
+    /// The states of crashes within a time, in the order in which to try them. Some are equal.
     pub fn derive(&self, within: Range<Instant>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
-        self.derive_shaped(&SHAPES, within, rng)
-    }
-
-    /// Like [`Self::derive`], for some shapes.
-    pub(crate) fn derive_shaped(
-        &self,
-        shapes: &[Shape],
-        within: Range<Instant>,
-        rng: &mut ChaCha8Rng,
-    ) -> Vec<Recipe> {
         let steps = &self.trace.steps;
-        let end = self
-            .trace
-            .cut
-            .as_ref()
-            .map_or(within.end, |it| it.at.min(within.end));
+        let cut = self.trace.cut.as_ref();
+        let end = cut.map_or(within.end, |it| it.at.min(within.end));
         let [first, last] =
             [within.start, end].map(|time| steps.partition_point(|it| it.at < time));
-        let most = if self.conduct.ignored.is_some() { POINTS_OF_CONTROL_MAX } else { POINTS_MAX };
-        let share = (most as f64 / last.saturating_sub(first) as f64).min(1.0);
         let mut replay = self.trace.replay(self.conduct.clone());
-        let mut points_seen = BTreeMap::new();
-        let mut found = BTreeMap::new();
-        let mut classes = HashMap::new();
-        let mut class = |file: &String| {
-            classes
-                .entry(file.clone())
-                .or_insert_with(|| file_class(file))
-                .clone()
-        };
+        let mut classes = Classes::default();
+        let mut recipes = Vec::new();
         let mut after = None;
         for point in 1..=last {
-            after = replay.step().or(after);
-            let next = steps.get(point);
-            let kind = after.as_ref().map(|it| (it.operation, class(&it.file)));
+            after = replay.step().map(Arc::new).or(after);
+            let next = steps.get(point).filter(|_| point < last);
+            let shapes = self.shapes(&replay, next.map(|it| &it.change));
+            if point < first || shapes.is_empty() {
+                continue;
+            }
+            let place = Place(
+                after
+                    .as_ref()
+                    .map(|it| (it.operation, classes.of(&it.file))),
+            );
+            let unsynced = Arc::new(classes.unsynced(&replay));
+            let until = if replay.is_about_to_sync() { steps.get(point - 1) } else { next };
+            recipes.extend(shapes.into_iter().map(|shape| Recipe {
+                point,
+                shape,
+                seed: rng.random(),
+                after: after.clone(),
+                at: until.map_or(end, |it| it.at.max(within.start)),
+                place: place.clone(),
+                kind: Kind {
+                    place: place.clone(),
+                    shape,
+                    unsynced: if shape == Shape::All { Arc::default() } else { unsynced.clone() },
+                },
+                rank: 0,
+            }));
+        }
+        by_turns(recipes, rng)
+    }
+
+    /// Leaves out the states that the next point has too, when the store owes more.
+    fn shapes(&self, replay: &Replay<'_>, next: Option<&Change>) -> Vec<Shape> {
+        let is_last_chance = replay.is_about_to_sync() || next.is_none_or(Change::is_sync);
+        let mut shapes = match next {
             // The model cannot undo a change that was written back at once.
-            if point < first || next.is_some_and(|it| matches!(it.change, Change::WriteBack(_))) {
-                continue;
-            }
-            let seen: &mut usize = points_seen.entry(kind.clone()).or_default();
-            *seen += 1;
-            if *seen > POINTS_PER_KIND_MIN && point < last && !rng.random_bool(share) {
-                continue;
-            }
-            for &shape in shapes {
-                let seed = rng.random();
-                let state = restored(&replay, crash(&replay.model, shape, seed));
-                let losing = BTreeSet::from_iter(
-                    state
-                        .losses
-                        .iter()
-                        .map(|it| (class(&it.file), it.reason == Reason::NeverSynced)),
-                );
-                let is_ignored = |it: &Loss| it.reason == Reason::SyncIgnored;
-                let recipe = Recipe {
-                    lacks_ignored: state.losses.iter().any(is_ignored),
-                    point,
-                    shape,
-                    seed,
-                    after: after.clone(),
-                    at: next.map_or(end, |it| it.at.min(end)),
-                    digest: state.image.digest(),
-                    rank: 0,
-                };
-                let kind = Kind {
-                    point: kind.clone(),
-                    shape,
-                    losing,
-                };
-                found.insert(recipe.digest, (kind, recipe));
-            }
+            Some(Change::WriteBack(_)) => return Vec::new(),
+            Some(Change::Close(_) | Change::Touch(_)) if !is_last_chance => return Vec::new(),
+            Some(Change::Sync(_) | Change::SyncDirectory(_) | Change::SyncAll) => Vec::new(),
+            _ => vec![Shape::All],
+        };
+        if replay.model.is_dirty() && !self.conduct.are_kills {
+            shapes.extend(PARTIAL_SHAPES);
+            shapes.extend(is_last_chance.then_some(Shape::Nothing));
         }
-        by_turns(found.into_values().collect(), rng)
+        shapes
     }
 
-    /// Makes several states with one replay.
-    pub fn make(&self, recipes: &[Recipe]) -> Vec<State> {
-        let mut order = Vec::from_iter(recipes.iter().enumerate());
-        order.sort_by_key(|(_, it)| it.point);
+    /// Makes the states one by one with one replay, and so in the order of their points.
+    pub fn make<'a>(&'a self, recipes: &'a [Recipe]) -> impl Iterator<Item = (&'a Recipe, State)> {
+        let mut order = Vec::from_iter(recipes);
+        order.sort_by_key(|it| it.point);
         let mut replay = self.trace.replay(self.conduct.clone());
-        let made = order.into_iter().map(|(at, it)| {
-            let state = advance(&mut replay, it);
-            (at, restored(&replay, state))
-        });
-        BTreeMap::from_iter(made).into_values().collect()
+        order.into_iter().map(move |recipe| {
+            let state = self.advance(&mut replay, recipe);
+            (recipe, restored(&replay, state))
+        })
     }
 
-    /// The state as it would be if one file had been synced, or else all directories.
-    pub fn sparing(&self, recipe: &Recipe, file: Option<&str>) -> State {
+    /// The state at the recipe's point, in another shape.
+    pub(crate) fn shaped(&self, recipe: &Recipe, shape: Shape) -> State {
         let mut replay = self.trace.replay(self.conduct.clone());
-        let mut state = advance(&mut replay, recipe);
-        match file {
-            Some(file) => state.files.retain(|it| {
-                replay
-                    .image
-                    .name(it.file)
-                    .is_none_or(|it| it.as_os_str() != file)
-            }),
-            None => state.undone.clear(),
-        }
+        let state = self.advance(
+            &mut replay,
+            &Recipe {
+                shape,
+                ..recipe.clone()
+            },
+        );
         restored(&replay, state)
     }
-}
 
-fn advance(replay: &mut Replay<'_>, recipe: &Recipe) -> CrashState {
-    while replay.done < recipe.point {
-        replay.step();
+    /// The state as it would be if these files had been synced, and with `names` all directories.
+    pub fn sparing(&self, recipe: &Recipe, files: &[&str], names: bool) -> State {
+        let mut replay = self.trace.replay(self.conduct.clone());
+        let mut state = self.advance(&mut replay, recipe);
+        let is_spared = |name: std::path::PathBuf| files.iter().any(|it| name.as_os_str() == *it);
+        state
+            .files
+            .retain(|it| !replay.image.name(it.file).is_some_and(is_spared));
+        state.undone.retain(|_| !names);
+        restored(&replay, state)
     }
-    crash(&replay.model, recipe.shape, recipe.seed)
+
+    fn advance(&self, replay: &mut Replay<'_>, recipe: &Recipe) -> CrashState {
+        while replay.done < recipe.point {
+            replay.step();
+        }
+        let classes = &self.conduct.remedies.whole;
+        let mut whole = Vec::new();
+        if !classes.is_empty() && recipe.shape != Shape::Nothing {
+            whole = replay.model.unsynced_files();
+            whole.retain(|it| replay.class_of(*it).is_some_and(|it| classes.contains(&it)));
+        }
+        recipe.shape.crash(&replay.model, recipe.seed, &whole)
+    }
 }
 
-fn by_turns(mut all: Vec<(Kind, Recipe)>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
-    // Digests differ between runs if the files hold times or random numbers.
-    all.sort_by_key(|(_, it)| (it.point, it.seed));
+fn by_turns(mut all: Vec<Recipe>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
     all.shuffle(rng);
     let mut counts = BTreeMap::<Kind, usize>::new();
-    let mut ranked = Vec::from_iter(all.into_iter().map(|(kind, recipe)| {
-        let count = counts.entry(kind).or_default();
+    for recipe in &mut all {
+        let count = counts.entry(recipe.kind.clone()).or_default();
+        recipe.rank = *count;
         *count += 1;
+    }
+    all.sort_by_key(|it| it.rank);
+    all
+}
+
+#[cfg(test)]
+impl Recipe {
+    /// Of a crash after a write to this file.
+    pub(crate) fn example(file: &str, shape: Shape) -> Recipe {
+        let place = Place(Some((Operation::Write, file.into())));
         Recipe {
-            rank: *count - 1,
-            ..recipe
+            point: 0,
+            shape,
+            seed: 0,
+            after: None,
+            at: Instant::now(),
+            kind: Kind {
+                place: place.clone(),
+                shape,
+                unsynced: Arc::default(),
+            },
+            place,
+            rank: 0,
         }
-    }));
-    ranked.sort_by_key(|it| it.rank);
-    ranked
+    }
 }
 
 #[cfg(test)]

@@ -5,13 +5,10 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
-use fuser::BackgroundSession;
 use nix::errno::Errno;
 use nix::unistd::syncfs;
-use parking_lot::Mutex;
 
 use super::files::Shared;
 use super::health::{Effect, FileOp};
@@ -21,28 +18,24 @@ use crate::host::listener::{Call, Interceptor, Listener};
 /// Lets a process tree sync a whole disk.
 #[derive(Clone)]
 pub struct Syncs {
-    pub(super) mountpoint: PathBuf,
     pub(super) shared: Arc<Shared>,
-    pub(super) session: Weak<Mutex<Option<BackgroundSession>>>,
 }
 
 impl fmt::Debug for Syncs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Syncs of {}", self.mountpoint.display())
+        write!(f, "Syncs of {}", self.shared.cache.mountpoint.display())
     }
 }
 
 impl Syncs {
     fn sync(&self, call: Call) -> io::Result<()> {
-        let Some(session) = self.session.upgrade() else {
-            return Ok(());
-        };
-        // The lock keeps a power cut from finding the disk in use.
-        let session = session.lock();
-        if session.is_none() {
-            return Ok(());
-        }
-        let root = File::open(&self.mountpoint)?;
+        self.shared
+            .cache
+            .with_root(|root| self.sync_at(root, call))
+            .map(drop)
+    }
+
+    fn sync_at(&self, root: &File, call: Call) -> io::Result<()> {
         if libc::c_long::from(call.number) == libc::SYS_syncfs {
             let device = root.metadata()?.dev();
             let named = fs::metadata(format!(
@@ -56,7 +49,7 @@ impl Syncs {
             }
         }
         // This sends us what was written through memory maps.
-        syncfs(&root)?;
+        syncfs(root)?;
         if self.shared.health.effect(FileOp::SyncDirectory, false)? == Effect::Whole {
             self.shared.backing.lock().record(Change::SyncAll);
         }

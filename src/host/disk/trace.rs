@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Instant;
 
-use super::image::{Form, Image};
+use super::image::{Form, Image, Times};
 use super::model::{Change, Inode, Model, Relink, Rules};
 use super::restore::Restore;
 use crate::faults::trigger::Operation;
@@ -32,17 +32,42 @@ pub struct Step {
     pub change: Change,
     /// What a write has written.
     pub data: Vec<u8>,
-    /// Of an inode that is new, or whose mode has changed.
+    /// Of an inode that is new, or whose attributes have changed.
     pub form: Option<Form>,
+    pub times: Vec<Touched>,
+}
+
+pub struct Touched {
+    pub inode: Inode,
+    pub times: Times,
 }
 
 /// How the disk behaves in a replay.
 #[derive(Debug, Clone, Default)]
 pub struct Conduct {
-    /// See [`Rules::Posix`].
-    pub strict_names: bool,
+    pub rules: Rules,
     /// The class of files whose syncs do nothing.
     pub ignored: Option<String>,
+    /// The node is only killed, and so keeps what a failed sync has dropped.
+    pub are_kills: bool,
+    pub remedies: Remedies,
+}
+
+/// What the disk does in the store's place, so that a bug does not hide the next one.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Remedies {
+    /// The classes of the files that are synced after each write.
+    pub synced: BTreeSet<String>,
+    /// The classes of the files that keep all their unsynced data, or none.
+    pub whole: BTreeSet<String>,
+    /// Each change of names is synced.
+    pub names: bool,
+}
+
+/// A sync that a remedy adds.
+enum Pending {
+    File(Inode),
+    Names,
 }
 
 /// A change as people name it.
@@ -89,6 +114,20 @@ impl Trace {
             .any(|it| within.contains(&it.at) && is_write(it))
     }
 
+    /// The commonest numbers of writes between two neighbours among these moments.
+    pub(crate) fn commonest_writes(&self, moments: &[Instant], most: usize) -> Vec<u32> {
+        let is_write =
+            |it: &&Step| matches!(&it.change, Change::Data { edit, .. } if !edit.is_resize());
+        let times = Vec::from_iter(self.steps.iter().filter(is_write).map(|it| it.at));
+        let before = |moment: Instant| times.partition_point(|it| *it < moment) as u32;
+        let mut counts = Vec::from_iter(moments.windows(2).map(|it| before(it[1]) - before(it[0])));
+        counts.retain(|it| *it > 0);
+        counts.sort_unstable();
+        let mut runs = Vec::from_iter(counts.chunk_by(u32::eq));
+        runs.sort_by_key(|it| std::cmp::Reverse(it.len()));
+        runs.iter().take(most).map(|it| it[0]).collect()
+    }
+
     /// The classes of the files that were synced within a time.
     pub fn synced(&self, within: &Range<Instant>) -> BTreeSet<String> {
         let mut replay = self.replay(Conduct::default());
@@ -105,7 +144,8 @@ impl Trace {
             steps: &self.steps,
             done: 0,
             image: self.first.clone(),
-            model: Model::new(if conduct.strict_names { Rules::Posix } else { Rules::Ext4 }),
+            model: Model::new(conduct.rules),
+            pending: None,
             conduct,
         }
     }
@@ -118,15 +158,58 @@ pub(super) struct Replay<'a> {
     pub image: Image,
     pub model: Model,
     conduct: Conduct,
+    pending: Option<Pending>,
 }
 
 impl Replay<'_> {
+    #[cfg(test)]
+    pub fn done_steps(&self) -> &[Step] {
+        &self.steps[..self.done]
+    }
+
+    /// Whether a remedy syncs the last change before the node learns of it.
+    pub fn is_about_to_sync(&self) -> bool {
+        self.pending.is_some()
+    }
+
+    /// The class of the file's name, if it has one.
+    pub fn class_of(&self, file: Inode) -> Option<String> {
+        Some(file_class(&self.image.name(file)?.to_string_lossy()))
+    }
+
+    /// What the model hears of a change to the file of this name.
+    fn conducted(&mut self, change: &Change, name: Option<&str>) -> Change {
+        let Conduct {
+            ignored, remedies, ..
+        } = &self.conduct;
+        let class = || name.map(file_class);
+        match change {
+            Change::Sync(it) if ignored.is_some() && *ignored == class() => {
+                return Change::IgnoredSync(it.file);
+            }
+            Change::FailedSync(file) if self.conduct.are_kills => return Change::sync(*file),
+            Change::Data { file, .. } if !remedies.synced.is_empty() => {
+                let is_synced = class().is_some_and(|it| remedies.synced.contains(&it));
+                self.pending = is_synced.then_some(Pending::File(*file));
+            }
+            Change::Names(_) | Change::Attribute { .. } if remedies.names => {
+                self.pending = Some(Pending::Names);
+            }
+            _ => {}
+        }
+        change.clone()
+    }
+
     /// Makes the next change. Returns `None` if it is not worth naming.
     pub fn step(&mut self) -> Option<FileOperation> {
         let step = self.steps.get(self.done)?;
         self.done += 1;
-        let mut change = step.change.clone();
-        let inode = change.inode();
+        match self.pending.take() {
+            Some(Pending::File(file)) => self.model.record(Change::sync(file)),
+            Some(Pending::Names) => self.model.sync_names(),
+            None => {}
+        }
+        let inode = step.change.inode();
         let name = |image: &Image, inode: Option<Inode>| {
             Some(image.name(inode?)?.to_string_lossy().into_owned())
         };
@@ -151,18 +234,16 @@ impl Replay<'_> {
                 self.image.write(*file, edit.range.start, &step.data);
                 Some(Operation::Write)
             }
-            Change::Sync(file) => {
-                let ignored = self.conduct.ignored.as_ref().zip(before.as_ref());
-                if ignored.is_some_and(|(class, name)| *class == file_class(name)) {
-                    change = Change::IgnoredSync(*file);
-                }
-                Some(Operation::Sync)
-            }
-            Change::SyncDirectory(_) | Change::FailedSync(_) | Change::IgnoredSync(_) => {
-                Some(Operation::Sync)
-            }
+            Change::Sync(_)
+            | Change::SyncDirectory(_)
+            | Change::FailedSync(_)
+            | Change::IgnoredSync(_) => Some(Operation::Sync),
             _ => None,
         };
+        for it in &step.times {
+            self.image.set_times(it.inode, it.times);
+        }
+        let change = self.conducted(&step.change, before.as_deref());
         let file = before.or_else(|| name(&self.image, inode));
         self.model.record(change);
         for inode in self.model.take_released() {

@@ -27,7 +27,9 @@ const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 8;
 /// A class under which the store has failed gets only one of this many turns.
 const TURNS_PER_REPEAT: usize = 4;
-const ERRORS_PER_RUN: u64 = 3;
+const ERRORS_PER_RUN: u64 = 6;
+/// Until a recording has shown how many writes a commit has.
+const USUAL_COMMIT_WRITES: u32 = 8;
 
 #[derive(Clone, Copy)]
 enum Turn {
@@ -69,7 +71,18 @@ impl CrashStates {
     pub(super) fn learn(&mut self, more: &StatesTried) {
         let sum = &mut self.states;
         self.recordings += 1;
-        self.most = self.most.max(more.tried * STATES_MS / more.took_ms.max(1));
+        // The first of each kind takes far longer, but there are only so many kinds.
+        let plain = more.tried - more.with_sequel;
+        let speed = match plain > more.with_sequel {
+            true => plain * STATES_MS / more.took_ms.saturating_sub(more.sequels_took_ms).max(1),
+            false => more.tried * STATES_MS / more.took_ms.max(1),
+        };
+        self.most = self.most.max(speed);
+        sum.with_sequel += more.with_sequel;
+        sum.sequels_took_ms += more.sequels_took_ms;
+        if !more.commit_writes.is_empty() {
+            sum.commit_writes.clone_from(&more.commit_writes);
+        }
         sum.distinct += more.distinct;
         sum.tried += more.tried;
         sum.of_second_crashes += more.of_second_crashes;
@@ -108,7 +121,7 @@ impl CrashStates {
             let classes = turn.classes(space);
             if classes.iter().all(is_worthwhile) {
                 let workload = workloads[(self.turns - 1) / 3 % workloads.len()];
-                let mut draft = turn.draft(space, workload, self.states_max(space), seed);
+                let mut draft = turn.draft(space, workload, self, seed);
                 draft.settings.extend(
                     classes
                         .iter()
@@ -118,6 +131,22 @@ impl CrashStates {
             }
         }
         None
+    }
+
+    /// Which operation of its commit an error hits. Writes take turns: the last, the first, and
+    /// one in the middle.
+    fn nth(&self, operation: Operation, error: u64, rng: &mut impl Rng) -> u32 {
+        let writes = self
+            .states
+            .commit_writes
+            .choose(rng)
+            .filter(|_| operation == Operation::Write);
+        match (writes, error % 3) {
+            (None, _) => rng.random_range(1..=USUAL_COMMIT_WRITES),
+            (Some(writes), 1) => *writes,
+            (Some(_), 2) => 1,
+            (Some(writes), _) => writes.div_ceil(2),
+        }
     }
 
     fn states_max(&self, space: &Space) -> u32 {
@@ -137,7 +166,7 @@ pub(super) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
         .iter()
         .filter(|_| space.sizes().contains(&1))
     {
-        let draft = TURNS[0].draft(space, workload, 1, 1);
+        let draft = TURNS[0].draft(space, workload, &CrashStates::default(), 1);
         let check = || -> Result<(), String> {
             let plan = space
                 .combination(&draft, 0, 1)
@@ -187,7 +216,8 @@ impl Turn {
             .collect()
     }
 
-    fn draft(self, space: &Space, workload: &str, states_max: u32, seed: u64) -> Draft {
+    fn draft(self, space: &Space, workload: &str, so_far: &CrashStates, seed: u64) -> Draft {
+        let states_max = so_far.states_max(space);
         let rng = &mut Seed(seed).stream("campaign", 0);
         let placed = |it: Request| if it.is_open() { it.on(space.place(NodeId(0))) } else { it };
         // Controls go through the states once for each class of file, and errors often show at
@@ -197,14 +227,14 @@ impl Turn {
             self.variant()
                 .action(if is_full { states_max } else { states_max.div_ceil(3) });
         let mut entries = vec![Entry::new(Request::of_action(states)).at_ms(0).for_ms(1)];
-        let mut at_operation = |fault: Request, operation, nth_max| {
+        let at_operation = |fault: Request, operation, nth| {
             let event = FileEvent {
                 side: Side::Before,
                 operation,
                 pattern: "*".to_owned(),
             };
             let trigger = Trigger {
-                nth: rng.random_range(1..=nth_max),
+                nth,
                 ..Trigger::new(Event::File(event), 1)
             };
             Entry::triggered(placed(fault), trigger)
@@ -215,14 +245,21 @@ impl Turn {
             Turn::Plain(_) => "crash states",
             Turn::After(operation, failure) => {
                 entries.extend((1..=ERRORS_PER_RUN).map(|it| {
-                    at_operation(fail_once(failure), operation, 8)
-                        .at_ms(it * step_ms - step_ms / 2)
-                        .within_ms(step_ms - 10)
+                    at_operation(
+                        fail_once(failure),
+                        operation,
+                        so_far.nth(operation, it, rng),
+                    )
+                    .at_ms(it * step_ms - step_ms / 2)
+                    .within_ms(step_ms - 10)
                 }));
                 "crash states after errors"
             }
             Turn::AfterKill => {
-                entries.push(at_operation(Request::of(&KILL), Operation::Sync, 8).at_ms(step_ms));
+                entries.push(
+                    at_operation(Request::of(&KILL), Operation::Sync, rng.random_range(1..=8))
+                        .at_ms(LOAD_MS / 4),
+                );
                 "crash states after a kill"
             }
         };

@@ -2,7 +2,7 @@
 
 mod title;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -22,7 +22,8 @@ pub(super) struct Account {
     pub combination: usize,
     pub circumstances: String,
     pub during: Option<String>,
-    pub texts: BTreeMap<Symptom, String>,
+    /// One for each of its failures.
+    pub texts: Vec<String>,
     pub after_s: f64,
     pub has_smallest_plan: bool,
 }
@@ -158,11 +159,10 @@ impl Sighting {
     fn of(judged: &judge::Sighting, campaign: &Campaign) -> Sighting {
         let account = &campaign.accounts[judged.run];
         let suspects = campaign.evidence[judged.run].suspects(&judged.failure);
-        let text = judged
-            .failure
-            .symptom
-            .as_ref()
-            .and_then(|it| account.texts.get(it));
+        let mut failures = campaign.evidence[judged.run].facts.failures.iter();
+        let text = failures
+            .position(|it| *it == judged.failure)
+            .map(|at| &account.texts[at]);
         Sighting {
             text: text.cloned().unwrap_or_default(),
             circumstances: account.circumstances.clone(),
@@ -201,6 +201,21 @@ pub(crate) fn symptoms(run: &Record, results: Option<&Results>) -> Vec<Symptom> 
     results.map_or_else(|| run.symptoms(), |it| it.symptoms.clone())
 }
 
+/// A crash state that the run's verdict is not of has its own text.
+pub(super) fn text_of(failure: &judge::Failure, run: &Record, results: Option<&Results>) -> String {
+    let Some(symptom) = &failure.symptom else {
+        return String::new();
+    };
+    let states = results.map_or(&[][..], |it| &it.failed_states);
+    let own = states
+        .iter()
+        .position(|it| it.flaw == failure.flaw && it.symptoms.contains(symptom));
+    match own {
+        Some(at @ 1..) => states[at].text.clone(),
+        _ => describe(symptom, run, results),
+    }
+}
+
 /// How one of its symptoms showed in a run.
 pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results>) -> String {
     let explained = || {
@@ -213,7 +228,8 @@ pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results
         .problem_with(symptom)
         .or_else(explained)
         .unwrap_or_else(|| run.sentence.clone());
-    match results.and_then(|it| it.crash_states.as_ref()?.account.as_ref()) {
+    let own = results.and_then(|it| Some(it.failed_states.first()?.text.rsplit_once('\n')?.1));
+    match own.or(results.and_then(|it| it.crash_states.as_ref()?.account.as_deref())) {
         Some(account) => format!("{text}\n{account}"),
         None => text,
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Campaign, Strategy, is_decided};
+use crate::faults::crash_states::Flaw;
 use crate::series::judge::{EarlierFinding, Fault, Purpose, Removal, Standing, Status};
 use crate::verdict::Symptom;
 
@@ -37,6 +38,8 @@ pub struct Remembered {
     pub(super) cause: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) faults: Option<Vec<Fault>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    flaw: Option<Flaw>,
     /// The faults that its best run has left out of the plan that its options make.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) without: Vec<Removal>,
@@ -81,6 +84,11 @@ impl Remembered {
     fn is_like(&self, other: &Remembered) -> bool {
         self.symptom.has_same_cause(&other.symptom)
             && self.class == other.class
+            && self
+                .flaw
+                .as_ref()
+                .zip(other.flaw.as_ref())
+                .is_none_or(|(own, other)| own == other)
             && self
                 .cause
                 .as_ref()
@@ -138,6 +146,7 @@ impl Campaign {
             .enumerate()
             .map(|(at, it)| EarlierFinding {
                 symptom: it.symptom.clone(),
+                flaw: it.flaw.clone(),
                 classes: (0..rows.len())
                     .filter(|class| rows[*class].name == it.class)
                     .collect(),
@@ -243,6 +252,7 @@ impl Campaign {
             class: self.tolerance.0[best.class()].name.to_owned(),
             cause: finding.cause.clone(),
             faults: Some(suspects.into_iter().cloned().collect()),
+            flaw: self.judgement.findings[at].flaw().cloned(),
             without: origin.without,
             args: account.record.args.clone(),
             seed: account.record.seed,

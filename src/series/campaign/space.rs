@@ -159,10 +159,7 @@ impl Space {
 
     /// The maintenance for a workload.
     pub fn maintenance(&self, workload: &str) -> Vec<Request> {
-        let suits = |request: &Request| {
-            let workloads = &self.target.maintenance[request.family()].workloads;
-            workloads.is_empty() || workloads.iter().any(|it| it == workload)
-        };
+        let suits = |it: &Request| self.target.maintenance[it.family()].suits(workload);
         self.all_maintenance().filter(suits).collect()
     }
 

@@ -310,6 +310,7 @@ impl<'a> Scales<'a> {
             let other = &self.runs[root.run];
             is_better(root)
                 && root.failure.is_like(&own.failure)
+                && (!own.failure.needs_a_loss() || root.failure.needs_a_loss())
                 && (has_words || other.has_one_node == run.has_one_node)
                 && are_among(&other.suspects(&root.failure), &suspects)
         });

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::ruling::{Need, Sighting, Standing};
 use super::run::Run;
+use crate::faults::crash_states::Flaw;
 use crate::verdict::Symptom;
 
 #[derive(Debug, Clone)]
@@ -18,6 +19,12 @@ pub(crate) struct Finding {
 impl Finding {
     pub fn best(&self) -> &Sighting {
         &self.sightings[0]
+    }
+
+    pub fn flaw(&self) -> Option<&Flaw> {
+        self.sightings
+            .iter()
+            .find_map(|it| it.failure.flaw.as_ref())
     }
 
     fn runs(&self) -> BTreeSet<usize> {
@@ -39,7 +46,6 @@ impl Sighting {
 }
 
 pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
-    let unsynced = |it: &Sighting| runs[it.run].facts.unsynced.as_ref();
     let mut easiest_first = sightings.to_vec();
     easiest_first.sort_by_key(|it| {
         let size = (it.failure.after.len(), runs[it.run].counts.ok);
@@ -47,7 +53,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
             it.is_explained,
             !it.is_main(runs),
             !it.is_confirmed,
-            unsynced(it).is_none(),
+            it.failure.flaw.is_none(),
             size,
         )
     });
@@ -58,16 +64,10 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
         };
         // The file that lacks a sync says more than the symptom, since a store has many ways to
         // refuse it. A loss still differs from a refusal, because it is worse.
-        let is_same = |it: &Finding| match it
-            .sightings
-            .iter()
-            .find_map(unsynced)
-            .zip(unsynced(&sighting))
-        {
-            Some((own, other)) => {
-                own == other && it.symptom.is_of_liveness() == symptom.is_of_liveness()
-            }
-            None => it.symptom.has_same_cause(&symptom),
+        let is_same = |it: &Finding| match it.flaw().zip(sighting.failure.flaw.as_ref()) {
+            Some((own, other)) if own != other => false,
+            Some((Flaw::Unsynced(_), _)) => it.symptom.is_of_liveness() == symptom.is_of_liveness(),
+            _ => it.symptom.has_same_cause(&symptom),
         };
         match findings
             .iter_mut()
@@ -96,6 +96,7 @@ fn with_implied_last(mut findings: Vec<Finding>, runs: &[Run]) -> Vec<Finding> {
         let implies = |it: &Finding| {
             it.best().is_main(runs)
                 && it.best().is_ruled_like(own.best())
+                && it.flaw() == own.flaw()
                 && it.runs() == own.runs()
         };
         all.iter()

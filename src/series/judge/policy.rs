@@ -2,6 +2,7 @@
 
 use super::minimum::Minimum;
 use super::run::{Fault, Lack, Purpose, Run};
+use crate::faults::crash_states::Flaw;
 use crate::series::known::Entry;
 use crate::verdict::symptom::Named;
 use crate::verdict::{Exit, Symptom};
@@ -43,6 +44,7 @@ pub(crate) enum Guard {
 #[derive(Debug, Clone)]
 pub(crate) struct EarlierFinding {
     pub symptom: Symptom,
+    pub flaw: Option<Flaw>,
     /// The classes that have the name of the one that it was blamed on.
     pub classes: Vec<usize>,
     /// The word of the fault that it was blamed on, if that is known.

@@ -51,9 +51,11 @@ pub(super) fn recall(runs: &[Run], findings: &[Finding], policy: &Policy<'_>) ->
         let finding = findings.iter().position(|it| earlier.is(it));
         let mut failures = replays.clone().flat_map(|it| &it.facts.failures);
         let has_shown = failures.any(|it| {
-            it.symptom
-                .iter()
-                .any(|it| it.has_same_cause(&earlier.symptom))
+            it.may_have(earlier.flaw.as_ref())
+                && it
+                    .symptom
+                    .iter()
+                    .any(|it| it.has_same_cause(&earlier.symptom))
         });
         let is_spent = tries >= REPLAYS_MAX;
         let status = if has_shown || finding.is_some() {
@@ -123,6 +125,7 @@ impl EarlierFinding {
         let best = finding.best();
         let mut symptoms = finding.sightings.iter().flat_map(|it| &it.failure.symptom);
         symptoms.any(|it| it.has_same_cause(&self.symptom))
+            && best.failure.may_have(self.flaw.as_ref())
             && self.classes.contains(&best.class())
             && self
                 .word

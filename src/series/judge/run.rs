@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::minimum::Minimum;
+use crate::faults::crash_states::Flaw;
 use crate::verdict::{Exit, Symptom};
+
+/// The id of the fault that stands for the restart in a sequel.
+pub(crate) const SEQUEL_RESTART: u32 = u32::MAX;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Run {
@@ -70,8 +74,6 @@ pub(crate) struct Facts {
     /// The main one first.
     pub failures: Vec<Failure>,
     pub lack: Option<Lack>,
-    /// The class of file whose missing sync has caused the failure.
-    pub unsynced: Option<String>,
     /// Its search of crash states has left out some that were asked for.
     pub ended_early: bool,
     /// Although the store was not live, enough was read after its faults to find the data right.
@@ -119,6 +121,9 @@ pub(crate) struct Failure {
     pub symptom: Option<Symptom>,
     /// The faults that had begun when it showed.
     pub after: BTreeSet<u32>,
+    /// Of a crash state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<Flaw>,
 }
 
 /// Why a run may have said too little.
@@ -158,10 +163,24 @@ impl Fault {
 
 impl Failure {
     pub(super) fn is_like(&self, other: &Failure) -> bool {
-        match (&self.symptom, &other.symptom) {
+        let is_alike = match (&self.symptom, &other.symptom) {
             (Some(own), Some(other)) => own.has_same_cause(other),
             (own, other) => own == other,
-        }
+        };
+        is_alike && other.may_have(self.flaw.as_ref())
+    }
+
+    /// Two flaws are two bugs, whatever their symptoms.
+    pub(super) fn may_have(&self, flaw: Option<&Flaw>) -> bool {
+        self.flaw
+            .as_ref()
+            .zip(flaw)
+            .is_none_or(|(own, other)| own == other)
+    }
+
+    /// Whether the same crash has passed when every write survived.
+    pub(super) fn needs_a_loss(&self) -> bool {
+        self.flaw.as_ref().is_some_and(|it| *it != Flaw::Kill)
     }
 }
 

@@ -138,7 +138,11 @@ fn run(events: &str) -> Run {
             .filter(|it| it.reach > Reach::Skipped)
             .map(|it| it.id)
             .collect();
-        run.facts.failures.push(Failure { symptom, after });
+        run.facts.failures.push(Failure {
+            symptom,
+            after,
+            flaw: None,
+        });
     }
     run
 }

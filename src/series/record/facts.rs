@@ -4,12 +4,14 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite::HUNG;
 
 use super::Record;
+use crate::faults::crash_states::Flaw;
 use crate::faults::disk_fault::Failure as DiskFailure;
 use crate::faults::trigger::START_UP;
-use crate::faults::{DISK, KILL, MEMORY, fail_once};
+use crate::faults::{DISK, KILL, MEMORY, RESTART, fail_once};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
+use crate::series::judge::SEQUEL_RESTART;
 use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
 use crate::series::known::names_of;
 use crate::verdict::results::Results;
@@ -81,6 +83,17 @@ pub(crate) fn record_of<'a>(
         None => it.id == planned.id,
     };
     results.faults.iter().find(is_its)
+}
+
+/// The restart in a sequel is no planned fault, but a failure may need it.
+fn restart_of_sequel() -> Fault {
+    Fault {
+        id: SEQUEL_RESTART,
+        word: RESTART.name.to_owned(),
+        names: vec![RESTART.name.to_owned()],
+        reach: Reach::Injected,
+        ..Fault::default()
+    }
 }
 
 /// The modes of `disk` are different faults, and so is the one that fails a sync.
@@ -185,8 +198,15 @@ impl Record {
 
     /// The facts of a run with these faults in its plan.
     pub(crate) fn work_out(&self, planned: &[PlannedFault], results: Option<&Results>) -> Facts {
-        let faults = Vec::from_iter(planned.iter().map(|it| fault_of(it, self, results)));
-        let failure = |symptom: Option<Symptom>| {
+        let mut faults = Vec::from_iter(planned.iter().map(|it| fault_of(it, self, results)));
+        let is_killed = faults
+            .iter()
+            .any(|it| it.reach > Reach::Skipped && it.includes(KILL.name));
+        let restarted_ns = results
+            .and_then(|it| it.restarted_ns)
+            .filter(|_| !is_killed);
+        faults.extend(restarted_ns.map(|_| restart_of_sequel()));
+        let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results
                 .zip(symptom.as_ref())
                 .and_then(|(it, symptom)| it.shown_ns(symptom));
@@ -199,9 +219,14 @@ impl Record {
             let before = faults.iter().zip(planned);
             let before =
                 before.filter(|(it, planned)| it.reach > Reach::Skipped && !is_later(planned));
+            let restart = restarted_ns.filter(|ns| shown_ns.is_none_or(|shown| *ns <= shown));
             Failure {
                 symptom,
-                after: before.map(|(it, _)| it.id).collect(),
+                after: before
+                    .map(|(it, _)| it.id)
+                    .chain(restart.map(|_| SEQUEL_RESTART))
+                    .collect(),
+                flaw,
             }
         };
         // An older journal knows less of a run than its results do.
@@ -212,15 +237,32 @@ impl Record {
         let lack = self.lack(results);
         let is_unsound =
             lack == Some(Lack::Harness) || self.suspect || results.is_some_and(is_suspect);
-        let failures = symptoms
-            .into_iter()
-            .map(Some)
-            .chain(is_unsound.then_some(None));
         let states = results.and_then(|it| it.crash_states.as_ref());
+        let failed = results.map_or(&[][..], |it| &it.failed_states);
+        let mut failures = Vec::new();
+        for symptom in symptoms {
+            let own = failed
+                .iter()
+                .filter(|it| it.symptoms.iter().any(|it| it.has_same_cause(&symptom)));
+            let mut flaws = Vec::from_iter(own.map(|it| it.flaw.clone()));
+            // Older results name only the file that lacks a sync.
+            if flaws.is_empty() {
+                flaws.push(
+                    states
+                        .and_then(|it| it.unsynced.clone())
+                        .map(Flaw::Unsynced),
+                );
+            }
+            failures.extend(
+                flaws
+                    .into_iter()
+                    .map(|it| failure(Some(symptom.clone()), it)),
+            );
+        }
+        failures.extend(is_unsound.then(|| failure(None, None)));
         Facts {
-            failures: failures.map(failure).collect(),
+            failures,
             lack,
-            unsynced: states.and_then(|it| it.unsynced.clone()),
             // Older results say that of every search.
             ended_early: states
                 .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),

@@ -124,6 +124,8 @@ impl RunSpec {
             mixed: false,
             simulated: self.simulated,
             whole_disk: false,
+            disk_model: Default::default(),
+            sequel: false,
             virtual_time: self.virtual_time.clone(),
             concurrency: 1,
             rate_per_s: 1,

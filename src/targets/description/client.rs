@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 
+use faultbench_workloads::storage::StorageCall;
 use faultbench_workloads::{Call, workload_named};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use super::http::HttpApi;
-use super::{Argv, Description};
+use super::{Argv, Description, STOP};
 use crate::targets::template::Template;
 use crate::text::names;
 use crate::topology::node::NodeId;
@@ -179,7 +180,9 @@ impl Description {
             (ClientKind::Http(api), _) => ["read", "write"].contains(&f) || api.ops.contains_key(f),
             _ => true,
         };
-        has_request && self.unsupported.iter().all(|name| name != f)
+        let is_named =
+            |name: &String| name == f || name == STOP && *call == StorageCall::Reopen.into();
+        has_request && !self.unsupported.iter().any(is_named)
     }
 
     /// A generator's functions are not known in advance, so they cannot be listed.
@@ -191,7 +194,8 @@ impl Description {
         let calls = built_in.flat_map(|kind| (kind.build)().examples());
         let custom = self.workload.values().flat_map(|custom| &custom.ops);
         let known = calls.map(|call| call.f()).chain(custom.map(|op| op.f));
-        let known = BTreeSet::from_iter(known);
+        let of_driver = [STOP, "reopen"].into_iter().filter(|_| self.is_library());
+        let known = BTreeSet::from_iter(known.chain(of_driver));
         let unknown = self
             .unsupported
             .iter()

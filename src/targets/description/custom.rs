@@ -73,6 +73,12 @@ pub struct Maintenance {
     pub workloads: Vec<String>,
 }
 
+impl Maintenance {
+    pub(crate) fn suits(&self, workload: &str) -> bool {
+        self.workloads.is_empty() || self.workloads.iter().any(|it| it == workload)
+    }
+}
+
 /// The default exit code of a check without a result.
 pub const CANNOT_TELL: i32 = 2;
 /// The time that a schedule gives to maintenance. Work that takes longer is still finished.

@@ -114,7 +114,10 @@ impl Context<'_> {
         let of_wrong = record.discarded.iter().find(|it| is_wrong(it.node));
         let discarded = of_wrong.or(record.discarded.first())?;
         let node = self.topology.name(discarded.node);
-        Some(format!(" On {node}, the power cut discarded {discarded}."))
+        Some(format!(
+            " On {node}, the power cut discarded {discarded}.{}",
+            discarded.where_in_words()
+        ))
     }
 
     /// Adds the faults that the sentence names to `named`.

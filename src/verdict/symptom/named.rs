@@ -8,12 +8,13 @@ use crate::text::{names, pattern};
 use crate::verdict::logs::assertion::Reason;
 use crate::verdict::{Exit, glossary};
 
-const OF_LIVENESS: [Symptom; 5] = [
+const OF_LIVENESS: [Symptom; 6] = [
     Symptom::Crash { reason: None },
     Symptom::NoStart { reason: None },
     Symptom::NoRecovery,
     Symptom::MalformedReply,
     Symptom::RequirementMissed,
+    Symptom::Error { reason: None },
 ];
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -112,11 +113,12 @@ fn narrowed(name: &str, detail: &str) -> Result<Symptom, String> {
     match OF_LIVENESS.into_iter().find(|it| it.is_named(name)) {
         Some(Symptom::Crash { .. }) => Ok(Symptom::Crash { reason: reason()? }),
         Some(Symptom::NoStart { .. }) => Ok(Symptom::NoStart { reason: reason()? }),
+        Some(Symptom::Error { .. }) => Ok(Symptom::Error { reason: reason()? }),
         _ if [assertions::FAILED, suite::FAILED].contains(&name) => {
             Ok(Symptom::anomaly(name, Some(detail)))
         }
         _ => Err(format!(
-            "only {}, {}, crash and no start take a text after a colon; write {name:?}",
+            "only {}, {}, crash, no start and error take a text after a colon; write {name:?}",
             assertions::FAILED,
             suite::FAILED
         )),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use faultbench::host::disk::Rules;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -19,7 +20,7 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
 pub fn like_a_plain_directory() -> i32 {
     harness::enter();
     for seed in seeds(25) {
-        let on = OnDisk::another(false);
+        let on = OnDisk::another(Rules::default());
         let plain = on.dir.path().join("plain");
         std::fs::create_dir(&plain).unwrap();
         let mut places = [Place::new(&on.data), Place::new(&plain)];
@@ -67,7 +68,7 @@ struct Past {
 }
 
 impl Past {
-    fn note(&mut self, place: &Place, synced: Option<&Call>, is_strict: bool) {
+    fn note(&mut self, place: &Place, synced: Option<&Call>, rules: Rules) {
         let tree = place.tree();
         if let Some(Call::Sync { slot }) = synced {
             self.versions.remove(
@@ -79,7 +80,7 @@ impl Past {
                     .ino(),
             );
         }
-        if synced.is_some() && !is_strict {
+        if synced.is_some() && rules.is_first && !rules.is_strict {
             self.trees.clear();
         }
         if matches!(synced, Some(Call::SyncDirectory { name: "." })) {
@@ -100,14 +101,14 @@ impl Past {
         self.trees.push(tree);
     }
 
-    fn check(&self, left: &Tree, is_strict: bool) -> Result<(), String> {
+    fn check(&self, left: &Tree, rules: Rules) -> Result<(), String> {
         let names = |tree: &Tree| {
             let without_data = |(path, node): (&PathBuf, &Node)| {
                 (path.clone(), node.inode, node.mode, node.tag, node.links)
             };
             Vec::from_iter(tree.iter().map(without_data))
         };
-        if !is_strict && !self.trees.iter().any(|tree| names(tree) == names(left)) {
+        if !rules.is_strict && !self.trees.iter().any(|tree| names(tree) == names(left)) {
             return Err(format!("the names were never {:?}", names(left)));
         }
         let root = in_root(left);
@@ -128,6 +129,15 @@ impl Past {
                     data.len(),
                     Vec::from_iter(sizes())
                 ));
+            }
+            if !rules.is_first {
+                let is_agreed =
+                    |at: usize| versions.iter().all(|it| it.get(at) == versions[0].get(at));
+                let mut synced = (0..data.len().min(versions[0].len())).filter(|it| is_agreed(*it));
+                match synced.find(|it| data[*it] != versions[0][*it]) {
+                    Some(at) => return Err(format!("byte {at} of {path:?} was synced")),
+                    None => continue,
+                }
             }
             for (sector, bytes) in data.chunks(512).enumerate() {
                 // A durable resize may have cut an old version of the sector, and filled it up.
@@ -156,14 +166,17 @@ fn in_root(tree: &Tree) -> BTreeMap<PathBuf, u64> {
 pub fn cut_anywhere() -> i32 {
     harness::enter();
     let mut losses = 0;
-    for seed in seeds(40) {
-        let is_strict = seed % 2 == 1;
-        let on = OnDisk::another(is_strict);
+    for seed in seeds(56) {
+        let rules = Rules {
+            is_strict: seed % 2 == 1,
+            is_first: seed % 8 >= 4,
+        };
+        let on = OnDisk::another(rules);
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for cut in 0..3 {
             let mut place = Place::new(&on.data);
             let mut past = Past::default();
-            past.note(&place, None, is_strict);
+            past.note(&place, None, rules);
             // The oracle knows files by their inode numbers, which must not be used twice.
             let mut pinned = HashMap::new();
             for step in 1..rng.random_range(2..70) {
@@ -177,13 +190,13 @@ pub fn cut_anywhere() -> i32 {
                 let call = Call::draw(&mut rng, step);
                 let is_sync = matches!(call, Call::Sync { .. } | Call::SyncDirectory { .. });
                 let has_synced = place.make(&call).is_ok() && is_sync;
-                past.note(&place, has_synced.then_some(&call), is_strict);
+                past.note(&place, has_synced.then_some(&call), rules);
             }
             drop((place, pinned));
             let tear = (seed % 4 >= 2).then(|| rng.random());
             losses += on.disk.lose_power(tear).unwrap().len();
             let left = Place::new(&on.data).tree();
-            if let Err(problem) = past.check(&left, is_strict) {
+            if let Err(problem) = past.check(&left, rules) {
                 panic!("seed {seed}, cut {cut}: {problem}");
             }
         }

@@ -9,7 +9,7 @@ use crate::{Op, Value};
 
 const ACCOUNTS_LISTED_MAX: usize = 16;
 
-pub(super) struct Balances {
+pub(crate) struct Balances {
     pub by_account: BTreeMap<i64, Option<i64>>,
 }
 

@@ -43,6 +43,8 @@ struct Write {
 
 #[derive(Default)]
 pub struct Batches {
+    /// Whether a batch with an unknown outcome can take effect after later ones.
+    pub may_be_late: bool,
     all: Vec<Batch>,
     by_key: BTreeMap<i64, Vec<Write>>,
     /// The number of batches before the last flush or crash.
@@ -116,7 +118,11 @@ impl Batches {
                 None => return Ok(Some(self.unexpected(read, row, is_asked, writes.next()))),
             };
         }
-        let finding = self.leave_out(read, &seen, meter)?;
+        let mut finding = self.leave_out(read, &seen, &BTreeSet::new(), meter)?;
+        if finding.is_some() && self.may_be_late {
+            let late = self.written_late(read, &seen, meter)?;
+            finding = self.leave_out(read, &seen, &late, meter)?;
+        }
         let has_survived = |it: &usize| !self.all[*it].is_owed && self.is_acknowledged(*it);
         let survivors = Vec::from_iter(seen.values().map(|it| it.batch).filter(has_survived));
         self.survivors.extend(survivors);
@@ -127,16 +133,51 @@ impl Batches {
         self.all[batch].outcome == OpType::Ok
     }
 
+    /// The keys whose values can be those of a late batch. Each other write of that batch must be
+    /// seen too, or be replaced by one that can have followed it.
+    fn written_late(
+        &self,
+        read: &Read,
+        seen: &BTreeMap<i64, &Write>,
+        meter: &mut Meter<'_>,
+    ) -> Result<BTreeSet<i64>, Exhausted> {
+        let mut candidates = Vec::new();
+        let mut torn = BTreeSet::new();
+        let is_unknown = |it: &Write| self.all[it.batch].outcome == OpType::Info;
+        for (&key, writes) in self.by_key.range(read.keys.clone()) {
+            let wanted = seen.get(&key).map_or(&Value::Nil, |it| &it.value);
+            let sources = writes
+                .iter()
+                .filter(|it| it.value == *wanted && self.all[it.batch].outcome != OpType::Fail);
+            let last = sources
+                .map(|it| if is_unknown(it) { usize::MAX } else { it.batch })
+                .max();
+            for write in writes.iter().filter(|it| is_unknown(it)) {
+                meter.step(0)?;
+                if write.value == *wanted {
+                    candidates.push(Missed { key, write });
+                } else if last < Some(write.batch) {
+                    torn.insert(write.batch);
+                }
+            }
+        }
+        candidates.retain(|it| !torn.contains(&it.write.batch));
+        Ok(candidates.iter().map(|it| it.key).collect())
+    }
+
+    /// The `late` keys need no explanation.
     fn leave_out(
         &self,
         read: &Read,
         seen: &BTreeMap<i64, &Write>,
+        late: &BTreeSet<i64>,
         meter: &mut Meter<'_>,
     ) -> Result<Option<Finding>, Exhausted> {
         let mut out = BTreeMap::<usize, Missed<'_>>::new();
         loop {
             let before = out.len();
-            for (&key, writes) in self.by_key.range(read.keys.clone()) {
+            let keys = self.by_key.range(read.keys.clone());
+            for (&key, writes) in keys.filter(|(key, _)| !late.contains(key)) {
                 let wanted = seen.get(&key).map_or(&Value::Nil, |it| &it.value);
                 let mut is_explained = wanted.is_nil();
                 for write in writes.iter().rev() {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use crate::check::report::Validity;
 use crate::testing::recording::Recording;
-use crate::{OpType, Value};
+use crate::{OpType, Process, Value};
 
 type Rows = [(i64, Option<i64>)];
 
@@ -63,6 +63,45 @@ fn a_flush_covers_what_has_survived_an_earlier_crash() {
         batch(recording, 0, OpType::Fail, &[]);
         scan(recording, &[]);
         assert_eq!(recording.check("buffered-storage").validity, expected);
+    }
+}
+
+#[test]
+fn a_declined_call_is_no_crash() {
+    for (error, expected) in [
+        ("declined", Validity::Invalid),
+        ("unavailable", Validity::Valid),
+    ] {
+        let recording = &mut Recording::default();
+        batch(recording, 0, OpType::Ok, &[(0, Some(1))]);
+        recording.invoke(0, "maintain", Value::Nil);
+        recording.fail(0, "maintain", Value::Nil).error = Some(Value::str(error));
+        scan(recording, &[]);
+        assert_eq!(recording.check("buffered-storage").validity, expected);
+    }
+}
+
+#[test]
+fn an_unknown_batch_is_late_only_as_a_whole_and_if_a_fault_can_hold_it_back() {
+    for (fault, read, expected) in [
+        (
+            "request",
+            &[(0, Some(1)), (1, Some(2))][..],
+            Validity::Valid,
+        ),
+        ("request", &[(0, Some(1))], Validity::Invalid),
+        ("power", &[(0, Some(1)), (1, Some(2))], Validity::Invalid),
+    ] {
+        let recording = &mut Recording::default();
+        recording.event(Process::NEMESIS, OpType::Info, fault, Value::Nil);
+        batch(recording, 0, OpType::Info, &[(0, Some(1)), (1, Some(2))]);
+        batch(recording, 1, OpType::Ok, &[(0, Some(3))]);
+        scan(recording, read);
+        assert_eq!(
+            recording.check("storage").validity,
+            expected,
+            "{fault} {read:?}"
+        );
     }
 }
 
@@ -126,12 +165,31 @@ fn is_allowed(batches: &[Drawn], subset: u8, is_buffered: bool) -> bool {
 
 proptest! {
     #[test]
+    fn batches_that_come_late_are_never_blamed(batches in vec((drawn(), 0..7usize), 1..7)) {
+        let recording = &mut Recording::default();
+        let mut applied = Vec::new();
+        for (n, (it, delay)) in batches.into_iter().enumerate() {
+            batch(recording, n as i64, it.outcome, &it.rows);
+            match it.outcome {
+                OpType::Ok => applied.push((2 * n, it)),
+                OpType::Info if delay < 6 => applied.push((2 * (n + delay) + 1, it)),
+                _ => {}
+            }
+        }
+        applied.sort_by_key(|it| it.0);
+        let applied = Vec::from_iter(applied.into_iter().map(|it| it.1));
+        scan(recording, &Vec::from_iter((0..).zip(state(&applied, u8::MAX))));
+        prop_assert_ne!(recording.check("storage").validity, Validity::Invalid);
+    }
+
+    #[test]
     fn a_read_is_valid_if_some_subset_explains_it(batches in vec(drawn(), 1..6), other: u8, is_buffered: bool) {
         let subsets = 0..1u8 << batches.len();
         let allowed = subsets.clone().filter(|it| is_allowed(&batches, *it, is_buffered));
         let allowed = Vec::from_iter(allowed.map(|it| state(&batches, it)));
         for subset in subsets {
             let recording = &mut Recording::default();
+            recording.event(Process::NEMESIS, OpType::Info, "power", Value::Nil);
             for (process, it) in (0..).zip(&batches) {
                 batch(recording, process, it.outcome, &it.rows);
                 recording.call(99, if it.is_flushed { "flush" } else { "maintain" }, Value::Nil);

@@ -18,7 +18,7 @@ use super::Backing;
 use crate::host::disk::model::{Attribute, Change, Inode};
 
 /// Linux's limit for the value of an extended attribute, and for the list of names.
-const EXTENDED_BYTES_MAX: usize = 1 << 16;
+pub const EXTENDED_BYTES_MAX: usize = 1 << 16;
 const PERMISSIONS: u32 = 0o7777;
 
 #[derive(Default)]
@@ -74,9 +74,8 @@ impl Backing {
             self.record(Change::Attribute { inode, old });
         }
         if new.accessed.is_some() || new.modified.is_some() {
-            let [accessed, modified] = [new.accessed, new.modified].map(time);
-            let flags = UtimensatFlags::NoFollowSymlink;
-            utimensat(AT_FDCWD, &self.path(inode), &accessed, &modified, flags)?;
+            set_times(&self.path(inode), new.accessed, new.modified)?;
+            self.record(Change::Touch(inode));
         }
         Ok(())
     }
@@ -158,6 +157,21 @@ pub(super) fn set_access(path: &Path, mode: u32, uid: u32, gid: u32) -> io::Resu
         fs::set_permissions(path, Permissions::from_mode(mode & PERMISSIONS))?;
     }
     Ok(())
+}
+
+pub fn set_times(
+    path: &Path,
+    accessed: Option<TimeOrNow>,
+    modified: Option<TimeOrNow>,
+) -> io::Result<()> {
+    let flags = UtimensatFlags::NoFollowSymlink;
+    Ok(utimensat(
+        AT_FDCWD,
+        path,
+        &time(accessed),
+        &time(modified),
+        flags,
+    )?)
 }
 
 fn time(time: Option<TimeOrNow>) -> TimeSpec {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use nix::fcntl::{FallocateFlags, fallocate};
 
 use super::Backing;
+use super::space::Space;
 use crate::host::disk::model::{Change, Edit, Inode, REPLACED_BYTES_MAX};
 
 /// The most host descriptors that a disk keeps open, however many files the node has open.
@@ -67,6 +68,20 @@ impl Backing {
         self.edit(file, range, |host| host.write_all_at(data, offset))
     }
 
+    /// How many bytes of this range, from the first on, need no new block.
+    pub fn fitting(&mut self, file: Inode, range: &Range<u64>) -> u64 {
+        let size = self.attributes(file).map_or(0, |it| it.size);
+        self.with_space(file, |it| it.fitting(range, size))
+    }
+
+    fn with_space<T>(&mut self, file: Inode, work: impl FnOnce(&mut Space) -> T) -> T {
+        let mut space = self.spaces.remove(&file).unwrap_or_default();
+        let result = work(&mut space);
+        self.spaces
+            .extend((!space.is_plain()).then_some((file, space)));
+        result
+    }
+
     pub fn resize(&mut self, file: Inode, size: u64) -> io::Result<()> {
         self.edit(file, size..size, |host| host.set_len(size))
     }
@@ -91,8 +106,17 @@ impl Backing {
         } else {
             allocate(&host)?;
         }
+        match flags.contains(FallocateFlags::FALLOC_FL_PUNCH_HOLE) {
+            true => self.with_space(file, |it| it.punch(&(range.start..range.end.min(size)))),
+            false => self.with_space(file, |it| it.reserve(&range)),
+        }
         if flags != in_place && range.end > size {
             self.resize(file, range.end)?;
+        } else if flags != in_place {
+            self.record(Change::Allocate {
+                file,
+                end: range.end,
+            });
         }
         Ok(())
     }
@@ -112,12 +136,20 @@ impl Backing {
         let mut replaced = vec![0; if is_too_large { 0 } else { bytes as usize }];
         host.read_exact_at(&mut replaced, range.start)?;
         change(&host)?;
+        let fresh = self.with_space(file, |space| {
+            if !range.is_empty() {
+                return space.write(&range, size_before);
+            }
+            space.resize(size_before, range.start);
+            Vec::new()
+        });
         self.record(Change::Data {
             file,
             edit: Edit {
                 range,
                 size_before,
-                replaced,
+                replaced: replaced.into(),
+                fresh,
             },
         });
         if is_too_large {

@@ -76,6 +76,7 @@ impl Backing {
     pub fn create(&mut self, at: Link, new: &NewInode) -> io::Result<FileAttr> {
         self.make(&self.path_of(&at), at.dir, new)?;
         let made = self.look_up(&at)?;
+        self.spaces.remove(&Inode(made.ino.0));
         self.record(Change::Names(Relink::Create {
             inode: Inode(made.ino.0),
             at,

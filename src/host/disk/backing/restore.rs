@@ -6,14 +6,20 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use super::Backing;
-use crate::faults::loss::Loss;
-use crate::host::disk::model::{Attribute, Choose, FileState, Inode, Link, Model, Repair};
+use crate::faults::loss::Losses;
+use crate::host::disk::model::{Attribute, CrashState, FileState, Inode, Link, Model, Repair};
 use crate::host::disk::restore::Restore;
 
 impl Backing {
     /// The disk must not be mounted. After an error, its contents are inconsistent.
-    pub fn crash(&mut self, choose: Choose<'_>) -> io::Result<Vec<Loss>> {
-        let state = self.model.crash(choose);
+    pub(crate) fn crash(
+        &mut self,
+        is_strict: bool,
+        draw: impl FnOnce(&Model) -> CrashState,
+    ) -> io::Result<Losses> {
+        let mut models = self.models.iter();
+        let model = models.find(|it| it.rules().is_strict == is_strict);
+        let state = draw(model.unwrap_or(&self.models[0]));
         let losses = self.restore(state)?;
         self.start_over()?;
         Ok(losses)
@@ -21,7 +27,7 @@ impl Backing {
 
     /// Takes the files as they are for durable. The disk must not be mounted.
     pub fn start_over(&mut self) -> io::Result<()> {
-        self.model = Model::new(self.model.rules());
+        self.models = super::models(self.rules());
         self.known.clear();
         self.descriptors.clear();
         fs::remove_dir_all(&self.parking)?;
@@ -38,7 +44,8 @@ impl Restore for Backing {
 
     fn repair(&mut self, state: &FileState) -> io::Result<()> {
         let file = self.descriptor(state.file)?;
-        let mut size = file.metadata()?.len();
+        let before = file.metadata()?;
+        let mut size = before.len();
         for repair in &state.repairs {
             match repair {
                 Repair::Resize(new) => {
@@ -48,6 +55,11 @@ impl Restore for Backing {
                 Repair::Overwrite(patch) => file.write_all_at(patch.below(size), patch.offset)?,
             }
         }
+        if let Some(space) = self.spaces.get_mut(&state.file) {
+            space.resize(before.len().max(size), size);
+        }
+        // The time of a crash is no time of a change. Only an owner may say so.
+        let _ = file.set_modified(before.modified()?);
         Ok(())
     }
 

@@ -4,9 +4,9 @@ use std::io;
 use std::time::Instant;
 
 use super::Backing;
-use crate::host::disk::image::{Form, Image};
-use crate::host::disk::model::{Attribute, Change, REPLACED_BYTES_MAX, Relink};
-use crate::host::disk::trace::{Step, Trace};
+use crate::host::disk::image::{Form, Image, Times};
+use crate::host::disk::model::{Change, REPLACED_BYTES_MAX, Relink};
+use crate::host::disk::trace::{Step, Touched, Trace};
 
 impl Backing {
     /// Everything must be durable.
@@ -19,7 +19,7 @@ impl Backing {
         self.trace.take()
     }
 
-    pub(super) fn is_tracing(&self) -> bool {
+    pub fn is_tracing(&self) -> bool {
         self.trace.as_ref().is_some_and(|it| it.cut.is_none())
     }
 
@@ -38,14 +38,25 @@ impl Backing {
             change: change.clone(),
             data: Vec::new(),
             form: None,
+            times: Vec::new(),
         };
+        let mut touched = Vec::from_iter(change.inode().filter(|_| !change.is_sync()));
+        if let Change::Names(relink) = change {
+            let links = relink
+                .moves()
+                .into_iter()
+                .flat_map(|it| [it.before, it.after]);
+            touched.extend(links.flatten().map(|it| it.dir));
+        }
+        for inode in touched {
+            let found = self.attributes(inode)?;
+            let times = Times {
+                accessed: found.atime,
+                modified: found.mtime,
+            };
+            step.times.push(Touched { inode, times });
+        }
         match change {
-            Change::Attribute {
-                old: Attribute::Extended { .. },
-                ..
-            } => {
-                return Err(io::Error::other("it cannot hold extended attributes"));
-            }
             Change::Attribute { inode, .. }
             | Change::Names(Relink::Create { inode, .. } | Relink::Link { inode, .. }) => {
                 step.form = Some(Form::read(&self.path(*inode))?);

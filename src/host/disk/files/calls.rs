@@ -12,7 +12,8 @@ use nix::sys::statvfs::statvfs;
 use rustix::fs::{SeekFrom, XattrFlags, seek};
 
 use super::replies::{self, answer};
-use super::{Call, Files};
+use super::writes::Write;
+use super::{Call, Files, Room};
 use crate::faults::trigger::Operation;
 use crate::host::disk::backing::{Backing, Kind, NewAttributes, NewInode, ROOT};
 use crate::host::disk::health::{Effect, FileOp};
@@ -192,7 +193,11 @@ impl Filesystem for Files {
         let new = new_inode(Kind::Other { device: 0 }, mode, owner);
         let create = move |host: &mut Backing, _| host.create_unnamed(Inode(dir.0), &new);
         let reply = replies::created(reply, Arc::clone(&self.shared), self.open_flags());
-        self.watched(self.on_names(Operation::Create, &[]), create, reply);
+        let call = Call {
+            room: Room::Some,
+            ..self.on_names(Operation::Create, &[])
+        };
+        self.watched(call, create, reply);
     }
 
     fn link(&self, _: &Request, ino: INodeNo, dir: INodeNo, name: &OsStr, reply: ReplyEntry) {
@@ -271,10 +276,16 @@ impl Filesystem for Files {
         offset: u64,
         bytes: u32,
         _: OpenFlags,
-        _: Option<LockOwner>,
+        owner: Option<LockOwner>,
         reply: ReplyData,
     ) {
         let file = Inode(ino.0);
+        // Only a read that goes around the cache has an owner.
+        if self.is_direct() && owner.is_none() {
+            self.shared
+                .cache
+                .note_fill(file, offset..offset + u64::from(bytes));
+        }
         let path = self
             .watches_reads()
             .then(|| self.shared.path(file))
@@ -283,6 +294,7 @@ impl Filesystem for Files {
             event: Operation::Read,
             op: FileOp::Read,
             paths: Vec::from_iter(path),
+            room: Room::None,
         };
         let read = move |host: &mut Backing, _| host.read(file, offset, bytes as usize);
         self.watched(call, read, |read| {
@@ -292,36 +304,25 @@ impl Filesystem for Files {
 
     fn write(
         &self,
-        _: &Request,
+        request: &Request,
         ino: INodeNo,
         _: FileHandle,
         offset: u64,
         data: &[u8],
         flags: WriteFlags,
-        _: OpenFlags,
+        open_flags: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let file = Inode(ino.0);
-        let mut call = self.on_file(Operation::Write, FileOp::Write, file);
-        // The node has made such a write through a memory map, and a kill cannot take it back.
-        if flags.contains(WriteFlags::FUSE_WRITE_CACHE) {
-            call.paths.clear();
-            call.op = FileOp::WriteBack;
-        }
-        let mut data = data.to_vec();
-        let write = move |host: &mut Backing, effect| {
-            if effect == Effect::Short {
-                data.truncate(data.len().div_ceil(2));
-            }
-            if flags.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID) {
-                host.drop_privileges(file)?;
-            }
-            host.write(file, offset, &data).map(|()| data.len() as u32)
+        let write = Write {
+            file: Inode(ino.0),
+            offset,
+            data: data.to_vec(),
+            flags,
+            open_flags: open_flags.0,
+            thread: request.pid(),
         };
-        self.watched(call, write, |it| {
-            answer!(reply, it, |bytes| reply.written(bytes))
-        });
+        self.write_file(write, |it| answer!(reply, it, |bytes| reply.written(bytes)));
     }
 
     fn fallocate(
@@ -338,7 +339,13 @@ impl Filesystem for Files {
         let flags = FallocateFlags::from_bits_retain(mode);
         let allocate =
             move |host: &mut Backing, _| host.allocate(file, offset..offset + bytes, flags);
-        let call = self.on_file(Operation::Truncate, FileOp::Resize, file);
+        let mut call = self.on_file(Operation::Truncate, FileOp::Resize, file);
+        if !flags.contains(FallocateFlags::FALLOC_FL_PUNCH_HOLE) {
+            call.room = Room::For {
+                file,
+                range: offset..offset + bytes,
+            };
+        }
         self.watched(call, allocate, replies::empty(reply));
     }
 
@@ -359,8 +366,15 @@ impl Filesystem for Files {
             .offset(it as i64));
     }
 
-    fn fsync(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync_file(Inode(ino.0), replies::empty(reply));
+    fn fsync(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        is_data: bool,
+        reply: ReplyEmpty,
+    ) {
+        self.sync_for(request.pid(), Inode(ino.0), is_data, replies::empty(reply));
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
@@ -372,7 +386,7 @@ impl Filesystem for Files {
             Ok(())
         };
         let call = self.on_file(Operation::Sync, FileOp::SyncDirectory, dir);
-        self.watched(call, sync, replies::empty(reply));
+        self.after_mapped_pages(move |files| files.watched(call, sync, replies::empty(reply)));
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {

@@ -1,17 +1,16 @@
-//! The unsynced writes and resizes of one file, and what a crash may leave of them.
+//! The unsynced writes and resizes of one file.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashMap;
 use std::ops::Range;
+use std::sync::Arc;
 
-use super::{Choose, FileState, Inode};
+use super::{Choose, FileState, Inode, Subject};
 use crate::faults::loss::Reason;
 
 /// The size of an atomic write.
 pub const SECTOR_BYTES: u64 = 512;
 /// The kernel tracks dirty data in pages of this size.
 pub const PAGE_BYTES: u64 = 4096;
-/// The most pages of one file that stay dropped. A failed sync writes the others.
-const DROPPED_PAGES_MAX: usize = 4096;
 
 /// A write or a resize.
 #[derive(Debug, Clone)]
@@ -20,7 +19,9 @@ pub struct Edit {
     pub range: Range<u64>,
     pub size_before: u64,
     /// What was overwritten or cut off, from the start of the range.
-    pub replaced: Vec<u8>,
+    pub replaced: Arc<[u8]>,
+    /// The numbers of the pages that had no data on the disk or in the cache.
+    pub fresh: Vec<Range<u64>>,
 }
 
 impl Edit {
@@ -28,7 +29,7 @@ impl Edit {
         self.range.is_empty()
     }
 
-    fn size_after(&self) -> u64 {
+    pub fn size_after(&self) -> u64 {
         if self.is_resize() {
             self.range.start
         } else {
@@ -37,12 +38,12 @@ impl Edit {
     }
 
     /// The written bytes beyond the former end of the file, and below `limit`.
-    fn appended(&self, limit: u64) -> Range<u64> {
+    pub fn appended(&self, limit: u64) -> Range<u64> {
         self.range.start.max(self.size_before)..self.range.end.min(limit)
     }
 
     /// The replaced bytes below `limit`, cut at the multiples of `unit`.
-    fn replaced_pieces(&self, limit: u64, unit: u64) -> impl Iterator<Item = Patch> {
+    pub fn replaced_pieces(&self, limit: u64, unit: u64) -> impl Iterator<Item = Patch> {
         let start = self.range.start;
         let end = limit.min(start + self.replaced.len() as u64);
         pieces(start..end, unit).map(move |piece| Patch {
@@ -53,7 +54,12 @@ impl Edit {
     }
 }
 
-fn pieces(range: Range<u64>, unit: u64) -> impl Iterator<Item = Range<u64>> {
+/// The numbers of the pages with these bytes.
+pub fn pages(range: &Range<u64>) -> Range<u64> {
+    range.start / PAGE_BYTES..range.end.div_ceil(PAGE_BYTES)
+}
+
+pub fn pieces(range: Range<u64>, unit: u64) -> impl Iterator<Item = Range<u64>> {
     let units = range.start / unit..range.end.div_ceil(unit);
     let piece = move |n: u64| range.start.max(n * unit)..range.end.min((n + 1) * unit);
     units.map(piece).filter(|piece| !piece.is_empty())
@@ -83,16 +89,58 @@ pub enum Repair {
 }
 
 #[derive(Debug)]
-struct Step {
-    edit: Edit,
+pub struct Step {
+    pub edit: Edit,
     /// The journal's number for a resize. For a write, that of the next entry.
-    number: u64,
-    /// The data reaches the disk before the journal entry with this number does.
-    flushed_before: u64,
+    pub number: u64,
+    /// On ext4, the data reaches the disk before the journal entry with this number does.
+    pub flushed_before: u64,
+}
+
+/// The point of the journal at which a crash has come, for one file.
+#[derive(Clone, Copy)]
+pub struct Cut {
+    pub file: Inode,
+    /// The entries with a lower number survive.
+    pub first_undone: u64,
+    pub is_strict: bool,
+    /// Only ext4 can lose those entries, so its flushes hold.
+    pub keeps_flushed: bool,
+}
+
+pub struct Lost {
+    pub state: FileState,
+    /// It lacks data that ext4 would have flushed.
+    pub has_lost_flushed: bool,
+}
+
+/// What the latest sync of a range has made durable.
+#[derive(Debug, Default)]
+pub struct Floor {
+    /// The resizes among this many steps.
+    pub steps: usize,
+    pub size: u64,
+}
+
+/// See [`Change::Allocate`](super::Change::Allocate).
+#[derive(Debug)]
+pub struct Allocation {
+    /// The number of steps before it.
+    pub steps: usize,
+    /// That of the journal's next entry.
+    pub number: u64,
+    pub end: u64,
 }
 
 impl Step {
-    fn is_durable(&self, first_undone: u64) -> bool {
+    /// `None` for an overwrite, which leaves the journal alone.
+    fn needs_until(&self) -> Option<u64> {
+        let edit = &self.edit;
+        let allocates = !edit.fresh.is_empty() || edit.range.end > edit.size_before;
+        (edit.is_resize() || allocates).then_some(self.number + u64::from(edit.is_resize()))
+    }
+
+    pub fn is_durable(&self, first_undone: u64) -> bool {
         first_undone > if self.edit.is_resize() { self.number } else { self.flushed_before }
     }
 }
@@ -101,7 +149,11 @@ impl Step {
 pub struct Contents {
     pub order: u64,
     pub reason: Reason,
-    steps: Vec<Step>,
+    pub steps: Vec<Step>,
+    pub floor: Floor,
+    pub allocations: Vec<Allocation>,
+    /// For each page, the number of steps before its latest sync.
+    synced_pages: HashMap<u64, usize>,
     /// The number of the last resize, if that emptied the file and no close has followed.
     emptied: Option<u64>,
 }
@@ -112,6 +164,9 @@ impl Contents {
             order,
             reason: Reason::NotSynced,
             steps: Vec::new(),
+            floor: Floor::default(),
+            allocations: Vec::new(),
+            synced_pages: HashMap::new(),
             emptied: None,
         }
     }
@@ -127,30 +182,46 @@ impl Contents {
             .sum()
     }
 
-    /// Returns false if the edit only continues the previous one, as the appends to a log do.
-    pub fn push(&mut self, number: u64, edit: Edit) -> bool {
+    /// Makes the last step longer and returns true, if both are appends.
+    pub fn prolong(&mut self, number: u64, edit: &Edit) -> bool {
+        let last = self.steps.last_mut().filter(|last| {
+            !edit.is_resize()
+                && last.number == number
+                && last.flushed_before == u64::MAX
+                && last.edit.range.end == edit.range.start
+                && last.edit.replaced.is_empty()
+                && edit.replaced.is_empty()
+        });
+        last.map(|it| it.edit.range.end = edit.range.end).is_some()
+    }
+
+    pub fn push(&mut self, number: u64, edit: Edit) {
         if edit.is_resize() {
             self.emptied = (edit.range.start == 0).then_some(number);
-        } else if let Some(last) = self.steps.last_mut()
-            && last.number == number
-            && last.flushed_before == u64::MAX
-            && last.edit.range.end == edit.range.start
-            && last.edit.replaced.is_empty()
-            && edit.replaced.is_empty()
-        {
-            last.edit.range.end = edit.range.end;
-            return false;
         }
         self.steps.push(Step {
             edit,
             number,
             flushed_before: u64::MAX,
         });
-        true
+    }
+
+    pub fn allocate(&mut self, number: u64, end: u64) {
+        let steps = self.steps.len();
+        self.allocations
+            .pop_if(|it| it.steps == steps && it.number == number);
+        self.allocations.push(Allocation { steps, number, end });
     }
 
     pub fn flush_before(&mut self, number: u64) {
         for step in &mut self.steps {
+            step.flushed_before = step.flushed_before.min(number);
+        }
+    }
+
+    /// Before a file replaces another, ext4 writes the data that has no blocks yet.
+    pub fn flush_fresh_before(&mut self, number: u64) {
+        for step in self.steps.iter_mut().filter(|it| !it.edit.fresh.is_empty()) {
             step.flushed_before = step.flushed_before.min(number);
         }
     }
@@ -171,149 +242,86 @@ impl Contents {
     }
 
     /// Without a common journal, each file keeps any number of its own resizes.
-    pub fn choose_first_undone(&self, choose: Choose<'_>) -> u64 {
-        let resizes = self.steps.iter().filter(|it| it.edit.is_resize());
-        let survivors = choose(resizes.clone().count() as u64 + 1) as usize;
+    pub fn choose_first_undone(&self, file: Inode, choose: Choose<'_>) -> u64 {
+        let resizes = self.steps[self.floor.steps..]
+            .iter()
+            .filter(|it| it.edit.is_resize());
+        let survivors =
+            choose(Subject::Resizes(file).among(resizes.clone().count() as u64 + 1)) as usize;
         resizes
             .map(|it| it.number)
             .nth(survivors)
             .unwrap_or(u64::MAX)
     }
 
-    /// The file after a crash that keeps the journal entries before `first_undone`. `None` if it
-    /// loses nothing.
-    pub fn crash(&self, file: Inode, first_undone: u64, choose: Choose<'_>) -> Option<FileState> {
-        let is_undone = |it: &Step| it.edit.is_resize() && !it.is_durable(first_undone);
-        let kept = self
+    /// The journal's entries below this number must be durable for all of the data to be.
+    pub fn needs_until(&self) -> u64 {
+        self.steps
+            .iter()
+            .rev()
+            .find_map(Step::needs_until)
+            .unwrap_or(0)
+    }
+
+    /// Whether a write that is not durable has touched a page outside the range.
+    pub fn has_writes_beside(&self, range: &Range<u64>) -> bool {
+        let synced = pages(range);
+        let mut writes = self
             .steps
             .iter()
-            .position(is_undone)
-            .unwrap_or(self.steps.len());
-        let (kept, undone) = self.steps.split_at(kept);
-        let mut repairs = Vec::new();
-        let mut lost_bytes = 0;
-        for Step { edit, .. } in undone.iter().rev() {
-            repairs.push(Repair::Resize(edit.size_before));
-            let patch = Patch {
-                offset: edit.range.start,
-                bytes: edit.replaced.clone(),
-            };
-            repairs.push(Repair::Overwrite(patch));
-            lost_bytes += edit.range.end - edit.range.start;
-        }
-        let first_size = self.steps.first()?.edit.size_before;
-        let size_after = |is_reached: &dyn Fn(&&Step) -> bool| {
-            kept.iter()
-                .rfind(is_reached)
-                .map_or(first_size, |it| it.edit.size_after())
-        };
-        let least = size_after(&|it| it.is_durable(first_undone));
-        // The size that an append gives a file goes through the journal too.
-        let most = size_after(&|it| it.is_durable(first_undone) || it.number <= first_undone);
-        let size = least + choose(most - least + 1);
-        lost_bytes += size_after(&|_| true) - size;
-        repairs.push(Repair::Resize(size));
-        for mut versions in older_versions(kept, first_undone, size).into_values() {
-            let survivors = choose(versions.len() as u64 + 1) as usize;
-            versions.truncate(versions.len() - survivors);
-            lost_bytes += versions
-                .iter()
-                .map(|it| it.bytes.len() as u64)
-                .max()
-                .unwrap_or(0);
-            repairs.extend(versions.into_iter().map(Repair::Overwrite));
-        }
-        let is_resized = undone
-            .iter()
-            .any(|it| it.edit.size_after() != it.edit.size_before);
-        let reason = if lost_bytes > 0 { self.reason.clone() } else { Reason::Resize };
-        (lost_bytes > 0 || is_resized).then_some(FileState {
-            file,
-            repairs,
-            lost_bytes,
-            reason,
+            .enumerate()
+            .filter(|(_, it)| !it.edit.is_resize());
+        writes.any(|(at, it)| {
+            pages(&it.edit.range).any(|page| !synced.contains(&page) && !self.is_synced(page, at))
         })
     }
-}
 
-/// For each sector of a file of this size, the patches that lead to ever older versions of it.
-fn older_versions(steps: &[Step], first_undone: u64, size: u64) -> BTreeMap<u64, Vec<Patch>> {
-    let mut versions = BTreeMap::<u64, Vec<Patch>>::new();
-    // A sector is written whole. If it holds appended data, it holds the earlier overwrites too.
-    let mut written = HashSet::new();
-    for (edit, limit) in unflushed_writes(steps, first_undone, size) {
-        let appended = edit.appended(limit);
-        if !appended.is_empty() {
-            written.insert(appended.start / SECTOR_BYTES);
-        }
-        for patch in edit.replaced_pieces(limit, SECTOR_BYTES) {
-            let sector = patch.offset / SECTOR_BYTES;
-            if !written.contains(&sector) {
-                versions.entry(sector).or_default().push(patch);
-            }
-        }
+    /// Makes these pages durable, and the size that they need. Returns [`Contents::needs_until`]
+    /// for them.
+    pub fn sync_range(&mut self, range: &Range<u64>) -> u64 {
+        let steps = self.steps.len();
+        let synced = pages(range);
+        let is_meant = |it: &&Step| {
+            let own = pages(&it.edit.range);
+            it.edit.is_resize() || own.start < synced.end && synced.start < own.end
+        };
+        let new = self.steps[self.floor.steps..].iter().rev();
+        let is_resized = new.clone().any(|it| it.edit.is_resize());
+        let until = new.filter(is_meant).find_map(Step::needs_until);
+        self.synced_pages.extend(synced.map(|page| (page, steps)));
+        self.floor = Floor {
+            steps,
+            size: range.end.max(if is_resized { 0 } else { self.floor.size }),
+        };
+        until.unwrap_or(0)
     }
-    versions
+
+    /// Whether a sync of this page has followed the step at this position.
+    pub fn is_synced(&self, page: u64, step: usize) -> bool {
+        self.synced_pages.get(&page).is_some_and(|it| step < *it)
+    }
 }
 
-/// The writes that need not be on the disk, latest first. Each comes with the offset from which a
-/// later resize has cut it off.
-fn unflushed_writes(steps: &[Step], first_undone: u64, size: u64) -> Vec<(&Edit, u64)> {
+/// A write that need not be on the disk.
+pub struct Write<'a> {
+    /// The position of its step.
+    pub at: usize,
+    pub edit: &'a Edit,
+    /// A later resize has cut it off from here.
+    pub limit: u64,
+}
+
+/// The latest first.
+pub fn unflushed_writes(steps: &[Step], first_undone: u64, size: u64) -> Vec<Write<'_>> {
     let mut limit = size;
     let mut writes = Vec::new();
-    for step in steps.iter().rev() {
-        if step.edit.is_resize() {
-            limit = limit.min(step.edit.range.start);
+    for (at, step) in steps.iter().enumerate().rev() {
+        let edit = &step.edit;
+        if edit.is_resize() {
+            limit = limit.min(edit.range.start);
         } else if !step.is_durable(first_undone) {
-            writes.push((&step.edit, limit));
+            writes.push(Write { at, edit, limit });
         }
     }
     writes
-}
-
-/// The pages that a failed sync has marked clean without writing them. Each has the patches that
-/// lead from what the node reads to what the disk holds.
-#[derive(Debug, Default)]
-pub struct Dropped(BTreeMap<u64, Vec<Patch>>);
-
-impl Dropped {
-    pub fn add(&mut self, contents: &Contents, committed: u64) {
-        for (edit, limit) in unflushed_writes(&contents.steps, committed, u64::MAX) {
-            let zeros = pieces(edit.appended(limit), PAGE_BYTES).map(|piece| Patch {
-                offset: piece.start,
-                bytes: vec![0; (piece.end - piece.start) as usize],
-            });
-            for patch in edit.replaced_pieces(limit, PAGE_BYTES).chain(zeros) {
-                let page = patch.offset / PAGE_BYTES;
-                if self.0.len() < DROPPED_PAGES_MAX || self.0.contains_key(&page) {
-                    self.0.entry(page).or_default().push(patch);
-                }
-            }
-        }
-    }
-
-    /// A page that changes again is dirty again, as a whole.
-    pub fn dirty(&mut self, edit: &Edit) {
-        let end = if edit.is_resize() { u64::MAX } else { edit.range.end };
-        let pages = edit.range.start / PAGE_BYTES..end.div_ceil(PAGE_BYTES);
-        self.0.retain(|page, _| !pages.contains(page));
-    }
-
-    pub fn crash(&self, file: Inode) -> Option<FileState> {
-        let lost = |patches: &Vec<Patch>| {
-            PAGE_BYTES.min(patches.iter().map(|it| it.bytes.len() as u64).sum())
-        };
-        (!self.0.is_empty()).then(|| FileState {
-            file,
-            repairs: self
-                .0
-                .values()
-                .flatten()
-                .cloned()
-                .map(Repair::Overwrite)
-                .collect(),
-            lost_bytes: self.0.values().map(lost).sum(),
-            reason: Reason::SyncFailed,
-        })
-    }
 }

@@ -3,7 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
 
-use super::Inode;
+use super::{Choose, Inode, Subject};
+use crate::faults::loss::LeftBy;
 
 /// A name in a directory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -138,9 +139,34 @@ struct Numbered {
     entry: Entry,
 }
 
+/// What a sync asks for.
+#[derive(Debug, Clone, Copy)]
+pub enum Commit {
+    /// `fdatasync`, which needs only what it takes to read the data.
+    Data(Inode),
+    Inode(Inode),
+    Directory(Inode),
+}
+
+/// For each file system, the number of the first entry that it may lose.
+#[derive(Debug, Default)]
+struct Committed {
+    ext4: u64,
+    xfs: u64,
+}
+
+/// The numbers that follow an inode's entries.
+#[derive(Debug, Clone, Copy, Default)]
+struct Marks {
+    created: u64,
+    changed: u64,
+}
+
 #[derive(Debug, Default)]
 pub struct Journal {
     entries: Vec<Numbered>,
+    committed: Committed,
+    marks: HashMap<Inode, Marks>,
     next_number: u64,
     /// How many entries mention each inode.
     mentions: HashMap<Inode, usize>,
@@ -189,6 +215,7 @@ impl Journal {
         for inode in entry.inodes() {
             *self.mentions.entry(inode).or_default() += 1;
         }
+        self.mark(&entry);
         self.removed_bytes += entry.removed_bytes();
         self.entries.push(Numbered {
             number: self.next_number,
@@ -197,28 +224,101 @@ impl Journal {
         self.next_number += 1;
     }
 
-    pub fn commit(&mut self) {
-        for it in std::mem::take(&mut self.entries) {
+    fn mark(&mut self, entry: &Entry) {
+        let next = self.next_number + 1;
+        let mut changed = entry.inodes();
+        if let Entry::Names(relink) = entry {
+            let links = relink
+                .moves()
+                .into_iter()
+                .flat_map(|it| [it.before, it.after]);
+            changed.extend(links.flatten().map(|it| it.dir));
+            if let Relink::Create { inode, .. } = relink {
+                self.marks.entry(*inode).or_default().created = next;
+            }
+        }
+        for inode in changed {
+            self.marks.entry(inode).or_default().changed = next;
+        }
+    }
+
+    pub fn forget(&mut self, inode: Inode) {
+        self.marks.remove(&inode);
+    }
+
+    /// Which file systems can lose the entries from this number on.
+    pub fn left_by(&self, first_undone: u64) -> LeftBy {
+        match &self.committed {
+            it if first_undone < it.ext4 => LeftBy::Xfs,
+            it if first_undone < it.xfs => LeftBy::Ext4,
+            _ => LeftBy::Both,
+        }
+    }
+
+    pub fn commit_all(&mut self) {
+        self.commit_until(self.next_number, self.next_number);
+    }
+
+    /// A sync waits only for the transaction that last changed its inode. That has all earlier
+    /// entries, and at least those below `until`.
+    pub fn commit(&mut self, commit: Commit, until: u64) {
+        let (Commit::Data(inode) | Commit::Inode(inode) | Commit::Directory(inode)) = commit;
+        let marks = self.marks.get(&inode).copied().unwrap_or_default();
+        let ext4 = match commit {
+            Commit::Data(_) => marks.created,
+            Commit::Inode(_) => marks.changed,
+            Commit::Directory(_) => self.next_number,
+        };
+        self.commit_until(ext4.max(until), marks.changed.max(until));
+    }
+
+    fn commit_until(&mut self, ext4: u64, xfs: u64) {
+        self.committed.ext4 = self.committed.ext4.max(ext4);
+        self.committed.xfs = self.committed.xfs.max(xfs);
+        let both = self.committed.ext4.min(self.committed.xfs);
+        let durable = self.entries.partition_point(|it| it.number < both);
+        for it in Vec::from_iter(self.entries.drain(..durable)) {
             self.release(&it.entry);
         }
     }
 
-    /// Commits the changes of names in `dir`, and the earlier changes without which they would make
-    /// no sense.
-    pub fn commit_directory(&mut self, dir: Inode) {
+    /// Commits an inode's attributes, the changes of names in a directory, and the earlier changes
+    /// without which they would make no sense.
+    pub fn commit_strictly(&mut self, commit: Commit) {
+        let (Commit::Inode(synced) | Commit::Directory(synced)) = commit else {
+            return;
+        };
+        if !matches!(commit, Commit::Directory(_)) && !self.refers_to(synced) {
+            return;
+        }
         let mut needed = Needed::default();
+        needed.attributes.insert(synced);
+        needed.dirs.insert(synced);
         let mut open = Vec::new();
         for it in std::mem::take(&mut self.entries).into_iter().rev() {
-            match &it.entry {
-                Entry::Names(relink) if needed.includes(relink, dir) => {
-                    needed.add(relink);
-                    self.release(&it.entry);
-                }
-                _ => open.push(it),
+            if needed.includes(&it.entry) {
+                needed.add(&it.entry);
+                self.release(&it.entry);
+            } else {
+                open.push(it);
             }
         }
         open.reverse();
         self.entries = open;
+    }
+
+    /// The entries to take back, latest first. Any of them can go, unless a later one needs it.
+    pub fn undo_any(&self, choose: Choose<'_>) -> Vec<Entry> {
+        let mut needed = Needed::default();
+        let mut undone = Vec::new();
+        for Numbered { entry, .. } in self.entries.iter().rev() {
+            if needed.includes(entry) || choose(Subject::Names.among(2)) == 1 {
+                needed.add(entry);
+            } else {
+                undone.push(entry.clone());
+            }
+        }
+        undone
     }
 
     fn release(&mut self, entry: &Entry) {
@@ -239,17 +339,20 @@ impl Journal {
 struct Needed {
     links: HashSet<Link>,
     inodes: HashSet<Inode>,
-    /// A directory can be removed only after its entries.
-    removed: HashSet<Inode>,
+    attributes: HashSet<Inode>,
+    /// Those that were synced or removed. A directory can be removed only after its entries.
+    dirs: HashSet<Inode>,
     /// Moves of directories stay in order, because a directory could otherwise contain itself.
     has_moved_a_directory: bool,
 }
 
 impl Needed {
-    fn includes(&self, relink: &Relink, synced: Inode) -> bool {
-        let is_needed = |link: &Link| {
-            link.dir == synced || self.removed.contains(&link.dir) || self.links.contains(link)
+    fn includes(&self, entry: &Entry) -> bool {
+        let relink = match entry {
+            Entry::Names(relink) => relink,
+            other => return other.inodes().iter().any(|it| self.attributes.contains(it)),
         };
+        let is_needed = |link: &Link| self.dirs.contains(&link.dir) || self.links.contains(link);
         self.has_moved_a_directory && relink.may_move_a_directory()
             || relink.moves().iter().any(|it| {
                 self.inodes.contains(&it.inode)
@@ -257,14 +360,17 @@ impl Needed {
             })
     }
 
-    fn add(&mut self, relink: &Relink) {
+    fn add(&mut self, entry: &Entry) {
+        let Entry::Names(relink) = entry else {
+            return self.attributes.extend(entry.inodes());
+        };
         self.has_moved_a_directory |= relink.may_move_a_directory();
         for it in relink.moves() {
             self.inodes.insert(it.inode);
             self.links
                 .extend(it.before.into_iter().chain(it.after).cloned());
             if it.after.is_none() {
-                self.removed.insert(it.inode);
+                self.dirs.insert(it.inode);
             }
         }
     }

@@ -7,8 +7,22 @@ use super::*;
 
 const SECTOR: usize = SECTOR_BYTES as usize;
 const PAGE: usize = PAGE_BYTES as usize;
-const ROOT: Inode = Inode(1);
 const OTHER: Inode = Inode(2);
+
+const USUAL: Rules = Rules {
+    is_strict: false,
+    is_first: false,
+};
+const STRICT: Rules = Rules {
+    is_strict: true,
+    ..USUAL
+};
+const FIRST: Rules = Rules {
+    is_first: true,
+    ..USUAL
+};
+
+mod first;
 
 /// Files in memory. A name with a `/` is in a second directory.
 struct Memory {
@@ -34,8 +48,8 @@ impl Memory {
     }
 
     /// Has the durable file `f`.
-    fn with_old(bytes: usize) -> Memory {
-        let mut disk = Memory::new(Rules::Ext4);
+    fn with_old(rules: Rules, bytes: usize) -> Memory {
+        let mut disk = Memory::new(rules);
         disk.write("f", 0, b'A', bytes);
         disk.model.record(Change::SyncAll);
         disk
@@ -63,6 +77,10 @@ impl Memory {
             range: start as u64..end as u64,
             size_before: data.len() as u64,
             replaced: data.iter().skip(start).take(taken).copied().collect(),
+            fresh: vec![
+                data.len().div_ceil(PAGE) as u64..end.div_ceil(PAGE) as u64;
+                usize::from(bytes > 0 && end > data.len().next_multiple_of(PAGE))
+            ],
         };
         data.resize(if bytes == 0 { end } else { end.max(data.len()) }, 0);
         data[start..end].fill(byte);
@@ -149,9 +167,9 @@ impl Memory {
         let mut prefix = Vec::new();
         loop {
             let mut asked = Vec::new();
-            states.insert(self.after(&self.model.crash(&mut |n| {
+            states.insert(self.after(&self.model.crash(&mut |choice| {
                 let answer = prefix.get(asked.len()).copied().unwrap_or(0);
-                asked.push((answer, n));
+                asked.push((answer, choice.among));
                 answer
             })));
             let Some(last) = asked.iter().rposition(|(answer, n)| answer + 1 < *n) else {
@@ -171,128 +189,134 @@ impl Memory {
     }
 }
 
+fn data_sync(file: Inode) -> Change {
+    Change::Sync(Synced {
+        file,
+        is_data: true,
+        range: None,
+    })
+}
+
+impl Memory {
+    fn left_by(&self) -> LeftBy {
+        self.model.crash(&mut |_| 0).left_by.unwrap()
+    }
+}
+
 #[test]
-fn a_prefix_of_appended_data_survives() {
-    let mut disk = Memory::with_old(5);
+fn an_append_ends_where_a_write_did_and_may_hold_zeros() {
+    let mut disk = Memory::with_old(USUAL, 5);
     disk.write("f", 5, b'B', 1);
     disk.write("f", 6, b'C', 2);
-    disk.assert_states(&["f=A5", "f=A5,B1", "f=A5,B1,C1", "f=A5,B1,C2"]);
+    disk.assert_states(&[
+        "f=A5",
+        "f=A5,.1",
+        "f=A5,B1",
+        "f=A5,.3",
+        "f=A5,B1,.2",
+        "f=A5,B1,C2",
+    ]);
     assert_eq!(disk.reasons(), [(3, Reason::NotSynced)]);
-    disk.call(Change::Sync, "f");
+    disk.call(Change::sync, "f");
     disk.assert_states(&["f=A5,B1,C2"]);
 }
 
 #[test]
-fn each_sector_holds_one_of_its_versions() {
-    let mut disk = Memory::with_old(2 * SECTOR);
-    disk.write("f", 0, b'B', 2 * SECTOR);
-    disk.write("f", SECTOR, b'C', SECTOR);
+fn a_new_page_is_whole_or_missing_and_an_old_one_may_be_torn() {
+    let mut disk = Memory::with_old(USUAL, PAGE);
+    disk.write("f", PAGE, b'B', 2 * PAGE);
     disk.assert_states(&[
-        "f=A1024",
-        "f=A512,B512",
-        "f=A512,C512",
-        "f=B512,A512",
-        "f=B1024",
-        "f=B512,C512",
+        "f=A4096",
+        "f=A4096,.4096",
+        "f=A4096,B4096",
+        "f=A4096,.8192",
+        "f=A4096,.4096,B4096",
+        "f=A4096,B4096,.4096",
+        "f=A4096,B8192",
     ]);
-    assert_eq!(disk.clean(), "f=A1024");
+    let mut disk = Memory::with_old(USUAL, 2 * SECTOR);
+    disk.write("f", 0, b'B', 2 * SECTOR);
+    disk.assert_states(&["f=A1024", "f=A512,B512", "f=B512,A512", "f=B1024"]);
 }
 
 #[test]
-fn appended_data_brings_the_rest_of_its_sector() {
-    let mut disk = Memory::with_old(4);
-    disk.write("f", 0, b'B', 2);
-    disk.write("f", 4, b'C', 1);
-    disk.assert_states(&["f=A4", "f=B2,A2", "f=B2,A2,C1"]);
-}
-
-#[test]
-fn a_truncated_file_never_mixes_old_and_new_data() {
-    let mut disk = Memory::with_old(3);
-    disk.resize("f", 0);
-    disk.write("f", 0, b'B', 2);
-    disk.assert_states(&["f=A3", "f=", "f=B1", "f=B2"]);
-    disk.call(Change::Close, "f");
-    disk.assert_states(&["f=A3", "f=B2"]);
-}
-
-#[test]
-fn only_a_rename_that_replaces_a_file_flushes_the_data() {
-    let mut disk = Memory::with_old(3);
+fn xfs_can_leave_a_replaced_file_empty() {
+    let mut disk = Memory::with_old(USUAL, 3);
     disk.write("tmp", 0, b'B', 2);
     disk.rename("tmp", "f");
     disk.model.record(Change::SyncDirectory(ROOT));
-    disk.assert_states(&["f=B2"]);
-    disk.write("g.tmp", 0, b'C', 2);
-    assert_eq!(disk.reasons(), [(2, Reason::NeverSynced)]);
-    disk.rename("g.tmp", "g");
-    disk.model.record(Change::SyncDirectory(ROOT));
-    assert_eq!(disk.clean(), "f=B2 g=");
+    disk.assert_states(&["f=", "f=.2", "f=B2"]);
+    assert_eq!(disk.left_by(), LeftBy::Xfs);
     assert_eq!(
         disk.reasons(),
-        [(
-            2,
-            Reason::RenamedFirst {
-                from: "g.tmp".into()
-            }
-        )]
+        [(2, Reason::RenamedFirst { from: "tmp".into() })]
     );
 }
 
 #[test]
-fn any_sync_commits_all_names_and_sizes() {
-    let mut disk = Memory::with_old(9);
-    disk.resize("f", 4);
-    disk.write("f", 4, b'B', 2);
-    disk.write("g", 0, b'C', 2);
-    assert_eq!(disk.clean(), "f=A9");
-    disk.call(Change::Sync, "log");
-    assert_eq!(disk.clean(), "f=A4 g= log=");
+fn a_sync_commits_the_journal_only_as_far_as_its_file_needs() {
+    let renamed = |sync: fn(Inode) -> Change, name| {
+        let mut disk = Memory::with_old(USUAL, 1);
+        disk.open("log");
+        disk.model.record(Change::SyncAll);
+        disk.rename("f", "g");
+        disk.call(sync, name);
+        disk
+    };
+    assert_eq!(renamed(Change::sync, "log").clean(), "f=A1 log=");
+    assert_eq!(renamed(Change::sync, "log").left_by(), LeftBy::Both);
+    assert_eq!(renamed(data_sync, "g").left_by(), LeftBy::Ext4);
+    renamed(Change::sync, "g").assert_states(&["g=A1 log="]);
+    renamed(Change::sync, "new").assert_states(&["g=A1 log= new="]);
 }
 
 #[test]
-fn an_append_does_not_overtake_an_earlier_name() {
-    let mut disk = Memory::with_old(1);
-    disk.open("g");
-    disk.write("f", 1, b'B', 1);
-    disk.assert_states(&["f=A1", "f=A1 g=", "f=A1,B1 g="]);
+fn a_synchronous_write_leaves_the_other_pages_alone() {
+    let mut disk = Memory::with_old(USUAL, 2 * PAGE);
+    disk.write("f", 0, b'B', 1);
+    disk.write("f", PAGE, b'C', 1);
+    let file = disk.open("f");
+    disk.model.record(Change::Sync(Synced {
+        file,
+        is_data: true,
+        range: Some(PAGE_BYTES..PAGE_BYTES + 1),
+    }));
+    disk.assert_states(&["f=A4096,C1,A4095", "f=B1,A4095,C1,A4095"]);
 }
 
 #[test]
-fn posix_keeps_a_name_only_if_its_directory_was_synced() {
-    let mut disk = Memory::new(Rules::Posix);
-    disk.write("lost", 0, b'A', 1);
-    disk.call(Change::Sync, "lost");
-    disk.write("tmp", 0, b'B', 1);
-    disk.call(Change::Sync, "tmp");
-    assert_eq!(disk.clean(), "");
-    disk.rename("tmp", "new/x");
-    disk.model.record(Change::SyncDirectory(OTHER));
-    disk.assert_states(&["new/x=B1", "lost=A1 new/x=B1"]);
+fn posix_loses_any_name_and_tears_a_sector() {
+    let mut disk = Memory::new(STRICT);
+    disk.open("a");
+    disk.call(Change::sync, "b");
+    disk.assert_states(&["", "a=", "b=", "a= b="]);
+    let mut disk = Memory::with_old(STRICT, 3);
+    disk.write("f", 0, b'B', 3);
+    disk.assert_states(&["f=A3", "f=B1,A2", "f=B2,A1", "f=B3"]);
 }
 
 #[test]
 fn dropped_pages_are_lost_unless_they_are_written_again() {
-    let mut disk = Memory::with_old(PAGE);
+    let mut disk = Memory::with_old(USUAL, PAGE);
     disk.write("f", 0, b'B', 2 * PAGE + 2);
     disk.call(Change::FailedSync, "f");
-    disk.call(Change::Sync, "f");
+    disk.call(Change::sync, "f");
     disk.assert_states(&["f=A4096,.4098"]);
     disk.write("f", 2 * PAGE + 2, b'C', 1);
-    disk.call(Change::Sync, "f");
+    disk.call(Change::sync, "f");
     disk.assert_states(&["f=A4096,.4096,B2,C1"]);
     assert_eq!(disk.reasons(), [(2 * PAGE_BYTES, Reason::SyncFailed)]);
 }
 
 #[test]
 fn a_long_history_stays_within_the_limits() {
-    let mut disk = Memory::with_old(1);
+    let mut disk = Memory::with_old(USUAL, 1);
     disk.write("small", 0, b'B', 1);
     for _ in 0..CHANGES_MAX + 1 {
         disk.write("f", 0, b'C', 1);
     }
     assert!(disk.model.edits < 10, "{}", disk.model.edits);
-    assert_eq!(disk.clean(), "f=C1 small=");
+    assert_eq!(disk.clean(), "f=C1");
     for _ in 0..CHANGES_MAX / 2 + 1 {
         disk.rename("f", "g");
         disk.rename("g", "f");

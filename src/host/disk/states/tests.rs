@@ -3,9 +3,11 @@
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any, prop_assert_eq, prop_oneof, proptest};
 
+use rand::SeedableRng;
+
 use super::*;
 use crate::host::disk::backing::{Backing, Kind, NewInode, ROOT};
-use crate::host::disk::model::{Inode, Link, Rules};
+use crate::host::disk::model::{Choice, Inode, Link, Rules};
 
 #[derive(Debug, Clone)]
 enum Act {
@@ -59,7 +61,7 @@ fn recorded(top: &std::path::Path, rules: Rules, acts: &[(u8, Act)]) -> Backing 
             Act::Rename(to) => disk.rename(link(name), link(to)).unwrap(),
             Act::Link(to) => drop(disk.link(file, link(to))),
             Act::Remove => disk.remove(link(name)).unwrap(),
-            Act::Sync => disk.record(Change::Sync(file)),
+            Act::Sync => disk.record(Change::sync(file)),
             Act::FailSync => disk.record(Change::FailedSync(file)),
             Act::SyncDirectory => disk.record(Change::SyncDirectory(ROOT)),
         }
@@ -69,15 +71,16 @@ fn recorded(top: &std::path::Path, rules: Rules, acts: &[(u8, Act)]) -> Backing 
 
 proptest! {
     #[test]
-    fn a_state_is_what_a_power_cut_leaves(acts in vec((0..3u8, act()), 1..16), salt in any::<u32>(), strict_names: bool) {
+    fn a_state_is_what_a_power_cut_leaves(acts in vec((0..3u8, act()), 1..16), salt in any::<u32>(), is_strict: bool, is_first: bool) {
+        let rules = Rules { is_strict, is_first };
         let top = tempfile::tempdir().unwrap();
-        let mut disk = recorded(top.path(), if strict_names { Rules::Posix } else { Rules::Ext4 }, &acts);
+        let mut disk = recorded(top.path(), rules, &acts);
         let trace = disk.take_trace().unwrap();
-        let mut replay = trace.replay(Conduct { strict_names, ignored: None });
+        let mut replay = trace.replay(Conduct { rules, ..Conduct::default() });
         trace.steps.iter().for_each(|_| drop(replay.step()));
-        let choose = &mut |n| u64::from(salt) % n;
+        let choose = &mut |it: Choice| u64::from(salt) % it.among;
         let state = restored(&replay, replay.model.crash(choose));
-        disk.crash(choose).unwrap();
+        disk.crash(is_strict, |model| model.crash(choose)).unwrap();
         state.image.save(&top.path().join("saved")).unwrap();
         for name in ["x", "y", "z"] {
             let [real, derived] = ["files", "saved"].map(|dir| std::fs::read(top.path().join(dir).join(name)).ok());
@@ -88,7 +91,7 @@ proptest! {
 }
 
 #[test]
-fn equal_states_count_once_and_kinds_take_turns() {
+fn kinds_take_turns_and_each_recipe_makes_one_state() {
     let top = tempfile::tempdir().unwrap();
     let append = |offset| {
         [
@@ -105,7 +108,7 @@ fn equal_states_count_once_and_kinds_take_turns() {
     };
     let acts = Vec::from_iter((0..20).flat_map(append).chain([(0, Act::Rename(1))]));
     let began = Instant::now();
-    let trace = &recorded(top.path(), Rules::Ext4, &acts)
+    let trace = &recorded(top.path(), Rules::default(), &acts)
         .take_trace()
         .unwrap();
     let states = States {
@@ -114,11 +117,54 @@ fn equal_states_count_once_and_kinds_take_turns() {
     };
     let end = Instant::now() + std::time::Duration::from_secs(1);
     let all = states.derive(began..end, &mut ChaCha8Rng::seed_from_u64(1));
-    // No file, a file of each length, and the renamed one.
-    assert_eq!(all.len(), 1 + 21 + 1);
-    let is_rename = |it: &&Recipe| it.after.as_ref().unwrap().operation == Operation::Rename;
-    assert_eq!(all[..5].iter().filter(is_rename).count(), 2);
-    for (recipe, state) in all.iter().zip(states.make(&all)) {
-        assert_eq!(recipe.digest, state.image.digest());
+    let first = Vec::from_iter(all.iter().take_while(|it| it.rank == 0));
+    assert_eq!(
+        first.len(),
+        BTreeSet::from_iter(all.iter().map(|it| &it.kind)).len()
+    );
+    assert!(
+        first
+            .iter()
+            .any(|it| it.after.as_ref().unwrap().operation == Operation::Rename)
+    );
+    let mut digests = BTreeSet::new();
+    for (recipe, state) in states.make(&all) {
+        assert_eq!(
+            states.shaped(recipe, recipe.shape).image.digest(),
+            state.image.digest()
+        );
+        digests.insert(state.image.digest());
     }
+    // No file, a file of each length, and the renamed one. The others end with a zero.
+    assert!(
+        (1 + 21 + 1..=1 + 21 + 1 + 20).contains(&digests.len()),
+        "{}",
+        digests.len()
+    );
+}
+
+#[test]
+fn a_remedy_takes_the_losses_of_its_files_away() {
+    let top = tempfile::tempdir().unwrap();
+    let write = Act::Write {
+        offset: 0,
+        bytes: 9,
+        byte: 1,
+    };
+    let began = Instant::now();
+    let acts = [(0, write.clone()), (1, write), (2, Act::SyncDirectory)];
+    let trace = &recorded(top.path(), Rules::default(), &acts)
+        .take_trace()
+        .unwrap();
+    let mut conduct = Conduct::default();
+    conduct.remedies.synced.insert("./x".to_owned());
+    let states = States { trace, conduct };
+    let all = states.derive(began..Instant::now(), &mut ChaCha8Rng::seed_from_u64(1));
+    let is_later = |it: &Recipe| it.after.as_ref().unwrap().file != "x";
+    let losses = states
+        .make(&all)
+        .filter(|it| is_later(it.0))
+        .flat_map(|it| it.1.losses.all);
+    let files = BTreeSet::from_iter(losses.filter(|it| it.bytes > 0).map(|it| it.file));
+    assert_eq!(files, BTreeSet::from(["y".to_owned()]));
 }

@@ -132,3 +132,10 @@ fn every_fault_has_a_class() {
     assert_eq!(name(&"loss=3%", &[]), Some(known::PARTITION));
     assert_eq!(name(&"defragment", &[]), Some(known::MAINTENANCE));
 }
+
+#[test]
+fn the_storage_checker_names_real_faults() {
+    for name in faultbench_checkers::history::events::LOCAL_FAULTS {
+        assert!(FAMILIES.iter().any(|it| it.name == name), "{name}");
+    }
+}

@@ -1,5 +1,6 @@
 //! Names a finding by the store's own words and by its cause.
 
+use crate::faults::crash_states::Flaw;
 use crate::series::judge::{Finding, Run};
 use crate::text::clip::clipped;
 use crate::text::pattern;
@@ -39,7 +40,8 @@ pub(super) fn of(finding: &Finding, run: &Run, problem: &str) -> String {
     let aimed = only
         .and_then(|it| it.aimed.as_deref())
         .filter(|it| it.contains(word));
-    format!("{what}, under {}", aimed.unwrap_or(word))
+    let flaw = finding.flaw().map(Flaw::in_words).unwrap_or_default();
+    format!("{what}, under {}{flaw}", aimed.unwrap_or(word))
 }
 
 #[cfg(test)]

@@ -6,11 +6,11 @@ use super::{Attempt, Search};
 use crate::plan::schedule::PlannedFault;
 use crate::series::Ran;
 use crate::series::campaign::classes::{ClassId, Cluster, known};
-use crate::series::campaign::findings::{Account, describe};
+use crate::series::campaign::findings::{Account, text_of};
 use crate::series::campaign::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
 use crate::series::gate::shard::Shard;
-use crate::series::judge::{Purpose, Reach, Run, Standing};
+use crate::series::judge::{Purpose, Reach, Run, SEQUEL_RESTART, Standing};
 use crate::series::record::{Record, record_of};
 use crate::verdict::results::Results;
 
@@ -145,14 +145,16 @@ impl Search<'_> {
             campaign
                 .tolerance
                 .learn_start(&combination.case.spec.options, &run);
-            let symptoms = evidence.facts.failures.iter().flat_map(|it| &it.symptom);
             campaign.accounts.push(Account {
                 record: run.clone(),
                 combination: at,
                 circumstances: format!("{}, {}", combination.workload, combination.fault),
                 during: combination.during.clone(),
-                texts: symptoms
-                    .map(|it| (it.clone(), describe(it, &run, results)))
+                texts: evidence
+                    .facts
+                    .failures
+                    .iter()
+                    .map(|it| text_of(it, &run, results))
                     .collect(),
                 after_s: seen.after_s,
                 has_smallest_plan: results.is_some_and(|it| it.setting.origin.is_some()),
@@ -264,6 +266,15 @@ impl Search<'_> {
                     .classes
                     .extend(fault.includes(known::KILL).then_some(kill));
             }
+        }
+        for fault in run
+            .facts
+            .faults
+            .iter_mut()
+            .filter(|it| it.id == SEQUEL_RESTART)
+        {
+            fault.class = kill.0;
+            fault.planned_class = kill.0;
         }
         combination.is_promised = combination
             .classes

@@ -1,6 +1,7 @@
 //! Findings, and the table that points to them.
 
 use super::*;
+use crate::faults::crash_states::Flaw;
 
 #[test]
 fn a_finding_has_one_symptom_and_one_cause() {
@@ -63,7 +64,7 @@ fn a_missing_sync_joins_the_ways_to_refuse_its_file() {
     ];
     let all = all.map(|(events, file)| {
         let mut run = run(events);
-        run.facts.unsynced = Some(file.to_owned());
+        run.facts.failures[0].flaw = Some(Flaw::Unsynced(file.to_owned()));
         run
     });
     let findings = judge(&all, &Policy::default()).findings;

@@ -284,6 +284,7 @@ fn a_gate_needs_two_contrast_runs() {
 fn earlier() -> EarlierFinding {
     EarlierFinding {
         symptom: symptom("lost"),
+        flaw: None,
         classes: vec![class("kill")],
         word: Some("kill".to_owned()),
         faults: Some(run("partition kill@").facts.faults),

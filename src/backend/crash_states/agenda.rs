@@ -1,0 +1,131 @@
+//! Decides which states are still worth a try, and how far each is examined.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::account::Account;
+use super::trial::Depth;
+use crate::faults::crash_states::Flaw;
+use crate::host::disk::{Kind, Place, Recipe, Remedies, Shape};
+
+/// Beside the first of each kind, one of this many states has the sequel, and a second crash.
+const STATES_PER_SEQUEL: usize = 200;
+/// Of this many sequels, at most one is recorded for a second crash.
+const SEQUELS_PER_RECORDING: usize = 8;
+
+#[derive(Default)]
+pub struct Agenda {
+    pub remedies: Remedies,
+    /// For each digest, the most updates that were owed in a try of it.
+    tried: HashMap<u64, usize>,
+    with_sequel: BTreeSet<Kind>,
+    since_sequel: usize,
+    until_recording: usize,
+    /// No remedy helps with the failures of these.
+    failed_places: BTreeSet<Place>,
+    failed_kinds: BTreeSet<Kind>,
+}
+
+impl Agenda {
+    pub fn is_given_up(&self, recipe: &Recipe) -> bool {
+        self.failed_places.contains(&recipe.place) || self.failed_kinds.contains(&recipe.kind)
+    }
+
+    /// Leaves out the further states of its kind.
+    pub fn give_up(&mut self, recipe: &Recipe) {
+        self.failed_kinds.insert(recipe.kind.clone());
+    }
+
+    /// Notes a state, and returns the most that was owed in an earlier try of an equal one.
+    pub fn note(&mut self, digest: u64, owed: usize) -> Option<usize> {
+        let earlier = self.tried.get(&digest).copied();
+        self.tried.insert(digest, owed.max(earlier.unwrap_or(0)));
+        earlier
+    }
+
+    /// `is_slow` says that each state needs a new process anyway.
+    pub fn depth(&mut self, recipe: &Recipe, is_slow: bool) -> Depth {
+        let is_first = self.with_sequel.insert(recipe.kind.clone());
+        self.since_sequel += 1;
+        let is_overdue =
+            self.since_sequel >= if is_slow { SEQUELS_PER_RECORDING } else { STATES_PER_SEQUEL };
+        if !is_first && !is_overdue {
+            return Depth::Plain;
+        }
+        self.since_sequel = 0;
+        self.until_recording = self.until_recording.saturating_sub(1);
+        // A recovery has the most to repair after a torn write.
+        let is_torn = !matches!(recipe.shape, Shape::All | Shape::Nothing);
+        if is_overdue || is_torn && self.until_recording == 0 {
+            self.until_recording = SEQUELS_PER_RECORDING;
+            return Depth::Recorded;
+        }
+        Depth::Sequel
+    }
+
+    /// Takes the cause of a failure out of the further states, or else leaves out those like it.
+    pub fn go_on_without(&mut self, account: &Account, recipe: &Recipe) {
+        let before = self.remedies.clone();
+        let classes = account.classes.iter().cloned();
+        match &account.flaw {
+            Some(Flaw::Unsynced(_)) => self.remedies.synced.extend(classes),
+            Some(Flaw::Torn(_)) => self.remedies.whole.extend(classes),
+            Some(Flaw::Names) => self.remedies.names = true,
+            Some(Flaw::Kill) => drop(self.failed_places.insert(recipe.place.clone())),
+            None => {}
+        }
+        if self.remedies == before {
+            self.give_up(recipe);
+        } else {
+            // This kind's sequel may have ended before it came to another bug.
+            self.with_sequel.remove(&recipe.kind);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_of_each_kind_has_the_sequel_and_few_others_do() {
+        let mut agenda = Agenda::default();
+        let [torn, whole] = [Shape::Torn, Shape::All].map(|it| Recipe::example("log", it));
+        let depths = [&whole, &torn, &torn, &whole].map(|it| agenda.depth(it, false));
+        assert_eq!(
+            depths,
+            [Depth::Sequel, Depth::Recorded, Depth::Plain, Depth::Plain]
+        );
+        let later = (0..10 * STATES_PER_SEQUEL).map(|_| agenda.depth(&torn, false));
+        assert_eq!(later.filter(|it| *it != Depth::Plain).count(), 10);
+    }
+
+    #[test]
+    fn an_equal_state_is_worth_another_try_only_if_more_is_owed() {
+        let mut agenda = Agenda::default();
+        assert_eq!(
+            [3, 1, 5, 4].map(|it| agenda.note(7, it)),
+            [None, Some(3), Some(3), Some(5)]
+        );
+    }
+
+    #[test]
+    fn states_are_left_out_only_if_no_remedy_helps() {
+        let mut agenda = Agenda::default();
+        let [torn, lost] = [Shape::Torn, Shape::Nothing].map(|it| Recipe::example("log", it));
+        let account = |flaw| Account {
+            flaw: Some(flaw),
+            classes: vec!["log".to_owned()],
+            ..Account::default()
+        };
+        let unsynced = account(Flaw::Unsynced("log".to_owned()));
+        agenda.go_on_without(&unsynced, &torn);
+        assert!(agenda.remedies.synced.contains("log") && !agenda.is_given_up(&torn));
+        agenda.go_on_without(&unsynced, &torn);
+        assert!(agenda.is_given_up(&torn) && !agenda.is_given_up(&lost));
+        agenda.go_on_without(&account(Flaw::Kill), &torn);
+        assert!(
+            agenda.is_given_up(&lost)
+                && !agenda.is_given_up(&Recipe::example("table", Shape::Torn))
+        );
+    }
+}

@@ -1,0 +1,135 @@
+//! Keeps the states that have failed in a run's directory, and tries them again for a replay.
+//!
+//! `nodes/n1/states/N/` has the files in `data`, the history up to the crash, and `state.json`.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::Recording;
+use super::account::{Account, are_alike};
+use super::search::Found;
+use super::story::{Crash, Story};
+use super::trial::{Depth, Trials, Tried};
+use crate::backend::build::build_of;
+use crate::faults::crash_states::StatesTried;
+use crate::host::disk::Image;
+use crate::runner::faults::FaultRecord;
+use crate::topology::node::NodeId;
+use crate::verdict::Symptom;
+use crate::verdict::run_dir::{RunDir, STATES, cannot_write};
+
+const DATA: &str = "data";
+const STATE: &str = "state.json";
+
+#[derive(Serialize, Deserialize)]
+struct Kept {
+    /// Of the store that wrote the files. Those of a store that lacks a sync fail with any fix.
+    build: Option<String>,
+    version: Option<String>,
+    symptoms: Vec<Symptom>,
+    account: Account,
+    depth: Depth,
+    planned: u64,
+    crashes: Vec<Crash>,
+    faults: Vec<FaultRecord>,
+}
+
+fn folder(of: &Recording, run: &RunDir, number: usize) -> PathBuf {
+    let node = of.setting.topology().name(NodeId(0));
+    run.nodes().join(node).join(STATES).join(number.to_string())
+}
+
+pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
+    let build = found.first().and_then(|_| build_of(&of.setting).ok());
+    for (number, it) in (1..).zip(found) {
+        let dir = folder(of, &of.dir, number);
+        let kept = Kept {
+            build: build.clone(),
+            version: of.version.clone(),
+            symptoms: it.failure.symptoms.clone(),
+            account: it.account.clone(),
+            depth: it.depth,
+            planned: it.planned,
+            crashes: it.story.crashes.clone(),
+            faults: it.faults.clone(),
+        };
+        let write = || -> io::Result<()> {
+            it.image.save(&dir.join(DATA))?;
+            fs::write(RunDir::open(&dir).history(), it.story.lines())?;
+            fs::write(dir.join(STATE), serde_json::to_vec(&kept)?)
+        };
+        write().map_err(|error| cannot_write(&dir, &error))?;
+    }
+    Ok(())
+}
+
+/// Adds the states of the replayed run that fail as they did there.
+pub async fn try_again(
+    of: &Recording,
+    like: &Story,
+    trials: &mut Trials<'_>,
+    found: &mut Vec<Found>,
+    tally: &mut StatesTried,
+) -> Result<(), String> {
+    let Some(run) = of.replayed.as_deref().map(RunDir::open) else {
+        return Ok(());
+    };
+    let planned = trials.planned;
+    for dir in (1..)
+        .map(|it| folder(of, &run, it))
+        .take_while(|it| it.exists())
+    {
+        match try_one(of, &dir, like, trials).await {
+            Ok(again) => found.push(again),
+            Err(why) => tally
+                .warnings
+                .push(format!("the kept state {} {why}", dir.display())),
+        }
+    }
+    trials.planned = planned;
+    tally.distinct = found.len() as u64;
+    tally.tried = tally.distinct;
+    tally.failed = tally.distinct;
+    tally.ended_early = !found.is_empty();
+    tally.warnings.extend(found.first().map(|_| {
+        "these are the files that the earlier run has kept. To test a fix that faultbench cannot \
+         see, such as a new library, pass --afresh"
+            .to_owned()
+    }));
+    Ok(())
+}
+
+async fn try_one(
+    of: &Recording,
+    dir: &Path,
+    like: &Story,
+    trials: &mut Trials<'_>,
+) -> Result<Found, String> {
+    let unreadable = |error: &dyn std::fmt::Display| format!("cannot be read: {error}");
+    let text = fs::read(dir.join(STATE)).map_err(|it| unreadable(&it))?;
+    let kept: Kept = serde_json::from_slice(&text).map_err(|it| unreadable(&it))?;
+    if kept.build != build_of(&of.setting).ok() || kept.version != of.version {
+        return Err("was left out, since another build of the store has written it".to_owned());
+    }
+    let image = Image::read(&dir.join(DATA)).map_err(|it| unreadable(&it))?;
+    let ops = RunDir::open(dir)
+        .read_history()
+        .map_err(|it| unreadable(&it))?;
+    let story = Story::of_kept(ops, kept.crashes, like);
+    trials.planned = kept.planned;
+    match trials.examine(&image, &story, kept.depth).await? {
+        Tried::Failed(failure) if are_alike(&failure.symptoms, &kept.symptoms) => Ok(Found {
+            failure: *failure,
+            image,
+            account: kept.account,
+            story,
+            depth: kept.depth,
+            planned: kept.planned,
+            faults: kept.faults,
+        }),
+        _ => Err("no longer fails as it did".to_owned()),
+    }
+}
