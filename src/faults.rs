@@ -220,6 +220,13 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection;
 }
 
+/// Whether this family ends a node at once, and leaves it files that it must recover from.
+pub(crate) fn is_crash(family: &str) -> bool {
+    [&KILL, &POWER, &STRICT_POWER, &crash_states::FAMILY]
+        .iter()
+        .any(|it| it.name == family)
+}
+
 /// The part of a cluster that is unavailable during a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {

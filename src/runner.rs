@@ -269,6 +269,11 @@ pub struct RunFacts {
 }
 
 impl RunFacts {
+    /// When the node was first down in the sequel.
+    pub(crate) fn restarted_ns(&self) -> Option<i64> {
+        self.sequel.as_ref()?.down_ns.first().copied()
+    }
+
     /// Whether the store passed every test of its recovery so far.
     pub fn has_recovered(&self) -> bool {
         self.unsettled.is_none()

@@ -4,6 +4,7 @@
 pub mod assertions;
 mod assume;
 pub(crate) mod attempts;
+pub(crate) mod balances;
 pub mod budget;
 mod checker;
 pub mod commands;

@@ -138,11 +138,7 @@ pub fn drive(
         damage,
     } = nodes.finish();
     // The first crash is already the reason why start-up failed, and the others repeat it.
-    if facts
-        .setup_failed
-        .as_ref()
-        .is_some_and(|why| crashes.contains(why))
-    {
+    if facts.setup_failed.iter().any(|why| crashes.contains(why)) {
         crashes.clear();
     }
     let mut harness = Vec::from_iter(facts.heal_failure.clone());

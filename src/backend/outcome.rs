@@ -80,11 +80,9 @@ impl FinishedRun {
     ) -> Results {
         let begun = Instant::now();
         let analysis = self.analyse(&setting, history, limits);
-        let analysis = analysis.unwrap_or_else(|error| {
-            let problem = format!("cannot check the recorded history: {error}");
-            self.harness.push(problem);
-            None
-        });
+        let unchecked = |error| format!("cannot check the recorded history: {error}");
+        let analysis = analysis.map_err(|error| self.harness.push(unchecked(error)));
+        let analysis = analysis.ok().flatten();
         let silent = |it: &Analysis| clients::never_answered(&self.facts, &it.statistics);
         self.harness.extend(analysis.iter().flat_map(silent));
         self.times.analysis = millis(begun.elapsed());
@@ -113,11 +111,7 @@ impl FinishedRun {
             shown: symptoms.iter().filter_map(first).cloned().collect(),
             symptoms,
             failed_states: std::mem::take(&mut self.failed_states),
-            restarted_ns: self
-                .facts
-                .sequel
-                .as_ref()
-                .and_then(|it| it.down_ns.first().copied()),
+            restarted_ns: self.facts.restarted_ns(),
             first_update_ns: self.facts.first_update_ns,
             setting,
             verdict,

@@ -6,7 +6,7 @@ use super::Plan;
 use super::schedule::PlannedFault;
 use crate::faults::link::{Link, one_way};
 use crate::faults::trigger::{Event, FileEvent, Operation};
-use crate::faults::{Needs, Outage};
+use crate::faults::{Needs, is_crash};
 use crate::topology::node::NodeId;
 
 impl Plan {
@@ -25,13 +25,10 @@ impl Plan {
         needs
     }
 
-    /// Whether its node is alone, and a fault may stop it or fail its disk.
+    /// Whether its node is alone, and a fault may crash it or fail its disk.
     pub(crate) fn may_have_sequel(&self) -> bool {
         let harms = |it: &PlannedFault| {
-            let action = &it.fault.action;
-            action.outage() == Outage::Nodes
-                || action.fails_file_operations()
-                || action.crash_states().is_some()
+            is_crash(it.fault.family()) || it.fault.action.fails_file_operations()
         };
         let setting = &self.setting;
         setting.nodes == 1

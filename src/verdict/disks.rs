@@ -48,8 +48,7 @@ pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
 
 /// The restart in a sequel is none of the run's faults, but can be what a violation needs.
 pub fn sequel(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
-    let mut downs = facts.sequel.iter().flat_map(|it| &it.down_ns);
-    match downs.any(|it| Some(*it) < shown_ns) {
+    match facts.restarted_ns().is_some_and(|it| Some(it) < shown_ns) {
         true => ". It showed after one more restart, which follows the faults of a lone node",
         false => "",
     }

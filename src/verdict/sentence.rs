@@ -86,12 +86,7 @@ fn outcome(
             let problem = first_problem(&verdict.liveness);
             format!("{target} did not start: {problem}")
         }
-        Exit::Liveness
-            if matches!(
-                verdict.cause(),
-                Some(Cause::Crashed | Cause::Malformed | Cause::Erred)
-            ) =>
-        {
+        Exit::Liveness if has_failed(verdict) => {
             format!("{target} failed: {}", first_problem(&verdict.liveness))
         }
         Exit::Liveness => format!(
@@ -107,6 +102,13 @@ fn outcome(
             first_problem(&verdict.harness)
         ),
     }
+}
+
+fn has_failed(verdict: &Verdict) -> bool {
+    matches!(
+        verdict.cause(),
+        Some(Cause::Crashed | Cause::Malformed | Cause::Erred)
+    )
 }
 
 /// `None` if the first finding comes from a consistency model.

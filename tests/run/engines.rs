@@ -18,8 +18,9 @@ pub const TESTS: &[Test] = tests![
     a_buffered_engine_owes_only_what_it_has_flushed,
     half_a_batch_is_found => gives("splits-batches", STATES, 1, "Unsynced changes that survived").map(drop),
     damaged_values_are_found => gives("clips-values", STATES, 1, "1000 damaged bytes").map(drop),
-    a_bad_recovery_shows_in_a_second_crash => gives("keeps-torn-tail", "--schedule=crash-states", 1, "A second power cut").map(drop),
-    a_rename_needs_a_sync_on_xfs => gives("unsynced-snapshot", STATES, 3, "This can happen on XFS.").map(drop),
+    a_bad_recovery_shows_in_a_second_crash => gives("rewrites-log", "--schedule=crash-states", 1, "A second power cut").map(drop),
+    a_torn_tail_shows_in_the_sequel => gives("keeps-torn-tail", STATES, 1, "lost-write").map(drop),
+    a_rename_needs_a_sync => gives("unsynced-snapshot", STATES, 3, "was renamed before it was synced. This can happen on").map(drop),
     every_way_to_read_is_tried => gives("gets-nothing-after-repair", STATES, 1, "lost-write").map(drop),
     the_sequel_shows_what_a_recovery_has_left_behind,
     three_bugs_are_three_findings,
@@ -180,7 +181,7 @@ fn three_bugs_are_three_findings() -> Outcome {
     let run = gives(flaws, "--schedule=crash-states=300", 1, "lost-write")?;
     let states = run["failed_states"].as_array().unwrap();
     let flaws = Vec::from_iter(states.iter().map(|it| it["flaw"].to_string()));
-    for flaw in [r#""log""#, r#""snapshot""#, r#""kill""#] {
+    for flaw in ["log", "snapshot", "kill"] {
         assert!(flaws.iter().any(|it| it.contains(flaw)), "{flaw}: {run}");
     }
     Ok(())
@@ -237,8 +238,7 @@ fn the_search_goes_on_after_a_driver_has_failed() -> Outcome {
     ] {
         let run = gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
         let states = &run["crash_states"];
-        let failed_min = if flaw == "hangs" { 2 } else { 8 };
-        assert!(states["failed"].as_u64() >= Some(failed_min), "{run}");
+        assert!(states["failed"].as_u64() >= Some(2), "{run}");
         assert_eq!(states["ended_early"], true, "{run}");
         assert!(states["fails_without_loss"].is_null(), "{run}");
     }

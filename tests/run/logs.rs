@@ -145,7 +145,7 @@ fn the_pane_follows_the_timeline(lab: &Lab) -> Outcome {
     let dom = drawn(&lab.latest().join("report.html"), acts)?;
     let (_, steps) = dom.split_once("data-steps=\"").expect("all steps ran");
     for told in [
-        "found: INFO cache is cold.",
+        "found: INFO cache is cold|INFO cache is cold.",
         "WARN journal of n1|INFO cache is cold",
         "chosen: WARN journal of n1.",
         "moved: true",

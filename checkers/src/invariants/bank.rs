@@ -4,7 +4,6 @@
 //! accounts. Under snapshot isolation or a stronger model, every read therefore sees the initial
 //! total. The check makes one pass over the history and needs constant memory per call.
 
-pub(crate) mod balances;
 pub mod order;
 
 use std::collections::BTreeSet;
@@ -12,6 +11,7 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
+use crate::check::balances::{Balances, account_number, head, listed};
 use crate::check::budget::Budget;
 use crate::check::kept::Kept;
 use crate::check::report::{Finding, Report};
@@ -19,7 +19,6 @@ use crate::check::words::Moment;
 use crate::check::{Checker, OpError, Params};
 use crate::history::CallId;
 use crate::{Op, OpType, Value};
-use balances::{Balances, account_number, head, listed};
 
 pub const FUNCTIONS: &[&str] = &["read", "transfer", "open"];
 

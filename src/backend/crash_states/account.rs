@@ -149,8 +149,8 @@ impl<'a> Crash<'a> {
             account.flaw = has_lost_nothing.then_some(Flaw::Kill);
             return Ok(account);
         }
-        let lacks_sync =
-            survivors.is_empty() || are_of_a_side(&self.symptoms(trials, &clean).await?, symptoms);
+        let lacks_sync = clean.image.digest() == state.image.digest()
+            || are_of_a_side(&self.symptoms(trials, &clean).await?, symptoms);
         let what = match self.needed(trials, state, symptoms).await? {
             Needed::File(loss) => {
                 let class = file_class(&loss.file);

@@ -19,7 +19,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use attributes::{EXTENDED_BYTES_MAX, NewAttributes, set_times};
+pub use attributes::NewAttributes;
 pub use names::{Kind, Listed, NewInode};
 
 pub use super::model::ROOT;

@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 
 use super::model::{Attribute, FileState, Inode, Link, ROOT, Relink, Repair};
 use super::restore::Restore;
-pub use form::{Form, Times};
+pub use form::{EXTENDED_BYTES_MAX, Form, Times, set_times};
 
 const PAGE_BYTES: usize = 4096;
 const ZEROS: [u8; PAGE_BYTES] = [0; _];

@@ -291,7 +291,7 @@ impl Model {
                 true => first::crash(contents, &cut, choose),
                 false => sectors::crash(contents, &cut, choose),
             };
-            if lost.as_ref().is_some_and(|it| it.has_lost_flushed) {
+            if !is_strict && lost.as_ref().is_some_and(|it| it.has_lost_flushed) {
                 left_by = LeftBy::Xfs;
             }
             state.files.extend(lost.map(|it| it.state));

@@ -34,7 +34,7 @@ fn is_possible() -> bool {
     let has = |tool| std::process::Command::new(tool).arg("-V").output().is_ok();
     let is_asked = std::env::var_os("FAULTBENCH_REAL_PROGRAMS").is_some();
     if !is_asked {
-        eprintln!("SKIPPED: FAULTBENCH_REAL_PROGRAMS is not set");
+        errln!("SKIPPED: FAULTBENCH_REAL_PROGRAMS is not set");
         return false;
     }
     assert!(
@@ -129,6 +129,7 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
                 device.kind,
             )
         });
+        let are_allowed = [&usual, &strict].map(Option::is_some);
         let rules = match (usual, strict) {
             (Some(usual), Some(_)) => usual.rules,
             (None, Some(strict)) if device.kind == FileSystem::Ext4 && strict.has_renamed_loss => {
@@ -136,8 +137,9 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
             }
             _ => {
                 let files = explanation::in_words(&left);
-                println!(
-                    "{:?}, seed {seed}, after {finished} calls of\n{program}left {files}\n",
+                outln!(
+                    "{:?}, seed {seed}, after {finished} calls of\n{program}left {files}\n\
+                     Allowed by power and by strict-power: {are_allowed:?}\n",
                     device.kind
                 );
                 [UNEXPLAINED].into()
@@ -150,7 +152,7 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
 }
 
 #[test]
-#[ignore = "needs root and loop devices"]
+#[ignore = "slow: run with `-- --ignored`"]
 fn the_model_allows_what_real_file_systems_leave_and_each_rule_has_a_witness() {
     if !is_possible() {
         return;
@@ -162,9 +164,9 @@ fn the_model_allows_what_real_file_systems_leave_and_each_rule_has_a_witness() {
         tally
     });
     let counts = |row| [&ext4, &xfs].map(|it| it.get(row).copied().unwrap_or(0));
-    println!("| Cuts | ext4 | XFS |\n|---|--:|--:|");
+    outln!("| Cuts | ext4 | XFS |\n|---|--:|--:|");
     for row in [ALL, UNEXPLAINED, BROKEN_PROMISE].into_iter().chain(RULES) {
-        println!("| {row} | {} | {} |", counts(row)[0], counts(row)[1]);
+        outln!("| {row} | {} | {} |", counts(row)[0], counts(row)[1]);
     }
     assert_eq!(counts(UNEXPLAINED), [0, 0]);
     let without_witness = RULES.into_iter().find(|it| counts(it) == [0, 0]);

@@ -10,6 +10,7 @@ use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::{Sequel, Step, suits};
+use crate::faults::is_crash;
 use crate::faults::testbed::{FaultStep, Testbed};
 use crate::runner::worker::Worker;
 use crate::runner::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
@@ -34,10 +35,7 @@ pub(crate) struct Taken {
 fn is_due(context: &RunContext, facts: &RunFacts) -> bool {
     let disk = context.disk_report(NODE);
     let mut injected = facts.faults.iter().filter(|it| it.was_injected());
-    let is_harmed = disk.errors > 0
-        || injected.any(|it| {
-            !it.stopped.is_empty() || it.family == crate::faults::crash_states::FAMILY.name
-        });
+    let is_harmed = disk.errors > 0 || injected.any(|it| is_crash(it.family));
     context.plan.setting.sequel
         && (is_harmed || !context.plan.may_have_sequel())
         && !disk.may_refuse_to_run()
@@ -65,7 +63,7 @@ pub(in crate::runner) async fn take(
     let crashes = facts
         .faults
         .iter()
-        .filter(|it| it.was_injected() && !it.stopped.is_empty());
+        .filter(|it| it.was_injected() && is_crash(it.family) && !it.stopped.is_empty());
     let mut live = Live {
         context,
         testbed,
@@ -95,7 +93,7 @@ struct Live<'a> {
     context: &'a Arc<RunContext>,
     testbed: &'a dyn Testbed,
     worker: Worker,
-    /// When a fault last stopped the node.
+    /// When a fault last crashed the node.
     crashed_ns: Option<i64>,
     taken: Taken,
 }

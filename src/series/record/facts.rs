@@ -85,6 +85,22 @@ pub(crate) fn record_of<'a>(
     results.faults.iter().find(is_its)
 }
 
+/// One for each failure with this symptom.
+fn flaws_of(symptom: &Symptom, results: &Results) -> Vec<Option<Flaw>> {
+    let states = results.failed_states.iter();
+    let own = states.filter(|it| it.symptoms.iter().any(|it| it.has_same_cause(symptom)));
+    let mut flaws = Vec::from_iter(own.map(|it| it.flaw.clone()));
+    if flaws.is_empty() {
+        // Older results name only the file that lacks a sync.
+        let files = results
+            .crash_states
+            .as_ref()
+            .and_then(|it| it.unsynced.clone());
+        flaws.push(files.map(Flaw::Unsynced));
+    }
+    flaws
+}
+
 /// The restart in a sequel is no planned fault, but a failure may need it.
 fn restart_of_sequel() -> Fault {
     Fault {
@@ -238,21 +254,9 @@ impl Record {
         let is_unsound =
             lack == Some(Lack::Harness) || self.suspect || results.is_some_and(is_suspect);
         let states = results.and_then(|it| it.crash_states.as_ref());
-        let failed = results.map_or(&[][..], |it| &it.failed_states);
         let mut failures = Vec::new();
         for symptom in symptoms {
-            let own = failed
-                .iter()
-                .filter(|it| it.symptoms.iter().any(|it| it.has_same_cause(&symptom)));
-            let mut flaws = Vec::from_iter(own.map(|it| it.flaw.clone()));
-            // Older results name only the file that lacks a sync.
-            if flaws.is_empty() {
-                flaws.push(
-                    states
-                        .and_then(|it| it.unsynced.clone())
-                        .map(Flaw::Unsynced),
-                );
-            }
+            let flaws = results.map_or(vec![None], |it| flaws_of(&symptom, it));
             failures.extend(
                 flaws
                     .into_iter()

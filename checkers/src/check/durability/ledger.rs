@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
+use crate::check::balances::Balances;
 use crate::check::report::Finding;
 use crate::check::words::Moment;
 use crate::history::CallId;
-use crate::invariants::bank::balances::Balances;
 use crate::{Op, OpType};
 
 /// A read is not judged if the transfers in doubt can leave more sets of balances than this.

@@ -1,3 +1,5 @@
+//! Lost updates are found, and a store that loses none is not accused.
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -5,8 +5,8 @@
 
 use std::collections::HashMap;
 
-use super::balances::{Balances, account_number};
 use super::{Bank, opening, receiver};
+use crate::check::balances::{Balances, account_number};
 use crate::check::budget::Budget;
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError, Params};

@@ -5,20 +5,15 @@ use std::fs::{self, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown};
 use std::path::Path;
-use std::time::SystemTime;
 
 use fuser::{FileAttr, INodeNo, TimeOrNow};
-use nix::fcntl::AT_FDCWD;
-use nix::sys::stat::{UtimensatFlags, utimensat};
-use nix::sys::time::TimeSpec;
 use rustix::buffer::spare_capacity;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lremovexattr, lsetxattr};
 
 use super::Backing;
+use crate::host::disk::image::{EXTENDED_BYTES_MAX, set_times};
 use crate::host::disk::model::{Attribute, Change, Inode};
 
-/// Linux's limit for the value of an extended attribute, and for the list of names.
-pub const EXTENDED_BYTES_MAX: usize = 1 << 16;
 const PERMISSIONS: u32 = 0o7777;
 
 #[derive(Default)]
@@ -157,35 +152,4 @@ pub(super) fn set_access(path: &Path, mode: u32, uid: u32, gid: u32) -> io::Resu
         fs::set_permissions(path, Permissions::from_mode(mode & PERMISSIONS))?;
     }
     Ok(())
-}
-
-pub fn set_times(
-    path: &Path,
-    accessed: Option<TimeOrNow>,
-    modified: Option<TimeOrNow>,
-) -> io::Result<()> {
-    let flags = UtimensatFlags::NoFollowSymlink;
-    Ok(utimensat(
-        AT_FDCWD,
-        path,
-        &time(accessed),
-        &time(modified),
-        flags,
-    )?)
-}
-
-fn time(time: Option<TimeOrNow>) -> TimeSpec {
-    match time {
-        None => TimeSpec::UTIME_OMIT,
-        Some(TimeOrNow::Now) => TimeSpec::UTIME_NOW,
-        Some(TimeOrNow::SpecificTime(time)) => match time.duration_since(SystemTime::UNIX_EPOCH) {
-            Ok(since) => since.into(),
-            Err(early) => {
-                let until = early.duration();
-                let borrowed = i64::from(until.subsec_nanos() > 0);
-                let nanos = borrowed * 1_000_000_000 - i64::from(until.subsec_nanos());
-                TimeSpec::new(-(until.as_secs() as i64) - borrowed, nanos)
-            }
-        },
-    }
 }

@@ -282,9 +282,8 @@ impl Filesystem for Files {
         let file = Inode(ino.0);
         // Only a read that goes around the cache has an owner.
         if self.is_direct() && owner.is_none() {
-            self.shared
-                .cache
-                .note_fill(file, offset..offset + u64::from(bytes));
+            let range = offset..offset + u64::from(bytes);
+            self.shared.cache.note_fill(file, range);
         }
         let path = self
             .watches_reads()
@@ -366,15 +365,8 @@ impl Filesystem for Files {
             .offset(it as i64));
     }
 
-    fn fsync(
-        &self,
-        request: &Request,
-        ino: INodeNo,
-        _: FileHandle,
-        is_data: bool,
-        reply: ReplyEmpty,
-    ) {
-        self.sync_for(request.pid(), Inode(ino.0), is_data, replies::empty(reply));
+    fn fsync(&self, by: &Request, ino: INodeNo, _: FileHandle, is_data: bool, reply: ReplyEmpty) {
+        self.sync_for(by.pid(), Inode(ino.0), is_data, replies::empty(reply));
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {

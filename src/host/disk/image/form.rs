@@ -10,12 +10,16 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use fuser::TimeOrNow;
+use nix::fcntl::AT_FDCWD;
+use nix::sys::stat::{UtimensatFlags, utimensat};
+use nix::sys::time::TimeSpec;
 use rustix::buffer::spare_capacity;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
 
-use crate::host::disk::backing::{EXTENDED_BYTES_MAX, set_times};
 use crate::host::disk::model::Attribute;
 
+/// Linux's limit for the value of an extended attribute, and for the list of names.
+pub const EXTENDED_BYTES_MAX: usize = 1 << 16;
 /// The other extended attributes are the host's, such as the labels of SELinux.
 const OWN_PREFIX: &[u8] = b"user.";
 
@@ -111,5 +115,36 @@ impl Times {
     pub(super) fn save(self, path: &Path) -> io::Result<()> {
         let exactly = |time| Some(TimeOrNow::SpecificTime(time));
         set_times(path, exactly(self.accessed), exactly(self.modified))
+    }
+}
+
+pub fn set_times(
+    path: &Path,
+    accessed: Option<TimeOrNow>,
+    modified: Option<TimeOrNow>,
+) -> io::Result<()> {
+    let flags = UtimensatFlags::NoFollowSymlink;
+    Ok(utimensat(
+        AT_FDCWD,
+        path,
+        &time(accessed),
+        &time(modified),
+        flags,
+    )?)
+}
+
+fn time(time: Option<TimeOrNow>) -> TimeSpec {
+    match time {
+        None => TimeSpec::UTIME_OMIT,
+        Some(TimeOrNow::Now) => TimeSpec::UTIME_NOW,
+        Some(TimeOrNow::SpecificTime(time)) => match time.duration_since(SystemTime::UNIX_EPOCH) {
+            Ok(since) => since.into(),
+            Err(early) => {
+                let until = early.duration();
+                let borrowed = i64::from(until.subsec_nanos() > 0);
+                let nanos = borrowed * 1_000_000_000 - i64::from(until.subsec_nanos());
+                TimeSpec::new(-(until.as_secs() as i64) - borrowed, nanos)
+            }
+        },
     }
 }

@@ -105,7 +105,7 @@ fn fill(dir: &Path) {
 }
 
 #[test]
-#[ignore = "needs root and loop devices"]
+#[ignore = "slow: run with `-- --ignored`"]
 fn a_full_disk_takes_what_real_file_systems_take() {
     if !is_possible() {
         return;
@@ -134,7 +134,7 @@ fn a_full_disk_takes_what_real_file_systems_take() {
                 && !is_refused_whole
                 && !(is_in_last_block(end(ours)) && is_in_last_block(end(real)))
             {
-                println!("{kind:?}: {case:?} gave {real:?}, and on the virtual disk {ours:?}");
+                outln!("{kind:?}: {case:?} gave {real:?}, and on the virtual disk {ours:?}");
                 wrong += 1;
             }
         }
@@ -143,7 +143,7 @@ fn a_full_disk_takes_what_real_file_systems_take() {
             .zip(&cases)
             .filter(|(it, case)| it.bytes < case.bytes)
             .count();
-        println!(
+        outln!(
             "{kind:?}: {} writes, {refused} refused in part or whole, {equal} as on the virtual disk",
             cases.len()
         );

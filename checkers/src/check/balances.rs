@@ -65,15 +65,15 @@ impl Balances {
     }
 }
 
-pub(super) fn account_number(value: &Value) -> Option<i64> {
+pub(crate) fn account_number(value: &Value) -> Option<i64> {
     value.as_int().or_else(|| value.as_name()?.parse().ok())
 }
 
-pub(super) fn head(accounts: &[i64]) -> &[i64] {
+pub(crate) fn head(accounts: &[i64]) -> &[i64] {
     &accounts[..accounts.len().min(ACCOUNTS_LISTED_MAX)]
 }
 
-pub(super) fn listed(accounts: &[i64]) -> String {
+pub(crate) fn listed(accounts: &[i64]) -> String {
     let names: Vec<String> = head(accounts).iter().map(i64::to_string).collect();
     let more = accounts.len() - names.len();
     let noun = if accounts.len() == 1 { "account" } else { "accounts" };
