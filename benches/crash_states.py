@@ -3,8 +3,9 @@
 
     benches/crash_states.py FAULTBENCH [BASELINE]
 
-Compares crash states with the crash points of BASELINE, which needs a server, and with the bare cost
-of a state: writing its files, opening it, reading all rows and closing it, in one process.
+Compares plain states with those of BASELINE, with states that have the sequel, with crash points, which
+need a server, and with the bare cost of a state: writing its files, opening it, reading all rows and
+closing it, in one process. Also measures the way to the first state if SQLite syncs nothing.
 """
 
 import json
@@ -18,7 +19,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-SECONDS = 60
+SECONDS = 30
+FEW_STATES = 1000
+MANY_STATES = 5000
 SERVER = """
 import json, sqlite3, sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -49,20 +52,51 @@ process = [{ command = ["python3", "{dir}/server.py", "{ip}"], ready.tcp = "{ip}
 class Measured:
     states: int
     cpu_s: float
-    wall_s: float
 
     def rate(self) -> float:
         return self.states / self.cpu_s
 
 
-def campaign(program: str, target: str, strategy: str) -> Measured:
+@dataclass
+class Finished:
+    report: Any
+    cpu_s: float
+
+
+def call(*command: str) -> Finished:
     before = os.times()
-    command = [program, "campaign", target, f"--only={strategy}", f"--time-limit={SECONDS}s", "--json"]
-    report: Any = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)
-    after = os.times()
-    crashes = sum(point["crashes"] for point in report["crash_points"])
-    states = crashes or report["crash_states"]["tried"]
-    return Measured(states, sum(after[2:4]) - sum(before[2:4]), after.elapsed - before.elapsed)
+    printed = subprocess.run([*command, "--json"], capture_output=True, check=False).stdout
+    return Finished(json.loads(printed), sum(os.times()[2:4]) - sum(before[2:4]))
+
+
+def run(program: str, schedule: str, seconds: int = 3, target: str = "engine.toml") -> Finished:
+    load = [f"--time-limit={seconds}s", "--rate=200", "--seed=1"]
+    return call(program, "run", f"--target={target}", f"--schedule={schedule}", *load)
+
+
+def further_states(program: str) -> Measured:
+    """Leaves out the recording, and the first state of each kind."""
+    few, many = (run(program, f"crash-states={it}") for it in (FEW_STATES, MANY_STATES))
+    states = many.report["crash_states"]["tried"] - few.report["crash_states"]["tried"]
+    return Measured(states, many.cpu_s - few.cpu_s)
+
+
+def sequels(program: str) -> Measured:
+    """Takes their elapsed time, in which one process works at a time."""
+    states = run(program, f"crash-states={FEW_STATES}").report["crash_states"]
+    return Measured(states["with_sequel"], states["sequels_took_ms"] / 1000)
+
+
+def campaign(program: str, target: str, strategy: str) -> Measured:
+    done = call(program, "campaign", target, f"--only={strategy}", f"--time-limit={SECONDS}s")
+    crashes = sum(point["crashes"] for point in done.report["crash_points"])
+    return Measured(crashes or done.report["crash_states"]["tried"], done.cpu_s)
+
+
+def first_state(program: str, seconds: int) -> float:
+    """The CPU time beyond that of a run on a virtual disk without crash states."""
+    states = run(program, "crash-states=1", seconds, "lazy.toml")
+    return states.cpu_s - run(program, "disk:lying-sync for 1ms", seconds, "lazy.toml").cpu_s
 
 
 def bare(program: str) -> Measured:
@@ -74,7 +108,6 @@ def bare(program: str) -> Measured:
         samples.append({it.name: it.read_bytes() for it in Path("store/latest/nodes/n1/data").iterdir()})
     samples *= 250
     before = time.process_time()
-    began = time.monotonic()
     for files in samples:
         with tempfile.TemporaryDirectory(dir="/dev/shm") as state:
             for name, data in files.items():
@@ -82,7 +115,7 @@ def bare(program: str) -> Measured:
             db = sqlite3.connect(f"{state}/db")
             db.execute("select k, v from kv").fetchall()
             db.close()
-    return Measured(len(samples), time.process_time() - before, time.monotonic() - began)
+    return Measured(len(samples), time.process_time() - before)
 
 
 def main() -> None:
@@ -94,16 +127,22 @@ def main() -> None:
         Path("server.py").write_text(SERVER)
         Path("server.toml").write_text(SERVER_TARGET)
         subprocess.run([programs[0], "new", "driver"], capture_output=True, check=True)
+        Path("lazy.py").write_text(Path("driver.py").read_text().replace("= full", "= off"))
+        Path("lazy.toml").write_text(Path("engine.toml").read_text().replace("driver.py", "lazy.py"))
         rows = {
-            "crash states": campaign(programs[0], "engine.toml", "crash-states"),
-            "crash points": campaign(programs[-1], "server.toml", "crash-points"),
+            "plain states": further_states(programs[0]),
+            "baseline's": further_states(programs[-1]),
+            "with the sequel": sequels(programs[0]),
+            "campaign": campaign(programs[0], "engine.toml", "crash-states"),
+            "baseline's campaign": campaign(programs[-1], "engine.toml", "crash-states"),
+            "crash points": campaign(programs[0], "server.toml", "crash-points"),
             "bare": bare(programs[0]),
         }
-    for name, it in rows.items():
-        print(
-            f"{name:13}{it.states:7} states, {it.cpu_s:6.1f} CPU s, {it.cpu_s / it.wall_s:.1f} cores, "
-            f"{it.rate():7.1f} per CPU s, ratio {rows['crash states'].rate() / it.rate():.2f}"
-        )
+        for name, it in rows.items():
+            ratio = rows["plain states"].rate() / it.rate()
+            print(f"{name:20}{it.states:6} states, {it.cpu_s:5.1f} CPU s, {it.rate():7.1f} per CPU s, ratio {ratio:.2f}")
+        for seconds in (2, 20):
+            print(f"first state after {seconds} s without syncs: {first_state(programs[0], seconds):.2f} CPU s")
 
 
 if __name__ == "__main__":

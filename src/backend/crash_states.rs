@@ -6,6 +6,7 @@
 
 mod account;
 mod agenda;
+mod found;
 mod kept;
 mod search;
 mod session;
@@ -14,6 +15,7 @@ mod trial;
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::cluster::Cluster;
@@ -29,8 +31,8 @@ use crate::targets::description::Description;
 use crate::topology::node::NodeId;
 use crate::verdict::analysis::Limits;
 use crate::verdict::run_dir::{RunDir, cannot_write};
-use search::{Found, Recorded, Search};
-use std::path::PathBuf;
+use found::Found;
+use search::{Recorded, Search};
 use story::Story;
 use trial::{Problem, Trials};
 

@@ -24,6 +24,7 @@ pub const TESTS: &[Test] = tests![
     every_way_to_read_is_tried => gives("gets-nothing-after-repair", STATES, 1, "lost-write").map(drop),
     the_sequel_shows_what_a_recovery_has_left_behind,
     three_bugs_are_three_findings,
+    a_stored_plan_keeps_the_first_rules,
     a_lost_write_counts_at_any_isolation_level,
     only_strict_states_lose_names,
     the_search_goes_on_after_a_driver_has_failed,
@@ -187,6 +188,28 @@ fn three_bugs_are_three_findings() -> Outcome {
     Ok(())
 }
 
+/// Under those, a file that replaces another is whole.
+fn a_stored_plan_keeps_the_first_rules() -> Outcome {
+    let lab = lab()?;
+    expect(
+        &run(&lab, "unsynced-replacement", STATES),
+        3,
+        "This can happen on XFS.",
+    );
+    let plan = fs::read_to_string(lab.latest().join("plan.json")).unwrap();
+    let mut plan: serde_json::Value = plan.parse().unwrap();
+    for field in ["disk_model", "sequel"] {
+        plan["setting"]
+            .as_object_mut()
+            .unwrap()
+            .remove(field)
+            .unwrap();
+    }
+    fs::write(lab.path("old.json"), plan.to_string()).unwrap();
+    expect(&lab.run(&["--plan=old.json"]), 0, "; 0 failed");
+    Ok(())
+}
+
 const FORGETS: &str = r#"
 client = "stdio"
 workloads = ["list-append"]
@@ -342,7 +365,7 @@ fn a_finding_keeps_its_files_and_replays_and_shrinks() -> Outcome {
         0,
         "valid",
     );
-    expect(&lab.faultbench(&["replay"]), 1, "lost-write");
+    expect(&lab.faultbench(&["replay"]), 1, "the earlier run has kept");
     let smallest = fs::canonicalize(lab.latest())
         .unwrap()
         .join("smallest.json");

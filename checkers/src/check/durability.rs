@@ -1,5 +1,5 @@
-//! Finds an acknowledged update that a restart has lost. A model without real time lets a new client
-//! read any old state, and the bank's total is the same after a lost transfer.
+//! Finds an acknowledged update that a restart has lost. A model without real time lets a new
+//! client read any old state, and the bank's total is the same after a lost transfer.
 
 mod keys;
 mod ledger;

@@ -77,8 +77,8 @@ impl<'a> Crash<'a> {
         })
     }
 
-    /// A loss can merely take the files back to a moment at which a kill does the same harm. No sync
-    /// is missing then.
+    /// A loss can merely take the files back to a moment at which a kill does the same harm. No
+    /// sync is missing then.
     pub async fn earlier_kill(
         &self,
         trials: &mut Trials<'_>,

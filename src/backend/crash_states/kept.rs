@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Recording;
 use super::account::{Account, are_alike};
-use super::search::Found;
+use super::found::Found;
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
 use crate::backend::build::build_of;

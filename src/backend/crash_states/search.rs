@@ -9,16 +9,16 @@ use rand_chacha::ChaCha8Rng;
 
 use super::account::{Account, Crash, Kill, are_alike};
 use super::agenda::Agenda;
+use super::found::Found;
 use super::story::Story;
 use super::trial::{Depth, Failure, Problem, Trials, Tried};
 use super::{Recording, kept};
-use crate::faults::crash_states::{Flaw, StatesTried, Variant};
-use crate::host::disk::{Conduct, Image, Recipe, Rules, Shape, State, States, Trace};
+use crate::faults::crash_states::{StatesTried, Variant};
+use crate::host::disk::{Conduct, Recipe, Rules, Shape, State, States, Trace};
 use crate::runner::Taken;
 use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
 use crate::verdict::analysis::Examples;
-use crate::verdict::results::FailedState;
 use controls::Control;
 
 /// One replay of the recording makes at first this many states, and at last this many.
@@ -42,18 +42,6 @@ pub struct Recorded<'a> {
     pub time: Range<Instant>,
     /// The node was down then, and has recovered from these very files.
     down: Option<Instant>,
-}
-
-pub struct Found {
-    pub failure: Failure,
-    pub image: Image,
-    pub account: Account,
-    /// It ends with the last crash.
-    pub story: Story,
-    pub depth: Depth,
-    pub planned: u64,
-    /// Those of the run that was recorded.
-    pub faults: Vec<FaultRecord>,
 }
 
 pub struct Search<'a> {
@@ -87,20 +75,6 @@ impl<'a> Recorded<'a> {
             story,
             time: load.start..load.end.max(story.at(sequel.end_ns)),
             down: sequel.down_ns.last().map(|it| story.at(*it)),
-        }
-    }
-}
-
-impl Found {
-    pub fn needs_only_kills(&self) -> bool {
-        self.account.flaw == Some(Flaw::Kill)
-    }
-
-    pub fn in_results(&self) -> FailedState {
-        FailedState {
-            symptoms: self.failure.symptoms.clone(),
-            flaw: self.account.flaw.clone(),
-            text: format!("{}\n{}", self.failure.summary, self.account.text),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Keeps the kernel's page cache in step with the disk.
 //!
 //! FUSE copies a write into the cache before it asks us, so a disk that may refuse writes has to
-//! bypass the cache. It also tells us of a change in a memory map only when it writes the page back.
+//! bypass the cache. It also reports a change in a memory map only when it writes the page back.
 
 use std::collections::VecDeque;
 use std::fs::File;

@@ -275,7 +275,9 @@ impl Model {
         }
         let mut left_by =
             if is_strict { LeftBy::Posix } else { self.journal.left_by(first_undone) };
-        let keeps_flushed = left_by == LeftBy::Ext4;
+        let is_open = left_by == LeftBy::Both && !is_first && !self.files.is_empty();
+        let is_ext4 =
+            left_by == LeftBy::Ext4 || is_open && choose(Subject::FileSystem.among(2)) == 1;
         for file in self.unsynced_files() {
             let contents = &self.files[&file];
             if is_strict {
@@ -285,14 +287,14 @@ impl Model {
                 file,
                 first_undone,
                 is_strict,
-                keeps_flushed,
+                is_ext4,
             };
             let lost = match is_first {
                 true => first::crash(contents, &cut, choose),
                 false => sectors::crash(contents, &cut, choose),
             };
-            if !is_strict && lost.as_ref().is_some_and(|it| it.has_lost_flushed) {
-                left_by = LeftBy::Xfs;
+            if !is_strict && lost.as_ref().is_some_and(|it| it.is_peculiar) {
+                left_by = if is_ext4 { LeftBy::Ext4 } else { LeftBy::Xfs };
             }
             state.files.extend(lost.map(|it| it.state));
         }

@@ -18,6 +18,8 @@ pub struct Choice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Subject {
     Names,
+    /// XFS or ext4, if both can lose those names.
+    FileSystem,
     /// How many of them survive, if the file has a journal of its own.
     Resizes(Inode),
     Size(Inode),
@@ -60,7 +62,7 @@ impl Subject {
 
     pub fn file(self) -> Option<Inode> {
         match self {
-            Subject::Names => None,
+            Subject::Names | Subject::FileSystem => None,
             Subject::Resizes(file)
             | Subject::Size(file)
             | Subject::Page { file, .. }
@@ -95,7 +97,9 @@ impl Shape {
         let mut crash = |odd_one: Option<u64>| {
             let mut choices = 0;
             let state = model.crash(&mut |choice| {
-                if choice.subject.file().is_some_and(|it| whole.contains(&it)) {
+                if choice.subject == Subject::FileSystem {
+                    return u64::from(self != Shape::Nothing && seed.is_multiple_of(2));
+                } else if choice.subject.file().is_some_and(|it| whole.contains(&it)) {
                     return if matches!(choice.subject, Subject::Tear(_)) {
                         0
                     } else {

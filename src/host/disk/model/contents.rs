@@ -104,14 +104,14 @@ pub struct Cut {
     /// The entries with a lower number survive.
     pub first_undone: u64,
     pub is_strict: bool,
-    /// Only ext4 can lose those entries, so its flushes hold.
-    pub keeps_flushed: bool,
+    /// ext4 flushes some data before a change of names. XFS does so before a new size.
+    pub is_ext4: bool,
 }
 
 pub struct Lost {
     pub state: FileState,
-    /// It lacks data that ext4 would have flushed.
-    pub has_lost_flushed: bool,
+    /// It lacks data that the other file system would have flushed.
+    pub is_peculiar: bool,
 }
 
 /// What the latest sync of a range has made durable.

@@ -69,7 +69,7 @@ pub fn crash(contents: &Contents, cut: &Cut, choose: Choose<'_>) -> Option<Lost>
     };
     (lost_bytes > 0 || is_resized).then_some(Lost {
         state,
-        has_lost_flushed: false,
+        is_peculiar: false,
     })
 }
 

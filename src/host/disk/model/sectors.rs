@@ -18,9 +18,17 @@ const GARBAGE: [u8; 7] = *b"\xde\xad\xbe\xef\x55\xaa\x81";
 /// What one step has changed in one page.
 struct Version<'a> {
     step: &'a Step,
+    /// The step's position.
+    at: usize,
     range: Range<u64>,
     /// The step has written to a block that the file does not have after the crash.
     is_unreachable: bool,
+}
+
+struct Size {
+    size: u64,
+    /// The position of the write that the file owes it to, unless it was durable anyway.
+    grown_by: Option<usize>,
 }
 
 struct Damage<'a> {
@@ -28,7 +36,7 @@ struct Damage<'a> {
     choose: Choose<'a>,
     repairs: Vec<Repair>,
     lost_bytes: u64,
-    has_lost_flushed: bool,
+    is_peculiar: bool,
 }
 
 /// `None` if the file loses nothing.
@@ -37,13 +45,13 @@ pub fn crash(contents: &Contents, cut: &Cut, choose: Choose<'_>) -> Option<Lost>
     let present = steps.last()?.edit.size_after();
     let is_undone = |it: &Step| it.edit.is_resize() && it.number >= cut.first_undone;
     let kept = steps.iter().position(is_undone).unwrap_or(steps.len());
-    let size = choose_size(contents, kept, cut, choose);
+    let Size { size, grown_by } = choose_size(contents, kept, cut, choose);
     let mut damage = Damage {
         cut,
         choose,
         repairs: vec![Repair::Resize(size)],
         lost_bytes: 0,
-        has_lost_flushed: false,
+        is_peculiar: false,
     };
     let mut limit = u64::MAX;
     for step in steps.iter().rev() {
@@ -55,7 +63,9 @@ pub fn crash(contents: &Contents, cut: &Cut, choose: Choose<'_>) -> Option<Lost>
         }
     }
     for (page, versions) in versions(contents, kept, size, cut) {
-        damage.harm_page(page, &versions);
+        let grown_by = grown_by.filter(|_| page == (size - 1) / PAGE_BYTES);
+        let with_size = versions.partition_point(|it| Some(it.at) <= grown_by);
+        damage.harm_page(page, &versions, with_size);
     }
     let is_changed = size != present || damage.repairs.len() > 1;
     let state = FileState {
@@ -66,13 +76,13 @@ pub fn crash(contents: &Contents, cut: &Cut, choose: Choose<'_>) -> Option<Lost>
     };
     is_changed.then_some(Lost {
         state,
-        has_lost_flushed: damage.has_lost_flushed,
+        is_peculiar: damage.is_peculiar,
     })
 }
 
 /// The size goes through the journal when a write has ended, or a page was written back. The steps
 /// from `kept` on have no effect on it.
-fn choose_size(contents: &Contents, kept: usize, cut: &Cut, choose: Choose<'_>) -> u64 {
+fn choose_size(contents: &Contents, kept: usize, cut: &Cut, choose: Choose<'_>) -> Size {
     let steps = &contents.steps;
     let resize = steps[..kept].iter().rposition(|it| it.edit.is_resize());
     let mut least = resize.map_or(steps[0].edit.size_before, |at| steps[at].edit.size_after());
@@ -85,7 +95,7 @@ fn choose_size(contents: &Contents, kept: usize, cut: &Cut, choose: Choose<'_>) 
         let Edit {
             range, size_before, ..
         } = &step.edit;
-        if cut.keeps_flushed && step.is_durable(cut.first_undone) {
+        if cut.is_ext4 && step.is_durable(cut.first_undone) {
             least = least.max(step.edit.size_after());
         } else if step.number <= cut.first_undone {
             let ends = pieces(range.clone(), PAGE_BYTES)
@@ -98,6 +108,7 @@ fn choose_size(contents: &Contents, kept: usize, cut: &Cut, choose: Choose<'_>) 
     let allocations = contents
         .allocations
         .iter()
+        .filter(|_| cut.is_ext4 || cut.is_strict)
         .filter(|it| (first..=kept).contains(&it.steps) && it.number <= cut.first_undone);
     sizes.extend(allocations.map(|it| it.end));
     sizes.sort_unstable();
@@ -105,9 +116,14 @@ fn choose_size(contents: &Contents, kept: usize, cut: &Cut, choose: Choose<'_>) 
     sizes.insert(0, least);
     sizes.dedup();
     let subject = Subject::Size(cut.file);
-    match cut.is_strict {
+    let size = match cut.is_strict {
         true => least + choose(subject.among(sizes[sizes.len() - 1] - least + 1)),
         false => sizes[choose(subject.among(sizes.len() as u64)) as usize],
+    };
+    let grown_by = (first..kept).find(|at| steps[*at].edit.size_after() >= size);
+    Size {
+        size,
+        grown_by: grown_by.filter(|_| size > least && !cut.is_strict),
     }
 }
 
@@ -129,7 +145,7 @@ fn versions<'a>(
             by_page.split_off(&last);
             // XFS clears the rest of the last page only in the cache.
             range.end = edit.size_before.min(last * PAGE_BYTES);
-            if cut.keeps_flushed {
+            if cut.is_ext4 {
                 let page = by_page.remove(&(range.start / PAGE_BYTES));
                 let mut rest = page.unwrap_or_default();
                 rest.iter_mut()
@@ -141,7 +157,7 @@ fn versions<'a>(
         } else if edit.is_resize() {
             freed = freed.min(range.start.div_ceil(PAGE_BYTES));
             range.end = edit.size_before;
-        } else if cut.keeps_flushed && step.is_durable(cut.first_undone) {
+        } else if cut.is_ext4 && step.is_durable(cut.first_undone) {
             continue;
         }
         for range in pieces(range.start..range.end.min(size), PAGE_BYTES) {
@@ -152,6 +168,7 @@ fn versions<'a>(
                 let is_unreachable = is_unreachable && !cut.is_strict;
                 by_page.entry(page).or_default().push(Version {
                     step,
+                    at,
                     range,
                     is_unreachable,
                 });
@@ -173,7 +190,7 @@ impl Damage<'_> {
     fn note(&mut self, step: &Step, lost: Range<u64>) {
         if !lost.is_empty() {
             self.lost_bytes += if step.edit.is_resize() { 0 } else { lost.end - lost.start };
-            self.has_lost_flushed |= step.is_durable(self.cut.first_undone);
+            self.is_peculiar |= step.is_durable(self.cut.first_undone);
         }
     }
 
@@ -181,12 +198,13 @@ impl Damage<'_> {
         (self.choose)(subject.among(versions as u64 + 1)) as usize
     }
 
-    /// A new block becomes a part of the file only once it has been written whole.
-    fn harm_page(&mut self, page: u64, versions: &[Version<'_>]) {
+    /// A new block becomes a part of the file only once it has been written whole. XFS gives a file
+    /// its size only after the first `with_size` versions of its last page.
+    fn harm_page(&mut self, page: u64, versions: &[Version<'_>], with_size: usize) {
         let mut most = versions.iter().take_while(|it| !it.is_unreachable).count();
-        let mut least = 0;
+        let mut least = if self.cut.is_ext4 { 0 } else { with_size.min(most) };
         let file = self.cut.file;
-        if !self.cut.is_strict && is_fresh(versions[0].step, page) {
+        if least == 0 && !self.cut.is_strict && is_fresh(versions[0].step, page) {
             let is_in_time = |it: &&Version<'_>| it.step.number <= self.cut.first_undone;
             let subject = Subject::Page {
                 file,
@@ -209,7 +227,11 @@ impl Damage<'_> {
                 versions[least..most].iter().filter(touches).count(),
             );
             let lost = versions[least..].iter().filter(touches).skip(survivors);
-            self.take_back(&sector, &Vec::from_iter(lost));
+            let lost = Vec::from_iter(lost);
+            let is_before_size =
+                |it: &&Version<'_>| versions[..with_size].iter().any(|own| own.at == it.at);
+            self.is_peculiar |= self.cut.is_ext4 && lost.first().is_some_and(is_before_size);
+            self.take_back(&sector, &lost);
         }
     }
 

@@ -245,7 +245,7 @@ fn xfs_can_leave_a_replaced_file_empty() {
     disk.write("tmp", 0, b'B', 2);
     disk.rename("tmp", "f");
     disk.model.record(Change::SyncDirectory(ROOT));
-    disk.assert_states(&["f=", "f=.2", "f=B2"]);
+    disk.assert_states(&["f=", "f=B2"]);
     assert_eq!(disk.left_by(), LeftBy::Xfs);
     assert_eq!(
         disk.reasons(),

@@ -28,8 +28,9 @@ const HOLE: &str = "a new page holds zeros";
 const SECTOR: &str = "a sector has an older version";
 const TORN: &str = "a page is torn";
 const REPLACED: &str = "a renamed file lacks data";
+const ZEROS: &str = "a file has its new size, and zeros at its end";
 const TAIL: &str = "bytes that a truncation has cut off are back";
-pub const RULES: [&str; 15] = [
+pub const RULES: [&str; 16] = [
     CREATION,
     REMOVAL,
     RENAME,
@@ -44,6 +45,7 @@ pub const RULES: [&str; 15] = [
     SECTOR,
     TORN,
     REPLACED,
+    ZEROS,
     TAIL,
 ];
 
@@ -208,7 +210,7 @@ pub fn explain(replay: &Replay<'_>, left: &Image, by: FileSystem) -> Option<Expl
     (0..=entries).find_map(|undone| {
         let mut answers = Answers {
             undone,
-            ..Answers::default()
+            given: [(Subject::FileSystem, u64::from(by == FileSystem::Ext4))].into(),
         };
         let image = answers.crash(replay).image;
         let inodes = image.paths();
@@ -272,6 +274,18 @@ fn rules(replay: &Replay<'_>, answers: &Answers, crashed: &Crashed) -> BTreeSet<
         }
         _ => false,
     };
+    let has_zeros = |change: &Change| match change {
+        Change::Data { file, edit } if edit.range.end > edit.size_before && !edit.is_resize() => {
+            let left = crashed
+                .image
+                .name(*file)
+                .map(|_| crashed.image.contents(*file));
+            left.is_some_and(|it| it.len() as u64 == edit.range.end && it.last() == Some(&0))
+        }
+        _ => false,
+    };
+    let is_ext4_only = state.left_by == Some(LeftBy::Ext4);
+    rules.extend((is_ext4_only && changes().any(has_zeros)).then_some(ZEROS));
     rules.extend(changes().any(has_old_tail).then_some(TAIL));
     let is_lost = |subject: &Subject| {
         answers

@@ -1,0 +1,35 @@
+//! A state that has failed, with all that it takes to report it and to try it again.
+
+use super::account::Account;
+use super::story::Story;
+use super::trial::{Depth, Failure};
+use crate::faults::crash_states::Flaw;
+use crate::host::disk::Image;
+use crate::runner::faults::FaultRecord;
+use crate::verdict::results::FailedState;
+
+pub struct Found {
+    pub failure: Failure,
+    pub image: Image,
+    pub account: Account,
+    /// It ends with the last crash.
+    pub story: Story,
+    pub depth: Depth,
+    pub planned: u64,
+    /// Those of the run that was recorded.
+    pub faults: Vec<FaultRecord>,
+}
+
+impl Found {
+    pub fn needs_only_kills(&self) -> bool {
+        self.account.flaw == Some(Flaw::Kill)
+    }
+
+    pub fn in_results(&self) -> FailedState {
+        FailedState {
+            symptoms: self.failure.symptoms.clone(),
+            flaw: self.account.flaw.clone(),
+            text: format!("{}\n{}", self.failure.summary, self.account.text),
+        }
+    }
+}
