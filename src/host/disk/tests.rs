@@ -129,22 +129,19 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
                 device.kind,
             )
         });
-        let are_allowed = [&usual, &strict].map(Option::is_some);
-        let rules = match (usual, strict) {
-            (Some(usual), Some(_)) => usual.rules,
+        let rules = match (&usual, &strict) {
+            (Some(usual), Some(_)) => usual.rules.clone(),
             (None, Some(strict)) if device.kind == FileSystem::Ext4 && strict.has_renamed_loss => {
                 [BROKEN_PROMISE].into()
             }
-            _ => {
-                let files = explanation::in_words(&left);
-                outln!(
-                    "{:?}, seed {seed}, after {finished} calls of\n{program}left {files}\n\
-                     Allowed by power and by strict-power: {are_allowed:?}\n",
-                    device.kind
-                );
-                [UNEXPLAINED].into()
-            }
+            _ => [UNEXPLAINED].into(),
         };
+        if usual.is_none() || strict.is_none() {
+            let files = explanation::in_words(&left);
+            let kind = device.kind;
+            outln!("{kind:?}, seed {seed}, after {finished} calls of\n{program}left {files}");
+            outln!("{rules:?}; strict-power allows it: {}\n", strict.is_some());
+        }
         for rule in rules {
             *tally.entry(rule).or_default() += 1;
         }
