@@ -135,10 +135,10 @@ impl Recording {
             mut tally,
             mut found,
             mut trials,
-            doubt,
             ..
         } = search;
         trials.retire();
+        let doubt = trials.doubt.take();
         tally.warnings.append(&mut trials.warnings);
         // The verdict is of the first failure, unless a violation follows it.
         found.sort_by_key(|it| !matches!(it.failure.problem, Problem::Violation));

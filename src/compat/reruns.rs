@@ -43,7 +43,8 @@ impl<'a> Reruns<'a> {
         let mut options = output.options(|| Box::new(crate::runner::Silent));
         options.store = settings.scratch;
         let series = Series::of(&[], options, Some(settings.at_once.max(1)));
-        let is_wanted = |shown: &Symptom| match shown.is_of_liveness() {
+        let is_wanted = |shown: &Symptom, _: &crate::results::Results| match shown.is_of_liveness()
+        {
             true => *violation == Violation::not_live(),
             false => *shown == Symptom::anomaly(&violation.anomaly, violation.subject.as_deref()),
         };

@@ -20,7 +20,7 @@ pub(crate) enum Step {
     Recovered,
     Read(Call),
     Update(Call),
-    /// The first updates are over. Maintenance could repair what the recovery has left in disorder.
+    /// The first updates are over.
     Updated,
     Maintain(Name),
     Restart,
@@ -35,6 +35,9 @@ pub(crate) struct Sequel<'a> {
     /// The sequels that its history already has.
     pub earlier: u64,
     pub maintenance: &'a [Name],
+    /// The store starts again before its maintenance. That shows what the recovery has left on the
+    /// disk, and hides what it has left in memory.
+    pub reopens_first: bool,
 }
 
 /// Whether the workload's final reads show its data.
@@ -63,16 +66,16 @@ impl Sequel<'_> {
         };
         let mut steps = self.reads();
         steps.extend(revision(0).chain([Step::Updated]));
-        // The next start must read those updates back before maintenance rewrites them.
-        if self.workload.needs_library() {
-            let [reopen, maintain] =
-                [StorageCall::Reopen, StorageCall::Maintain].map(|it| Step::Update(it.into()));
+        let is_library = self.workload.needs_library();
+        if self.reopens_first && is_library {
+            let reopen = Step::Update(StorageCall::Reopen.into());
             steps.extend([reopen, Step::Read(self.workload.probe())]);
-            steps.extend(revision(1).chain([maintain]));
-        } else if !self.maintenance.is_empty() {
+        } else if self.reopens_first && !self.maintenance.is_empty() {
             steps.push(Step::Restart);
-            steps.extend(self.reads().into_iter().chain(revision(1)));
+            steps.extend(self.reads());
         }
+        steps.extend(revision(1));
+        steps.extend(is_library.then_some(Step::Update(StorageCall::Maintain.into())));
         steps.extend(self.maintenance.iter().copied().map(Step::Maintain));
         steps.push(Step::Restart);
         steps.extend(self.reads());
@@ -96,6 +99,7 @@ mod tests {
             planned: 50,
             earlier,
             maintenance,
+            reopens_first: true,
         }
         .steps()
     }

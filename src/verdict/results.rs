@@ -220,6 +220,22 @@ struct Head {
 }
 
 impl Results {
+    /// That of the crash state that the verdict is of.
+    pub(crate) fn flaw(&self) -> Option<&Flaw> {
+        self.failed_states.first()?.flaw.as_ref()
+    }
+
+    /// Whether its symptom `own` repeats another run's failure. The words in which a store refuses
+    /// a file depend on which bytes were lost, so the flaw says more.
+    pub(crate) fn repeats(&self, own: &Symptom, other: &Symptom, flaw: Option<&Flaw>) -> bool {
+        let has_flaw = |it: &FailedState| it.flaw.as_ref() == flaw && it.symptoms.contains(own);
+        own.has_same_cause(other)
+            || own.is_of_liveness()
+                && other.is_of_liveness()
+                && flaw.is_some_and(|it| *it != Flaw::Kill)
+                && self.failed_states.iter().any(has_flaw)
+    }
+
     /// Reads a `results.json` of this or any earlier version. Fields that the file predates are
     /// empty or zero, except for the symptoms, which are worked out.
     pub fn read(path: &Path) -> Result<Results, ReadError> {

@@ -238,5 +238,8 @@ fn attribute() -> i32 {
     let losses = on.disk.lose_power(None).unwrap();
     let texts = Vec::from_iter(losses.iter().map(Loss::to_string));
     assert_eq!(texts, ["an unsynced attribute of `file`"]);
+    on.run("touch -d @1000 file; sync file; touch -d @2000 file");
+    on.disk.lose_power(None).unwrap();
+    assert_eq!(on.run("stat -c %Y file"), "1000\n");
     0
 }

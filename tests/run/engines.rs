@@ -23,6 +23,8 @@ pub const TESTS: &[Test] = tests![
     a_rename_needs_a_sync => gives("unsynced-snapshot", STATES, 3, "was renamed before it was synced. This can happen on").map(drop),
     every_way_to_read_is_tried => gives("gets-nothing-after-repair", STATES, 1, "lost-write").map(drop),
     the_sequel_shows_what_a_recovery_has_left_behind,
+    maintenance_follows_a_recovery_at_once => gives("compacts-badly", STATES, 1, "lost-write").map(drop),
+    a_lack_of_scratch_space_is_no_verdict,
     three_bugs_are_three_findings,
     a_stored_plan_keeps_the_first_rules,
     a_lost_write_counts_at_any_isolation_level,
@@ -174,6 +176,15 @@ fn the_sequel_shows_what_a_recovery_has_left_behind() -> Outcome {
     ] {
         gives("reuses-temporary", fault, 3, text)?;
     }
+    Ok(())
+}
+
+fn a_lack_of_scratch_space_is_no_verdict() -> Outcome {
+    let options = format!(
+        "--target={FIXTURES}/engine.toml|--with=flaw=needs-space|--workload=storage|--rate=40|--time-limit=3s|{STATES}"
+    );
+    let run = lab()?.run(&Vec::from_iter(options.split('|')));
+    expect(&run, 4, "MiB of its tmpfs");
     Ok(())
 }
 

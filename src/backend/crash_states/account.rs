@@ -8,6 +8,7 @@ use super::story::Story;
 use super::trial::{Depth, Failure, Trials, Tried};
 use crate::faults::crash_states::Flaw;
 use crate::faults::loss::{Discarded, Loss, Reason};
+use crate::faults::trigger::Operation;
 use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
 use crate::text::pattern::file_class;
@@ -44,9 +45,14 @@ pub struct Kill<'a> {
     pub failure: Failure,
 }
 
-/// Whether both are violations, or neither. A store has many ways to refuse a file.
-fn are_of_a_side(own: &[Symptom], other: &[Symptom]) -> bool {
-    own.first().map(Symptom::is_of_liveness) == other.first().map(Symptom::is_of_liveness)
+impl Account {
+    fn blame(&mut self, loss: &Loss, flaw: fn(String) -> Flaw) {
+        self.classes.push(file_class(&loss.file));
+        if let Reason::RenamedFirst { from } = &loss.reason {
+            self.classes.push(file_class(from));
+        }
+        self.flaw = Some(flaw(file_class(&loss.file)));
+    }
 }
 
 pub fn are_alike(own: &[Symptom], other: &[Symptom]) -> bool {
@@ -144,22 +150,15 @@ impl<'a> Crash<'a> {
         }
         let whole = self.states.shaped(self.recipe, Shape::All);
         if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {
-            account.text += "The store fails at this point even if every write survives.";
-            let has_lost_nothing = whole.losses.all.is_empty() && self.before.has_lost_nothing();
-            account.flaw = has_lost_nothing.then_some(Flaw::Kill);
+            self.without_a_cut(&whole, &mut account);
             return Ok(account);
         }
-        let lacks_sync = clean.image.digest() == state.image.digest()
-            || are_of_a_side(&self.symptoms(trials, &clean).await?, symptoms);
+        let mut lacks_sync = true;
         let what = match self.needed(trials, state, symptoms).await? {
             Needed::File(loss) => {
-                let class = file_class(&loss.file);
-                account.classes.push(class.clone());
-                if let Reason::RenamedFirst { from } = &loss.reason {
-                    account.classes.push(file_class(from));
-                }
-                account.flaw =
-                    Some(if lacks_sync { Flaw::Unsynced(class) } else { Flaw::Torn(class) });
+                let alone = self.states.losing_only(self.recipe, &loss.file);
+                lacks_sync = !self.symptoms(trials, &alone).await?.is_empty();
+                account.blame(&loss, if lacks_sync { Flaw::Unsynced } else { Flaw::Torn });
                 format!("all of `{}`", loss.file.escape_debug())
             }
             Needed::Names => {
@@ -171,8 +170,8 @@ impl<'a> Crash<'a> {
         let conclusion = match lacks_sync {
             true => "so a sync of it is missing before this point",
             false => {
-                "or if nothing unsynced is. So it relies on whole writes, or on an order that \
-                 only a sync between them would give"
+                "or if none of its unsynced data is. So it relies on whole writes, or on an order \
+                 that only a sync between them would give"
             }
         };
         let _ = write!(
@@ -180,6 +179,25 @@ impl<'a> Crash<'a> {
             "The store recovers if {what} is kept, {conclusion}."
         );
         Ok(account)
+    }
+
+    /// `whole` has lost as little as it can, and fails too.
+    fn without_a_cut(&self, whole: &State, account: &mut Account) {
+        if let Some(dropped) = whole.losses.all.first() {
+            account.text += "The store fails even if nothing else is lost, so it relies on data \
+                             that a failed sync has dropped.";
+            return account.blame(dropped, Flaw::Unsynced);
+        }
+        account.text += "The store fails at this point even if every write survives.";
+        if self
+            .recipe
+            .after
+            .iter()
+            .any(|it| it.operation == Operation::Write)
+        {
+            account.text += " A kill can end a `write` at any page boundary.";
+        }
+        account.flaw = self.before.has_lost_nothing().then_some(Flaw::Kill);
     }
 
     /// Keeps more and more of what the state has lost, until it no longer fails in this way. The

@@ -1,13 +1,13 @@
 //! Decides which states are still worth a try, and how far each is examined.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::account::Account;
 use super::trial::Depth;
 use crate::faults::crash_states::Flaw;
 use crate::host::disk::{Kind, Place, Recipe, Remedies, Shape};
 
-/// Beside the first of each kind, one of this many states has the sequel, and a second crash.
+/// Beside the first two of each kind, one of this many states has the sequel, and a second crash.
 const STATES_PER_SEQUEL: usize = 200;
 /// Of this many sequels, at most one is recorded for a second crash.
 const SEQUELS_PER_RECORDING: usize = 8;
@@ -17,7 +17,8 @@ pub struct Agenda {
     pub remedies: Remedies,
     /// For each digest, the most updates that were owed in a try of it.
     tried: HashMap<u64, usize>,
-    with_sequel: BTreeSet<Kind>,
+    /// How many states of each kind have come up.
+    seen: BTreeMap<Kind, usize>,
     since_sequel: usize,
     until_recording: usize,
     /// No remedy helps with the failures of these.
@@ -44,14 +45,18 @@ impl Agenda {
 
     /// `is_slow` says that each state needs a new process anyway.
     pub fn depth(&mut self, recipe: &Recipe, is_slow: bool) -> Depth {
-        let is_first = self.with_sequel.insert(recipe.kind.clone());
+        let seen = self.seen.entry(recipe.kind.clone()).or_default();
+        *seen += 1;
         self.since_sequel += 1;
         let is_overdue =
             self.since_sequel >= if is_slow { SEQUELS_PER_RECORDING } else { STATES_PER_SEQUEL };
-        if !is_first && !is_overdue {
+        if *seen > 2 && !is_overdue {
             return Depth::Plain;
         }
         self.since_sequel = 0;
+        if *seen == 1 {
+            return Depth::Sequel;
+        }
         self.until_recording = self.until_recording.saturating_sub(1);
         // A recovery has the most to repair after a torn write.
         let is_torn = !matches!(recipe.shape, Shape::All | Shape::Nothing);
@@ -59,7 +64,7 @@ impl Agenda {
             self.until_recording = SEQUELS_PER_RECORDING;
             return Depth::Recorded;
         }
-        Depth::Sequel
+        Depth::Reopened
     }
 
     /// Takes the cause of a failure out of the further states, or else leaves out those like it.
@@ -77,7 +82,7 @@ impl Agenda {
             self.give_up(recipe);
         } else {
             // This kind's sequel may have ended before it came to another bug.
-            self.with_sequel.remove(&recipe.kind);
+            self.seen.remove(&recipe.kind);
         }
     }
 }
@@ -87,14 +92,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_of_each_kind_has_the_sequel_and_few_others_do() {
+    fn the_first_two_of_each_kind_have_a_sequel_and_few_others_do() {
         let mut agenda = Agenda::default();
         let [torn, whole] = [Shape::Torn, Shape::All].map(|it| Recipe::example("log", it));
-        let depths = [&whole, &torn, &torn, &whole].map(|it| agenda.depth(it, false));
-        assert_eq!(
-            depths,
-            [Depth::Sequel, Depth::Recorded, Depth::Plain, Depth::Plain]
-        );
+        let depths = [&torn, &whole].map(|it| [(); 3].map(|()| agenda.depth(it, false)));
+        assert_eq!(depths[0], [Depth::Sequel, Depth::Recorded, Depth::Plain]);
+        assert_eq!(depths[1], [Depth::Sequel, Depth::Reopened, Depth::Plain]);
         let later = (0..10 * STATES_PER_SEQUEL).map(|_| agenda.depth(&torn, false));
         assert_eq!(later.filter(|it| *it != Depth::Plain).count(), 10);
     }

@@ -51,14 +51,11 @@ pub struct Search<'a> {
     pub tally: StatesTried,
     /// One for each flaw and symptom.
     pub found: Vec<Found>,
-    /// Why a pass of its states would prove nothing.
-    pub doubt: Option<String>,
     agenda: Agenda,
     /// See [`Recorded::down`].
     control: Option<Control>,
     hangs: u32,
     attempts: u32,
-    is_void: bool,
     rng: ChaCha8Rng,
 }
 
@@ -87,12 +84,10 @@ impl<'a> Search<'a> {
             trials,
             tally: StatesTried::default(),
             found: Vec::new(),
-            doubt: None,
             agenda: Agenda::default(),
             control: None,
             hangs: 0,
             attempts: 0,
-            is_void: false,
             rng: Seed(of.setting.seed).stream("crash-states", 0),
         }
     }
@@ -115,31 +110,31 @@ impl<'a> Search<'a> {
             time: first..run.time.end,
             ..*run
         };
-        self.note_recording(run);
+        let doubt = self.note_recording(run);
         let began = Instant::now();
         self.go_through(run).await?;
         self.tally.took_ms = began.elapsed().as_millis() as u64;
-        if self.of.asked.variant == Variant::Controls && self.found.is_empty() && !self.is_void {
+        if self.of.asked.variant == Variant::Controls && self.found.is_empty() && !self.is_over() {
             self.try_controls(run).await?;
         }
+        self.trials.doubt = self.trials.doubt.take().or(doubt);
         Ok(())
     }
 
-    fn note_recording(&mut self, run: &Recorded<'_>) {
+    /// Returns why it is too short for a pass, if it is.
+    fn note_recording(&mut self, run: &Recorded<'_>) -> Option<String> {
         let commits = run.story.acknowledgments(&*self.trials.workload);
         self.tally.commit_writes = run.trace.commonest_writes(&commits, COMMIT_SIZES_MAX);
         let cut = run.trace.cut.as_ref().filter(|it| it.at < run.time.end);
-        if let Some(cut) = cut {
-            let warning = format!("the recording of the disk ended early: {}", cut.why);
-            let half = run.time.start + (run.time.end - run.time.start) / 2;
-            self.doubt =
-                (cut.at < half).then(|| format!("{warning}; lower --rate or --time-limit"));
-            self.tally.warnings.push(warning);
-            self.tally.ended_early = true;
-        }
-        if cut.is_none() {
+        let Some(cut) = cut else {
             self.keep_copy(run);
-        }
+            return None;
+        };
+        let warning = format!("the recording of the disk ended early: {}", cut.why);
+        self.tally.warnings.push(warning.clone());
+        self.tally.ended_early = true;
+        let half = run.time.start + (run.time.end - run.time.start) / 2;
+        (cut.at < half).then(|| format!("{warning}; lower --rate or --time-limit"))
     }
 
     fn conduct(&self) -> Conduct {
@@ -158,7 +153,7 @@ impl<'a> Search<'a> {
     /// Shrinking asks only whether the run still fails.
     fn is_over(&self) -> bool {
         let is_violation = |it: &Found| matches!(it.failure.problem, Problem::Violation);
-        self.is_void
+        self.trials.doubt.is_some()
             || self.tally.failed >= FAILURES_MAX
             || self.hangs >= HANGS_MAX
             || self.of.limits.examples == Examples::Unseen && self.found.iter().any(is_violation)
@@ -293,7 +288,7 @@ impl<'a> Search<'a> {
         }
         self.tally.failed += 1;
         let symptoms = failure.symptoms.clone();
-        crash.depth = if crash.depth == Depth::Recorded { Depth::Sequel } else { crash.depth };
+        crash.depth = if crash.depth == Depth::Recorded { Depth::Reopened } else { crash.depth };
         let last = self.found.len();
         // An interrupt must not lose the failure.
         self.found.push(self.found_in(failure, crash, state));

@@ -23,6 +23,7 @@ use crate::verdict::{Cause, Symptom};
 /// A driver gets a new process after this many states, in case it leaks.
 const STATES_PER_PROCESS_MAX: u32 = 500;
 const LOG_BYTES_MAX: u64 = 1 << 20;
+const NO_SPACE: [&str; 3] = ["no space left", "enospc", "disk is full"];
 
 pub enum Problem {
     Violation,
@@ -39,6 +40,20 @@ impl Problem {
             Problem::NoStart { why, .. } | Problem::Malformed(why) => Some(why.clone()),
         }
         .unwrap_or_default()
+    }
+
+    /// No fault is active while a state is tried, so the limit is ours.
+    fn blames_space(&self, summary: &str) -> bool {
+        let output = match self {
+            Problem::Crash(ending) => &ending.failure_output.lines[..],
+            Problem::NoStart { output, .. } => &output.lines,
+            Problem::Violation | Problem::Malformed(_) => return false,
+        };
+        let names_space = |line: &str| {
+            let line = line.to_lowercase();
+            NO_SPACE.iter().any(|it| line.contains(it))
+        };
+        names_space(summary) || output.iter().any(|it| names_space(it))
     }
 
     fn symptoms(&self, report: &Report) -> Vec<Symptom> {
@@ -70,7 +85,9 @@ pub enum Depth {
     /// Every read, in a new process like all deeper ones.
     Reads,
     Sequel,
-    /// The sequel, on a disk that is recorded for a second crash.
+    /// See [`Sequel::reopens_first`].
+    Reopened,
+    /// The same, on a disk that is recorded for a second crash.
     Recorded,
 }
 
@@ -123,6 +140,8 @@ pub struct Trials<'a> {
     idle: Option<Node>,
     reuses: bool,
     pub warnings: Vec<String>,
+    /// Why a pass of the states would prove nothing. This ends the search.
+    pub doubt: Option<String>,
     /// A crash that no single state has repeated.
     pub stray_failure: Option<Ending>,
     scratch: Scratch,
@@ -139,6 +158,7 @@ impl<'a> Trials<'a> {
             idle: None,
             reuses: true,
             warnings: Vec::new(),
+            doubt: None,
             stray_failure: None,
             scratch: scratch
                 .map_err(|error| format!("cannot mount a tmpfs for crash states: {error}"))?,
@@ -199,6 +219,7 @@ impl<'a> Trials<'a> {
             planned: self.planned,
             earlier: story.crashes.len() as u64,
             maintenance: &self.maintenance,
+            reopens_first: depth != Depth::Sequel,
         };
         match depth {
             Depth::Plain => {
@@ -209,7 +230,7 @@ impl<'a> Trials<'a> {
                     .collect()
             }
             Depth::Reads => sequel.reads(),
-            Depth::Sequel | Depth::Recorded => sequel.steps(),
+            Depth::Sequel | Depth::Reopened | Depth::Recorded => sequel.steps(),
         }
     }
 
@@ -272,16 +293,19 @@ impl<'a> Trials<'a> {
         } else {
             self.reuses &= goes_on || problem.is_some();
             if let Some(problem) = in_light_of(node.finish(), problem) {
-                if self.scratch.is_nearly_full() {
-                    let limit = SCRATCH_BYTES_MAX >> 20;
-                    return Err(format!(
-                        "the store has filled the {limit} MiB for crash states; lower --rate or --time-limit"
+                let summary = problem.summary(&report);
+                if self.scratch.is_nearly_full() || problem.blames_space(&summary) {
+                    self.doubt = Some(format!(
+                        "a crash state needs more than the {} MiB of its tmpfs; lower --rate or \
+                         --time-limit, or test the store with `power`. It said: {summary}",
+                        SCRATCH_BYTES_MAX >> 20
                     ));
+                    return Ok(Tried::Undecided);
                 }
                 let logs = node.cluster.log_ends(LOG_BYTES_MAX);
                 return Ok(Tried::Failed(Box::new(Failure {
                     symptoms: problem.symptoms(&report),
-                    summary: problem.summary(&report),
+                    summary,
                     problem,
                     story,
                     logs,

@@ -103,6 +103,7 @@ pub fn main(args: &AddArgs) -> CommandResult {
             &mut series,
             &plan,
             symptom,
+            results.flaw(),
             Instant::now() + args.time_limit,
             |it| repeated = Some(it.clone()),
         );

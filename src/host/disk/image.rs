@@ -40,6 +40,8 @@ struct Names {
 struct Node {
     form: Form,
     times: Option<Times>,
+    /// The store has chosen its time, so that tells states apart.
+    is_dated: bool,
     size: u64,
     /// By their numbers. One that is missing holds zeros.
     pages: BTreeMap<u64, Arc<Page>>,
@@ -77,7 +79,13 @@ impl Node {
     fn digest(&self) -> u64 {
         *self.hash.get_or_init(|| {
             let pages = self.pages.iter().map(|(number, page)| page.digest(*number));
-            hash((&self.form, self.size, pages.fold(0, u64::wrapping_add)))
+            let date = self.times.filter(|_| self.is_dated).map(|it| it.modified);
+            hash((
+                &self.form,
+                date,
+                self.size,
+                pages.fold(0, u64::wrapping_add),
+            ))
         })
     }
 
@@ -205,7 +213,7 @@ impl Image {
         node.times.map_or(Ok(()), |it| it.save(path))
     }
 
-    /// Equal for images that differ at most in their times.
+    /// Equal for images that differ at most in times that the kernel has chosen.
     pub fn digest(&self) -> u64 {
         self.digest_below(ROOT)
     }
@@ -229,6 +237,10 @@ impl Image {
 
     pub(super) fn set_form(&mut self, inode: Inode, form: Form) {
         self.node(inode).form = form;
+    }
+
+    pub(super) fn set_dated(&mut self, inode: Inode) {
+        self.node(inode).is_dated = true;
     }
 
     pub(super) fn set_times(&mut self, inode: Inode, times: Times) {
@@ -346,7 +358,11 @@ impl Restore for Image {
     }
 
     fn reset(&mut self, inode: Inode, old: &Attribute) -> Result<(), Self::Error> {
-        self.node(inode).form.reset(old);
+        let node = self.node(inode);
+        node.form.reset(old);
+        if let (Attribute::Modified(old), Some(times)) = (old, &mut node.times) {
+            times.modified = *old;
+        }
         Ok(())
     }
 }

@@ -13,7 +13,7 @@ use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 
 use super::image::Image;
-use super::model::{Change, CrashState, Shape};
+use super::model::{Change, CrashState, Entry, Shape};
 use super::restore::Restore;
 use super::trace::{Conduct, FileOperation, Replay, Trace};
 use crate::faults::loss::Losses;
@@ -185,11 +185,36 @@ impl States<'_> {
     pub fn sparing(&self, recipe: &Recipe, files: &[&str], names: bool) -> State {
         let mut replay = self.trace.replay(self.conduct.clone());
         let mut state = self.advance(&mut replay, recipe);
-        let is_spared = |name: std::path::PathBuf| files.iter().any(|it| name.as_os_str() == *it);
+        let is_spared = |file| {
+            let name = replay.image.name(file);
+            name.is_some_and(|name| files.iter().any(|it| name.as_os_str() == *it))
+        };
+        state.files.retain(|it| !is_spared(it.file));
+        state.undone.retain(|it| match it {
+            Entry::Attribute { inode, .. } => !is_spared(*inode),
+            _ => !names,
+        });
+        restored(&replay, state)
+    }
+
+    /// The state at the recipe's point in which only this file loses anything, and all that it can.
+    pub(crate) fn losing_only(&self, recipe: &Recipe, file: &str) -> State {
+        let mut replay = self.trace.replay(self.conduct.clone());
+        let clean = Recipe {
+            shape: Shape::Nothing,
+            ..recipe.clone()
+        };
+        let mut state = self.advance(&mut replay, &clean);
+        let is_it = |inode| {
+            replay
+                .image
+                .name(inode)
+                .is_some_and(|it| it.as_os_str() == file)
+        };
+        state.files.retain(|it| is_it(it.file));
         state
-            .files
-            .retain(|it| !replay.image.name(it.file).is_some_and(is_spared));
-        state.undone.retain(|_| !names);
+            .undone
+            .retain(|it| matches!(it, Entry::Attribute { inode, .. } if is_it(*inode)));
         restored(&replay, state)
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Instant;
 
 use super::image::{Form, Image, Times};
-use super::model::{Change, Inode, Model, Relink, Rules};
+use super::model::{Attribute, Change, Inode, Model, Relink, Rules};
 use super::restore::Restore;
 use crate::faults::trigger::Operation;
 use crate::text::pattern::file_class;
@@ -188,9 +188,11 @@ impl Replay<'_> {
                 return Change::IgnoredSync(it.file);
             }
             Change::FailedSync(file) if self.conduct.are_kills => return Change::sync(*file),
-            Change::Data { file, .. } if !remedies.synced.is_empty() => {
-                let is_synced = class().is_some_and(|it| remedies.synced.contains(&it));
-                self.pending = is_synced.then_some(Pending::File(*file));
+            Change::Data { file, .. } | Change::Attribute { inode: file, .. }
+                if !remedies.synced.is_empty()
+                    && class().is_some_and(|it| remedies.synced.contains(&it)) =>
+            {
+                self.pending = Some(Pending::File(*file));
             }
             Change::Names(_) | Change::Attribute { .. } if remedies.names => {
                 self.pending = Some(Pending::Names);
@@ -238,6 +240,13 @@ impl Replay<'_> {
             | Change::SyncDirectory(_)
             | Change::FailedSync(_)
             | Change::IgnoredSync(_) => Some(Operation::Sync),
+            Change::Attribute {
+                inode,
+                old: Attribute::Modified(_),
+            } => {
+                self.image.set_dated(*inode);
+                None
+            }
             _ => None,
         };
         for it in &step.times {

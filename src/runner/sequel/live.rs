@@ -59,6 +59,7 @@ pub(in crate::runner) async fn take(
         planned: facts.calls_planned,
         earlier: 0,
         maintenance: &context.system.maintenance(),
+        reopens_first: context.plan.setting.seed.is_multiple_of(2),
     };
     let crashes = facts
         .faults

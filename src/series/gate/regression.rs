@@ -13,6 +13,7 @@ use super::expect::Surroundings;
 use super::file::{self, GateFileError};
 use super::seeds::Seeds;
 use crate::backend::{self, RunError};
+use crate::faults::crash_states::Flaw;
 use crate::faults::trigger::Event;
 use crate::plan::portable::{DIR, dir_of};
 use crate::plan::{Plan, edit};
@@ -49,7 +50,7 @@ impl Rate {
         symptom: &Symptom,
         until: Instant,
     ) -> Result<Rate, RunError> {
-        Rate::measure_with(series, plan, symptom, until, |_| ())
+        Rate::measure_with(series, plan, symptom, None, until, |_| ())
     }
 
     /// Also passes each run that has shown the symptom to `look`.
@@ -57,6 +58,7 @@ impl Rate {
         series: &mut Series,
         plan: &Plan,
         symptom: &Symptom,
+        flaw: Option<&Flaw>,
         until: Instant,
         mut look: impl FnMut(&Results),
     ) -> Result<Rate, RunError> {
@@ -70,7 +72,10 @@ impl Rate {
         let ending = series.each(jobs, Keep::Failures(0), |judged| {
             rate.runs += 1;
             let symptoms = &judged.results.symptoms;
-            if symptoms.iter().any(|it| it.has_same_cause(symptom)) {
+            if symptoms
+                .iter()
+                .any(|it| judged.results.repeats(it, symptom, flaw))
+            {
                 rate.shown += 1;
                 look(&judged.results);
             }

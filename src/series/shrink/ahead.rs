@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::time::Instant;
 
-use super::reruns::{Reruns, StopReason, example};
+use super::reruns::{Reruns, StopReason, Wanted, example};
 use super::{Trial, smallest};
 use crate::backend::RunError;
 use crate::plan::Plan;
@@ -15,7 +15,6 @@ use crate::series::journal::RunId;
 use crate::series::record::Record;
 use crate::series::{Deadline, Job, Next, Ran, Source};
 use crate::verdict::Exit;
-use crate::verdict::Symptom;
 use crate::verdict::explanation::Explanation;
 
 /// The most candidates that are made in advance.
@@ -81,7 +80,7 @@ impl Trial for Ahead<'_, '_> {
 
 struct Candidates<'a> {
     plans: VecDeque<Plan>,
-    is_wanted: &'a dyn Fn(&Symptom) -> bool,
+    is_wanted: &'a Wanted<'a>,
     until: Instant,
     shown: &'a mut VecDeque<Option<Option<Explanation>>>,
 }

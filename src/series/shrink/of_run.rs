@@ -16,6 +16,7 @@ use super::reruns::{Reproduction, Reruns, StopReason, Watch};
 use super::{Smallest, smallest};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
+use crate::faults::crash_states::Flaw;
 use crate::host::claim::Claim;
 use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
@@ -104,7 +105,8 @@ pub fn shrink(
     let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     let series = series(run, &plan, options, jobs)?;
     // A cluster that did not start has no history to check.
-    let has_started = !Results::read(&run.results()).is_ok_and(|it| it.report.is_none());
+    let results = Results::read(&run.results()).ok();
+    let has_started = results.as_ref().is_none_or(|it| it.report.is_some());
     let report = has_started.then(|| judged(run, &plan, within));
     let report = report.transpose().map_err(ShrinkError::Unfit)?;
     let symptom = symptom(run, report.as_ref())?;
@@ -123,8 +125,8 @@ pub fn shrink(
         // Fall back to the original plan. The run is deterministic, so that plan must fail again.
         starts.push(plan.clone());
     }
-    let found = search(&starts, &symptom, started + within, series, watch);
-    let found = found?;
+    let flaw = results.as_ref().and_then(Results::flaw);
+    let found = search(&starts, &symptom, flaw, started + within, series, watch)?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
@@ -224,13 +226,14 @@ struct Found {
 fn search(
     starts: &[Plan],
     symptom: &Symptom,
+    flaw: Option<&Flaw>,
     until: Instant,
     series: Series,
     watch: &dyn Watch,
 ) -> Result<Found, ShrinkError> {
     let left = until.saturating_duration_since(Instant::now());
     let mut reruns = Reruns {
-        is_wanted: Rc::new(|shown| shown.has_same_cause(symptom)),
+        is_wanted: Rc::new(|shown, run| run.repeats(shown, symptom, flaw)),
         series,
         watch,
         until: until - left * MEASURING_PERCENT / 100,

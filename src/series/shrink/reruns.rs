@@ -21,6 +21,7 @@ use crate::series::journal::RunId;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::explanation::{Context, Explanation};
+use crate::verdict::results::Results;
 use crate::verdict::{Exit, Symptom};
 
 /// Give up after this many consecutive harness failures.
@@ -74,9 +75,11 @@ impl Reproduction {
     }
 }
 
+/// Whether a run's symptom is the one to reproduce.
+pub type Wanted<'a> = dyn Fn(&Symptom, &Results) -> bool + 'a;
+
 pub struct Reruns<'a> {
-    /// Whether a symptom is the one to reproduce.
-    pub is_wanted: Rc<dyn Fn(&Symptom) -> bool + 'a>,
+    pub is_wanted: Rc<Wanted<'a>>,
     pub series: Series,
     pub watch: &'a dyn Watch,
     pub until: Instant,
@@ -221,7 +224,7 @@ fn violated(run: &Judged) -> Option<&Report> {
 }
 
 /// The run's finding of a wanted symptom, with the answer to each call; `None` if it has none.
-pub(super) fn example(run: &Judged, is_wanted: &dyn Fn(&Symptom) -> bool) -> Option<Explanation> {
+pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanation> {
     let results = &run.results;
     let history = || {
         Some(Vec::from_iter(
@@ -231,7 +234,7 @@ pub(super) fn example(run: &Judged, is_wanted: &dyn Fn(&Symptom) -> bool) -> Opt
     if let Some(symptom) = results
         .symptoms
         .iter()
-        .find(|it| it.is_of_liveness() && is_wanted(it))
+        .find(|it| it.is_of_liveness() && is_wanted(it, results))
     {
         let problems = &results.verdict.liveness.problems;
         let history = history().unwrap_or_default();
@@ -251,7 +254,7 @@ pub(super) fn example(run: &Judged, is_wanted: &dyn Fn(&Symptom) -> bool) -> Opt
     }
     let report = violated(run)?;
     let mut symptoms = report.findings.iter().map(Symptom::of_finding);
-    let at = symptoms.position(|it| is_wanted(&it))?;
+    let at = symptoms.position(|it| is_wanted(&it, results))?;
     let history = history().unwrap_or_default();
     let findings = match run.dir() {
         Some(_) => results.explanations.clone(),

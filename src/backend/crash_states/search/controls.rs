@@ -42,15 +42,14 @@ impl Search<'_> {
             };
         };
         if let Tried::Failed(other) = self.trials.examine(&image, &story, Depth::Reads).await? {
-            self.is_void = true;
-            self.doubt = Some(format!(
+            self.trials.doubt = Some(format!(
                 "the store has recovered from its own files, but not from a copy of them on a tmpfs, \
-                 so crash states say nothing. It may rely on inode numbers, change times, or files \
+                 so crash states say nothing. It may rely on inode numbers, change times, FIFOs, or files \
                  outside its data directory; test it with `power`. With the copy: {}",
                 other.summary
             ));
         }
-        Ok(!self.is_void)
+        Ok(self.trials.doubt.is_none())
     }
 
     pub(super) async fn try_controls(&mut self, run: &Recorded<'_>) -> Result<(), String> {

@@ -70,7 +70,12 @@ impl Backing {
         }
         if new.accessed.is_some() || new.modified.is_some() {
             set_times(&self.path(inode), new.accessed, new.modified)?;
-            self.record(Change::Touch(inode));
+            let is_given = matches!(new.modified, Some(TimeOrNow::SpecificTime(_)));
+            let old = Attribute::Modified(old.mtime);
+            self.record(match is_given && !self.rules().is_first {
+                true => Change::Attribute { inode, old },
+                false => Change::Touch(inode),
+            });
         }
         Ok(())
     }
@@ -118,6 +123,9 @@ impl Backing {
         let path = self.path(inode);
         match old {
             Attribute::Access { mode, uid, gid } => set_access(&path, *mode, *uid, *gid),
+            Attribute::Modified(time) => {
+                set_times(&path, None, Some(TimeOrNow::SpecificTime(*time)))
+            }
             Attribute::Extended { name, value } => {
                 match set_extended(&path, name, value.as_deref(), XattrFlags::empty()) {
                     // A write removes a file's capabilities.

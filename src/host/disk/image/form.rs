@@ -91,6 +91,7 @@ impl Form {
                 self.uid = *uid;
                 self.gid = *gid;
             }
+            Attribute::Modified(_) => {}
             Attribute::Extended { name, .. } if !name.as_bytes().starts_with(OWN_PREFIX) => {}
             Attribute::Extended { name, value: None } => drop(self.extended.remove(name)),
             Attribute::Extended {

@@ -279,6 +279,9 @@ impl Contents {
     /// Makes these pages durable, and the size that they need. Returns [`Contents::needs_until`]
     /// for them.
     pub fn sync_range(&mut self, range: &Range<u64>) -> u64 {
+        if self.reason == Reason::NeverSynced {
+            self.reason = Reason::NotSynced;
+        }
         let steps = self.steps.len();
         let synced = pages(range);
         let is_meant = |it: &&Step| {

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
+use std::time::SystemTime;
 
 use super::{Choose, Inode, Subject};
 use crate::faults::loss::LeftBy;
@@ -101,6 +102,8 @@ pub enum Attribute {
         name: OsString,
         value: Option<Vec<u8>>,
     },
+    /// Before a call that has set it to a given time.
+    Modified(SystemTime),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
