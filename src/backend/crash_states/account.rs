@@ -1,5 +1,6 @@
 //! Says why a state has failed, by trying others at the same point.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
@@ -12,10 +13,9 @@ use crate::faults::trigger::Operation;
 use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
 use crate::text::pattern::file_class;
-use crate::topology::node::NodeId;
 use crate::verdict::Symptom;
 
-/// The most files that are tried as the cause, and the most surviving changes that are named.
+/// The most classes of file that are tried as the cause, and of surviving changes that are named.
 const FILES_MAX: usize = 6;
 /// The most points before a failure at which a kill is tried.
 const EARLIER_KILLS_MAX: usize = 4;
@@ -156,10 +156,13 @@ impl<'a> Crash<'a> {
         let mut lacks_sync = true;
         let what = match self.needed(trials, state, symptoms).await? {
             Needed::File(loss) => {
-                let alone = self.states.losing_only(self.recipe, &loss.file);
+                let class = file_class(&loss.file);
+                let alone = self.states.losing_only(self.recipe, &class);
                 lacks_sync = !self.symptoms(trials, &alone).await?.is_empty();
                 account.blame(&loss, if lacks_sync { Flaw::Unsynced } else { Flaw::Torn });
-                format!("all of `{}`", loss.file.escape_debug())
+                let has_more = |it: &Loss| it.file != loss.file && file_class(&it.file) == class;
+                let files = if losses.iter().any(has_more) { &class } else { &loss.file };
+                format!("all of `{}`", files.escape_debug())
             }
             Needed::Names => {
                 account.flaw = Some(Flaw::Names);
@@ -208,18 +211,15 @@ impl<'a> Crash<'a> {
         state: &State,
         symptoms: &[Symptom],
     ) -> Result<Needed, String> {
-        let foremost = state
-            .losses
-            .of(NodeId(0))
-            .map(|it| it.losses)
-            .unwrap_or_default();
+        let mut losses = Vec::from_iter(state.losses.all.iter().filter(|it| !it.is_of_a_name()));
+        losses.sort_by_key(|it| Reverse(it.bytes));
         let mut spared = Vec::new();
-        for loss in foremost
-            .iter()
-            .filter(|it| !it.is_of_a_name())
-            .take(FILES_MAX)
-        {
-            spared.push(loss.file.as_str());
+        for loss in losses {
+            let class = file_class(&loss.file);
+            if spared.len() == FILES_MAX || spared.contains(&class) {
+                continue;
+            }
+            spared.push(class);
             let other = self.states.sparing(self.recipe, &spared, false);
             if !are_alike(&self.symptoms(trials, &other).await?, symptoms) {
                 return Ok(Needed::File(loss.clone()));

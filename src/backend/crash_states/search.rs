@@ -7,13 +7,13 @@ use std::time::Instant;
 
 use rand_chacha::ChaCha8Rng;
 
-use super::account::{Account, Crash, Kill, are_alike};
+use super::account::{Account, Crash, are_alike};
 use super::agenda::Agenda;
 use super::found::Found;
 use super::story::Story;
 use super::trial::{Depth, Failure, Problem, Trials, Tried};
 use super::{Recording, kept};
-use crate::faults::crash_states::{StatesTried, Variant};
+use crate::faults::crash_states::{Flaw, StatesTried, Variant};
 use crate::host::disk::{Conduct, Recipe, Rules, Shape, State, States, Trace};
 use crate::runner::Taken;
 use crate::runner::faults::FaultRecord;
@@ -287,41 +287,56 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         self.tally.failed += 1;
-        let symptoms = failure.symptoms.clone();
         crash.depth = if crash.depth == Depth::Recorded { Depth::Reopened } else { crash.depth };
-        let last = self.found.len();
+        let symptoms = failure.symptoms.clone();
+        let is_violation = matches!(failure.problem, Problem::Violation);
         // An interrupt must not lose the failure.
         self.found.push(self.found_in(failure, crash, state));
-        let kill = crash
+        if let Some(kill) = crash
             .earlier_kill(&mut self.trials, state, &symptoms)
-            .await?;
-        let account = match kill {
-            Some(Kill {
-                crash: kill,
-                state,
-                failure,
-            }) => {
-                self.found[last] = self.found_in(failure, &kill, &state);
-                self.agenda.give_up(crash.recipe);
-                let account = kill.account(&mut self.trials, &state, &symptoms).await?;
-                self.agenda.go_on_without(&account, kill.recipe);
-                account
+            .await?
+        {
+            self.found.pop();
+            self.found
+                .push(self.found_in(kill.failure, &kill.crash, &kill.state));
+            let account = self.account_for_last(&kill.crash, &kill.state).await?;
+            self.agenda.give_up(crash.recipe);
+            self.agenda.go_on_without(&account, kill.crash.recipe);
+            return Ok(());
+        }
+        let account = self.account_for_last(crash, state).await?;
+        self.agenda.go_on_without(&account, crash.recipe);
+        // The remedy would hide that the file which the store refuses can also lose data.
+        if let Some(Flaw::Unsynced(class)) = account.flaw.filter(|_| !is_violation) {
+            let state = crash.states.losing_only(crash.recipe, &class);
+            if let Tried::Failed(worse) = crash.try_on(&mut self.trials, &state).await?
+                && matches!(worse.problem, Problem::Violation)
+            {
+                self.found.push(self.found_in(*worse, crash, &state));
+                self.account_for_last(crash, &state).await?;
             }
-            None => {
-                let account = crash.account(&mut self.trials, state, &symptoms).await?;
-                self.agenda.go_on_without(&account, crash.recipe);
-                account
-            }
-        };
+        }
+        Ok(())
+    }
+
+    /// Drops the last failure if an earlier one has its flaw and its symptom.
+    async fn account_for_last(
+        &mut self,
+        crash: &Crash<'_>,
+        state: &State,
+    ) -> Result<Account, String> {
+        let last = self.found.len() - 1;
+        let symptoms = &self.found[last].failure.symptoms;
+        let account = crash.account(&mut self.trials, state, symptoms).await?;
         let is_same = |it: &Found| {
-            it.account.flaw == account.flaw && are_alike(&it.failure.symptoms, &symptoms)
+            it.account.flaw == account.flaw && are_alike(&it.failure.symptoms, symptoms)
         };
         if self.found[..last].iter().any(is_same) {
             self.found.pop();
         } else {
-            self.found[last].account = account;
+            self.found[last].account = account.clone();
         }
-        Ok(())
+        Ok(account)
     }
 
     fn found_in(&self, failure: Failure, crash: &Crash<'_>, state: &State) -> Found {

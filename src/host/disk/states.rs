@@ -181,13 +181,15 @@ impl States<'_> {
         restored(&replay, state)
     }
 
-    /// The state as it would be if these files had been synced, and with `names` all directories.
-    pub fn sparing(&self, recipe: &Recipe, files: &[&str], names: bool) -> State {
+    /// The state as it would be if these classes of file had been synced, and with `names` all
+    /// directories.
+    pub fn sparing(&self, recipe: &Recipe, classes: &[String], names: bool) -> State {
         let mut replay = self.trace.replay(self.conduct.clone());
         let mut state = self.advance(&mut replay, recipe);
         let is_spared = |file| {
-            let name = replay.image.name(file);
-            name.is_some_and(|name| files.iter().any(|it| name.as_os_str() == *it))
+            replay
+                .class_of(file)
+                .is_some_and(|it| classes.contains(&it))
         };
         state.files.retain(|it| !is_spared(it.file));
         state.undone.retain(|it| match it {
@@ -197,20 +199,15 @@ impl States<'_> {
         restored(&replay, state)
     }
 
-    /// The state at the recipe's point in which only this file loses anything, and all that it can.
-    pub(crate) fn losing_only(&self, recipe: &Recipe, file: &str) -> State {
+    /// The state at the recipe's point in which only this class of file loses, and all it can.
+    pub(crate) fn losing_only(&self, recipe: &Recipe, class: &str) -> State {
         let mut replay = self.trace.replay(self.conduct.clone());
         let clean = Recipe {
             shape: Shape::Nothing,
             ..recipe.clone()
         };
         let mut state = self.advance(&mut replay, &clean);
-        let is_it = |inode| {
-            replay
-                .image
-                .name(inode)
-                .is_some_and(|it| it.as_os_str() == file)
-        };
+        let is_it = |file| replay.class_of(file).is_some_and(|it| it == class);
         state.files.retain(|it| is_it(it.file));
         state
             .undone

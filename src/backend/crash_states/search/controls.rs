@@ -44,8 +44,8 @@ impl Search<'_> {
         if let Tried::Failed(other) = self.trials.examine(&image, &story, Depth::Reads).await? {
             self.trials.doubt = Some(format!(
                 "the store has recovered from its own files, but not from a copy of them on a tmpfs, \
-                 so crash states say nothing. It may rely on inode numbers, change times, FIFOs, or files \
-                 outside its data directory; test it with `power`. With the copy: {}",
+                 so crash states say nothing. It may rely on inode numbers, change times, FIFOs, \
+                 or files outside its data directory; test it with `power`. With the copy: {}",
                 other.summary
             ));
         }
