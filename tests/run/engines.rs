@@ -26,6 +26,7 @@ pub const TESTS: &[Test] = tests![
     maintenance_follows_a_recovery_at_once => gives("compacts-badly", STATES, 1, "lost-write").map(drop),
     a_lack_of_scratch_space_is_no_verdict,
     three_bugs_are_three_findings,
+    a_known_loss_does_not_excuse_what_a_kill_does,
     a_stored_plan_keeps_the_first_rules,
     a_lost_write_counts_at_any_isolation_level,
     only_strict_states_lose_names,
@@ -196,6 +197,24 @@ fn three_bugs_are_three_findings() -> Outcome {
     for flaw in ["log", "snapshot", "kill"] {
         assert!(flaws.iter().any(|it| it.contains(flaw)), "{flaw}: {run}");
     }
+    Ok(())
+}
+
+/// The other states of the run lose data, which the known finding excuses.
+fn a_known_loss_does_not_excuse_what_a_kill_does() -> Outcome {
+    let lab = lab()?;
+    let case = format!(
+        "[[case]]\ntarget = '{FIXTURES}/engine.toml'\nworkload = 'storage'\nrate = 40\n\
+         with = {{ flaw = 'buffers+reuses-temporary' }}\nschedule = 'crash-states=150'\n\
+         time-limit = '3s'\n\
+         [[known]]\nsymptoms = ['lost-write', 'crash']\nfaults = ['power']\nwhy = 'no sync'"
+    );
+    fs::write(lab.path("gate.toml"), case).unwrap();
+    expect(
+        &lab.faultbench(&["gate", "gate.toml"]),
+        3,
+        "JSONDecodeError",
+    );
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::account::Account;
 use super::trial::Depth;
 use crate::faults::crash_states::Flaw;
-use crate::host::disk::{Kind, Place, Recipe, Remedies, Shape};
+use crate::host::disk::{Feature, Kind, Place, Recipe, Remedies, Shape};
 
 /// Beside the first two of each kind, one of this many states has the sequel, and a second crash.
 const STATES_PER_SEQUEL: usize = 200;
@@ -17,8 +17,8 @@ pub struct Agenda {
     pub remedies: Remedies,
     /// For each digest, the most updates that were owed in a try of it.
     tried: HashMap<u64, usize>,
-    /// How many states of each kind have come up.
-    seen: BTreeMap<Kind, usize>,
+    /// How many states with each of these have come up.
+    seen: BTreeMap<Feature, usize>,
     since_sequel: usize,
     until_recording: usize,
     /// No remedy helps with the failures of these.
@@ -45,16 +45,24 @@ impl Agenda {
 
     /// `is_slow` says that each state needs a new process anyway.
     pub fn depth(&mut self, recipe: &Recipe, is_slow: bool) -> Depth {
-        let seen = self.seen.entry(recipe.kind.clone()).or_default();
-        *seen += 1;
+        let count = |feature| {
+            *self
+                .seen
+                .entry(feature)
+                .and_modify(|it| *it += 1)
+                .or_insert(1)
+        };
+        let counts = Vec::from_iter(recipe.kind.features().map(count));
+        let is_first = counts.contains(&1);
+        let is_second = counts[0] == 2 && matches!(recipe.shape, Shape::Torn | Shape::All);
         self.since_sequel += 1;
         let is_overdue =
             self.since_sequel >= if is_slow { SEQUELS_PER_RECORDING } else { STATES_PER_SEQUEL };
-        if *seen > 2 && !is_overdue {
+        if !is_first && !is_second && !is_overdue {
             return Depth::Plain;
         }
         self.since_sequel = 0;
-        if *seen == 1 {
+        if is_first {
             return Depth::Sequel;
         }
         self.until_recording = self.until_recording.saturating_sub(1);
@@ -82,7 +90,10 @@ impl Agenda {
             self.give_up(recipe);
         } else {
             // This kind's sequel may have ended before it came to another bug.
-            self.seen.remove(&recipe.kind);
+            recipe
+                .kind
+                .features()
+                .for_each(|it| _ = self.seen.remove(&it));
         }
     }
 }

@@ -65,6 +65,24 @@ pub(crate) struct Kind {
     unsynced: Arc<BTreeSet<Arc<str>>>,
 }
 
+/// A part of a kind. There are far fewer of these than of their combinations.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Feature {
+    At { place: Place, shape: Shape },
+    Unsynced { class: Arc<str>, shape: Shape },
+}
+
+impl Kind {
+    /// The place comes first.
+    pub fn features(&self) -> impl Iterator<Item = Feature> {
+        let shape = self.shape;
+        let place = self.place.clone();
+        let classes = self.unsynced.iter().cloned();
+        let unsynced = classes.map(move |class| Feature::Unsynced { class, shape });
+        [Feature::At { place, shape }].into_iter().chain(unsynced)
+    }
+}
+
 pub struct States<'a> {
     pub trace: &'a Trace,
     pub conduct: Conduct,

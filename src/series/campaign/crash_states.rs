@@ -25,8 +25,6 @@ const STATES_MS: u64 = 15_000;
 /// The numbers for the first run, before the speed is known.
 const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 8;
-/// A class under which the store has failed gets only one of this many turns.
-const TURNS_PER_REPEAT: usize = 4;
 const ERRORS_PER_RUN: u64 = 6;
 /// Until a recording has shown how many writes a commit has.
 const USUAL_COMMIT_WRITES: u32 = 8;
@@ -40,12 +38,13 @@ enum Turn {
     AfterKill,
 }
 
-const TURNS: [Turn; 11] = [
+const TURNS: [Turn; 12] = [
     Turn::Plain(Variant::Usual),
     Turn::After(Operation::Write, Failure::Io),
+    Turn::After(Operation::Read, Failure::Io),
     Turn::Plain(Variant::Controls),
-    Turn::Plain(Variant::Usual),
     Turn::After(Operation::Sync, Failure::Io),
+    Turn::Plain(Variant::Usual),
     Turn::Plain(Variant::Strict),
     Turn::After(Operation::Write, Failure::NoSpace),
     Turn::AfterKill,
@@ -104,22 +103,23 @@ impl CrashStates {
         passes: Option<usize>,
         seed: u64,
     ) -> Option<Draft> {
-        let end = passes.map_or(self.turns + TURNS_PER_REPEAT * TURNS.len(), |it| {
-            it * TURNS.len()
-        });
+        let end = passes.map_or(self.turns + TURNS.len(), |it| it * TURNS.len());
         let workloads = workloads(space)
             .ok()
             .filter(|_| !lessons.sizes.contains(&1))?;
         while self.turns < end {
             let turn = TURNS[self.turns % TURNS.len()];
             self.turns += 1;
+            // A failure under a promised class is no reason to stop, since the search goes past it.
             let is_worthwhile = |id: &ClassId| {
-                let repeats =
-                    space.classes[*id].is_promised && self.turns.is_multiple_of(TURNS_PER_REPEAT);
-                lessons.appeal[id.0] > 0.0 && (repeats || !lessons.broken.contains(id))
+                let is_open = space.classes[*id].is_promised || !lessons.broken.contains(id);
+                lessons.appeal[id.0] > 0.0 && is_open
             };
+            // A server has read its files before the load begins.
+            let suits =
+                space.target.is_library() || !matches!(turn, Turn::After(Operation::Read, _));
             let classes = turn.classes(space);
-            if classes.iter().all(is_worthwhile) {
+            if suits && classes.iter().all(is_worthwhile) {
                 let workload = workloads[(self.turns - 1) / 3 % workloads.len()];
                 let mut draft = turn.draft(space, workload, self, seed);
                 draft.settings.extend(

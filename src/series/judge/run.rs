@@ -10,6 +10,8 @@ use crate::verdict::{Exit, Symptom};
 
 /// The id of the fault that stands for the restart in a sequel.
 pub(crate) const SEQUEL_RESTART: u32 = u32::MAX;
+/// The same for the kills among crash states of which others have lost data.
+pub(crate) const STATE_KILL: u32 = u32::MAX - 1;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Run {

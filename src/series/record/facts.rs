@@ -11,8 +11,9 @@ use crate::faults::{DISK, KILL, MEMORY, RESTART, fail_once};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
-use crate::series::judge::SEQUEL_RESTART;
-use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
+use crate::series::judge::{
+    Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run, SEQUEL_RESTART, STATE_KILL,
+};
 use crate::series::known::names_of;
 use crate::verdict::results::Results;
 use crate::verdict::{Cause, Exit, Symptom};
@@ -101,15 +102,32 @@ fn flaws_of(symptom: &Symptom, results: &Results) -> Vec<Option<Flaw>> {
     flaws
 }
 
-/// The restart in a sequel is no planned fault, but a failure may need it.
-fn restart_of_sequel() -> Fault {
+/// A fault that is not in the plan, but that a failure may need.
+fn unplanned(id: u32, word: &str) -> Fault {
     Fault {
-        id: SEQUEL_RESTART,
-        word: RESTART.name.to_owned(),
-        names: vec![RESTART.name.to_owned()],
-        reach: Reach::Injected,
+        id,
+        word: word.to_owned(),
+        names: vec![word.to_owned()],
+        reach: Reach::Observed,
         ..Fault::default()
     }
+}
+
+/// A state that fails although every write survives has had a kill, whatever the others have had.
+fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[PlannedFault]) {
+    let mut own = faults.iter().zip(planned);
+    let cut = own.find(|(it, planned)| {
+        planned.fault.action.crash_states().is_some() && it.word != KILL.name
+    });
+    let Some(cut) = cut.map(|(it, _)| it.id) else {
+        return;
+    };
+    for failure in failures.iter_mut().filter(|it| it.flaw == Some(Flaw::Kill)) {
+        failure.after.remove(&cut);
+        failure.after.insert(STATE_KILL);
+    }
+    let is_needed = failures.iter().any(|it| it.after.contains(&STATE_KILL));
+    faults.extend(is_needed.then(|| unplanned(STATE_KILL, KILL.name)));
 }
 
 /// The modes of `disk` are different faults, and so is the one that fails a sync.
@@ -221,7 +239,7 @@ impl Record {
         let restarted_ns = results
             .and_then(|it| it.restarted_ns)
             .filter(|_| !is_killed);
-        faults.extend(restarted_ns.map(|_| restart_of_sequel()));
+        faults.extend(restarted_ns.map(|_| unplanned(SEQUEL_RESTART, RESTART.name)));
         let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results
                 .zip(symptom.as_ref())
@@ -264,6 +282,7 @@ impl Record {
             );
         }
         failures.extend(is_unsound.then(|| failure(None, None)));
+        blame_kills(&mut failures, &mut faults, planned);
         Facts {
             failures,
             lack,

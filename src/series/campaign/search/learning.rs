@@ -10,7 +10,7 @@ use crate::series::campaign::findings::{Account, text_of};
 use crate::series::campaign::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
 use crate::series::gate::shard::Shard;
-use crate::series::judge::{Purpose, Reach, Run, SEQUEL_RESTART, Standing};
+use crate::series::judge::{Purpose, Reach, Run, SEQUEL_RESTART, STATE_KILL, Standing};
 use crate::series::record::{Record, record_of};
 use crate::verdict::results::Results;
 
@@ -271,7 +271,7 @@ impl Search<'_> {
             .facts
             .faults
             .iter_mut()
-            .filter(|it| it.id == SEQUEL_RESTART)
+            .filter(|it| [SEQUEL_RESTART, STATE_KILL].contains(&it.id))
         {
             fault.class = kill.0;
             fault.planned_class = kill.0;
