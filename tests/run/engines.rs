@@ -206,15 +206,14 @@ fn a_known_loss_does_not_excuse_what_a_kill_does() -> Outcome {
     let case = format!(
         "[[case]]\ntarget = '{FIXTURES}/engine.toml'\nworkload = 'storage'\nrate = 40\n\
          with = {{ flaw = 'buffers+reuses-temporary' }}\nschedule = 'crash-states=150'\n\
-         time-limit = '3s'\n\
-         [[known]]\nsymptoms = ['lost-write', 'crash']\nfaults = ['power']\nwhy = 'no sync'"
+         time-limit = '3s'"
     );
     fs::write(lab.path("gate.toml"), case).unwrap();
-    expect(
-        &lab.faultbench(&["gate", "gate.toml"]),
-        3,
-        "JSONDecodeError",
-    );
+    let known =
+        "[[known]]\nsymptoms = ['lost-write', 'crash']\nfaults = ['power']\nwhy = 'no sync'";
+    fs::write(lab.path("known.toml"), known).unwrap();
+    let gate = lab.faultbench(&["gate", "gate.toml", "--known=known.toml"]);
+    expect(&gate, 3, "JSONDecodeError");
     Ok(())
 }
 
@@ -365,13 +364,13 @@ fn a_driver_must_stop_after_its_recovery() -> Outcome {
     let ways = [
         (
             "stop-errs",
-            "`stop` did not succeed after a power cut: the log is still in repair",
+            "did not succeed after a power cut: the log is still in repair",
         ),
         ("stop-chatters", "with repairing the log"),
         ("stop-crashes", "ValueError: the log is torn"),
         (
             "stop-hangs",
-            "`stop` did not succeed after a power cut: no answer within 5s",
+            "did not succeed after a power cut: no answer within 5s",
         ),
     ];
     let is_full = std::env::var_os("FAULTBENCH_FULL_MATRIX").is_some();

@@ -247,6 +247,9 @@ impl<'a> Scales<'a> {
         }
         // An excuse for one contrast run is none for a failure that counts, or that awaits others.
         let is_settled = !claim.is_certain && sighting.needs.is_empty();
+        // A fault after this failure is not its cause, whatever it does to a contrast run.
+        let came_before = |it: &Fault| failure.after.contains(&it.id);
+        repeats.retain(|it| !claim.is_certain || it.cause.as_ref().is_none_or(came_before));
         match repeats.iter().min_by_key(|it| it.standing) {
             Some(worst) if worst.standing == Standing::Counts || is_settled => {
                 sighting.explained_by(worst)

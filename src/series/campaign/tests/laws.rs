@@ -191,38 +191,75 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
     }
 }
 
+fn spend_nights(team: &Team, conducts: &[Conduct]) {
+    let store = Store::new(team.bugs.clone(), team.bad_luck, team.seed);
+    let mut night = Night::new(team.nodes, &team.survives);
+    night.selection.known = model::known(&team.listed);
+    for conduct in conducts {
+        night.begin_next();
+        let mut campaign = spend(&mut night, &store, conduct);
+        check(team, &store, &night, &campaign);
+
+        // Other machines would have made the same runs at other times.
+        for (at, run) in night.journal.iter_mut().rev().enumerate() {
+            let note = run.campaign.as_mut().unwrap();
+            note["worker"]["shard"] = format!("{}/3", at % 3 + 1).into();
+            note["after_s"] = (at % 3).into();
+        }
+        let saved = night.saved.clone();
+        let merged = night.merge();
+        night.saved = saved;
+        assert_eq!(ruling(&merged), ruling(&campaign));
+        assert!(campaign.is_interrupted || merged.exit() == campaign.exit());
+
+        let findings = campaign.findings.distinct().into_iter();
+        let entries =
+            String::from_iter(findings.map(|it| it.as_known()[..3].join("\n") + "\nwhy = 'x'\n"));
+        campaign.known.0.extend(Known::parse(&entries).unwrap().0);
+        campaign.judge();
+        assert!(
+            !campaign.findings.has_promised(),
+            "the printed entries do not fit: {entries}{}",
+            crate::report::campaign::text(&campaign, "".as_ref())
+        );
+    }
+}
+
 proptest! {
     #![proptest_config(model::config(20))]
 
     #[test]
     fn campaigns_keep_the_laws(team in team(), conducts in vec(conduct(), NIGHTS)) {
-        let store = Store::new(team.bugs.clone(), team.bad_luck, team.seed);
-        let mut night = Night::new(team.nodes, &team.survives);
-        night.selection.known = model::known(&team.listed);
-        for conduct in &conducts {
-            night.begin_next();
-            let mut campaign = spend(&mut night, &store, conduct);
-            check(&team, &store, &night, &campaign);
-
-            // Other machines would have made the same runs at other times.
-            for (at, run) in night.journal.iter_mut().rev().enumerate() {
-                let note = run.campaign.as_mut().unwrap();
-                note["worker"]["shard"] = format!("{}/3", at % 3 + 1).into();
-                note["after_s"] = (at % 3).into();
-            }
-            let saved = night.saved.clone();
-            let merged = night.merge();
-            night.saved = saved;
-            prop_assert_eq!(ruling(&merged), ruling(&campaign));
-            prop_assert!(campaign.is_interrupted || merged.exit() == campaign.exit());
-
-            let findings = campaign.findings.distinct().into_iter();
-            let entries = String::from_iter(findings.map(|it| it.as_known()[..3].join("\n") + "\nwhy = 'x'\n"));
-            campaign.known.0.extend(Known::parse(&entries).unwrap().0);
-            campaign.judge();
-            prop_assert!(!campaign.findings.has_promised(), "the printed entries do not fit: {entries}");
-        }
+        spend_nights(&team, &conducts);
     }
+}
+
+#[test]
+fn printed_entries_fit_two_bugs_with_one_symptom() {
+    let bug = |fault| Bug {
+        needs: vec![fault],
+        symptom: Symptom::anomaly("lost", None),
+        odds: 1.0,
+        is_prompt: true,
+    };
+    let team = Team {
+        nodes: 1,
+        survives: vec!["strict-power"],
+        bugs: vec![bug("power"), bug("clock")],
+        listed: Vec::new(),
+        bad_luck: 0.2,
+        seed: 1_691_070_504_393_777_602,
+    };
+    let conduct = |jobs, time_limit_s| Conduct {
+        shards: 1,
+        process: Process {
+            jobs,
+            time_limit_s,
+            ..Process::default()
+        },
+        resumes: true,
+    };
+    spend_nights(&team, &[conduct(2, 57), conduct(3, 11)]);
 }
 
 /// Prints the table of `docs/results/judging.md`.
