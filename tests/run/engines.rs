@@ -38,6 +38,7 @@ pub const TESTS: &[Test] = tests![
     a_finding_keeps_its_files_and_replays_and_shrinks,
     a_server_on_one_node_has_crash_states,
     an_interrupt_leaves_no_scratch_space,
+    a_kill_during_a_recording_leaves_no_process,
 ];
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes");
@@ -439,5 +440,35 @@ fn an_interrupt_leaves_no_scratch_space() -> Outcome {
     lab::signal(&child, Signal::SIGINT);
     assert_eq!(lab::ended(&mut child).code(), Some(4));
     assert!(lab::mounts().iter().all(|it| !it.contains(&lab.store())));
+    Ok(())
+}
+
+const ALWAYS_SYNCS: &str = r#"
+client = "stdio"
+workloads = ["storage"]
+recovery-deadline = "1h"
+[[process]]
+command = ["python3", "-c", """
+import json, os, sys
+log = open("log", "ab", buffering=0)
+for request in map(json.loads, sys.stdin):
+    while request["f"] == "batch":
+        os.fsync(log.fileno())
+        os.close(os.open("{dir}/syncing", os.O_CREAT))
+    print(json.dumps(dict(id=request["id"], type="ok")), flush=True)
+"""]
+"#;
+
+/// At each sync, faultbench makes a request to the file system that it serves itself.
+fn a_kill_during_a_recording_leaves_no_process() -> Outcome {
+    for _ in 0..5 {
+        let lab = lab()?;
+        fs::write(lab.path("it.toml"), ALWAYS_SYNCS).unwrap();
+        let mut child = lab.start(&["--target=it.toml", STATES, "--time-limit=10m", "--rate=20"]);
+        lab::wait("a sync", || lab.path("syncing").exists());
+        lab::signal(&child, Signal::SIGKILL);
+        lab::ended(&mut child);
+        lab.wait_until_no_process_is_left();
+    }
     Ok(())
 }

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::thread;
 
 use fuser::{BackgroundSession, INodeNo, Notifier};
 use parking_lot::Mutex;
@@ -61,13 +62,32 @@ impl Cache {
 
     /// Works on the mounted root, while no power cut can find the disk in use. `None` if the disk
     /// is not mounted. The thread that answers the kernel must not call this.
-    pub fn with_root<T>(&self, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<Option<T>> {
+    ///
+    /// `work` gets a thread without our descriptors. If we were killed while it waited for our own
+    /// answer, it would otherwise keep `/dev/fuse` open, and wait for ever.
+    pub fn with_root<T: Send>(
+        &self,
+        work: impl FnOnce(&File) -> io::Result<T> + Send,
+    ) -> io::Result<Option<T>> {
         let Some(session) = self.session.upgrade() else {
             return Ok(None);
         };
         let session = session.lock();
-        let root = session.as_ref().map(|_| File::open(&self.mountpoint));
-        root.map(|it| work(&it?)).transpose()
+        let apart = || {
+            // SAFETY: This closes only the new thread's copies, and it uses no older descriptor.
+            // Before Linux 5.9 the call fails, and changes nothing.
+            unsafe {
+                libc::syscall(
+                    libc::SYS_close_range,
+                    3,
+                    u32::MAX,
+                    libc::CLOSE_RANGE_UNSHARE,
+                )
+            };
+            work(&File::open(&self.mountpoint)?)
+        };
+        let done = |_| thread::scope(|it| it.spawn(apart).join().expect("it does not panic"));
+        session.as_ref().map(done).transpose()
     }
 
     pub fn note_fill(&self, file: Inode, range: Range<u64>) {

@@ -29,13 +29,20 @@ impl fmt::Debug for Syncs {
 
 impl Syncs {
     fn sync(&self, call: Call) -> io::Result<()> {
-        self.shared
+        let is_meant = self
+            .shared
             .cache
-            .with_root(|root| self.sync_at(root, call))
-            .map(drop)
+            .with_root(|root| Syncs::write_back(root, call))?;
+        if is_meant == Some(true)
+            && self.shared.health.effect(FileOp::SyncDirectory, false)? == Effect::Whole
+        {
+            self.shared.backing.lock().record(Change::SyncAll);
+        }
+        Ok(())
     }
 
-    fn sync_at(&self, root: &File, call: Call) -> io::Result<()> {
+    /// Returns false if the call is for another file system.
+    fn write_back(root: &File, call: Call) -> io::Result<bool> {
         if libc::c_long::from(call.number) == libc::SYS_syncfs {
             let device = root.metadata()?.dev();
             let named = fs::metadata(format!(
@@ -45,15 +52,12 @@ impl Syncs {
             // If we may not look at the descriptor, too much is synced rather than too little.
             let is_elsewhere = |error: io::Error| error.kind() == io::ErrorKind::NotFound;
             if named.map_or_else(is_elsewhere, |it| it.dev() != device) {
-                return Ok(());
+                return Ok(false);
             }
         }
         // This sends us what was written through memory maps.
         syncfs(root)?;
-        if self.shared.health.effect(FileOp::SyncDirectory, false)? == Effect::Whole {
-            self.shared.backing.lock().record(Change::SyncAll);
-        }
-        Ok(())
+        Ok(true)
     }
 }
 
