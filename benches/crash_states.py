@@ -140,9 +140,10 @@ def main() -> None:
         }
         for name, it in rows.items():
             ratio = rows["plain states"].rate() / it.rate()
-            print(f"{name:20}{it.states:6} states, {it.cpu_s:5.1f} CPU s, {it.rate():7.1f} per CPU s, ratio {ratio:.2f}")
+            print(f"{name:20}{it.states:6} states, {it.rate():7.1f} per CPU s, ratio {ratio:.2f}")
         for seconds in (2, 20):
-            print(f"first state after {seconds} s without syncs: {first_state(programs[0], seconds):.2f} CPU s")
+            cost = first_state(programs[0], seconds)
+            print(f"first state after {seconds} s without syncs: {cost:.2f} CPU s")
 
 
 if __name__ == "__main__":
