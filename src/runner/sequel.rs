@@ -6,10 +6,16 @@
 
 pub(super) mod live;
 
+use std::time::Duration;
+
 use faultbench_workloads::storage::StorageCall;
 use faultbench_workloads::{Call, Driver, NUMBERS_PER_REVISION, Workload};
 
+use crate::plan::Setting;
 use crate::text::names::Name;
+
+/// See [`may_lag`].
+pub(crate) const LAG_MAX: Duration = Duration::from_secs(1);
 
 /// Each sequel of a history takes its values from a range of this many numbers.
 const NUMBERS_PER_SEQUEL: u64 = 1_000 * NUMBERS_PER_REVISION;
@@ -45,6 +51,12 @@ pub(crate) fn suits(workload: &dyn Workload) -> bool {
     let shows_state = |it: &Call| it.is_read() && !it.is_stream() || *it == Call::Drain;
     let reads = workload.final_reads(1);
     workload.driver() == Driver::Client && !reads.is_empty() && reads.iter().all(shows_state)
+}
+
+/// Whether a server may answer reads before it has applied all that it has recovered.
+pub(crate) fn may_lag(setting: &Setting) -> bool {
+    let claims = setting.claims().unwrap_or_default();
+    !claims.iter().any(|it| it.keeps_real_time())
 }
 
 impl Sequel<'_> {

@@ -37,6 +37,7 @@ pub const TESTS: &[Test] = tests![
     a_store_that_stays_read_only_is_told_from_bad_luck,
     a_finding_keeps_its_files_and_replays_and_shrinks,
     a_server_on_one_node_has_crash_states,
+    reads_may_lag_after_a_recovery,
     an_interrupt_leaves_no_scratch_space,
     a_kill_during_a_recording_leaves_no_process,
 ];
@@ -418,6 +419,25 @@ fn a_server_on_one_node_has_crash_states() -> Outcome {
             lab.run(&Vec::from_iter(all.split('|')))
         });
         expect(&run, code, text);
+    }
+    Ok(())
+}
+
+fn reads_may_lag_after_a_recovery() -> Outcome {
+    let lab = with_disks()?;
+    for workload in ["--workload=set", "--workload=register"] {
+        let run = until_covered(|factor| {
+            let limit = format!("--time-limit={factor}s");
+            let node = "--target=primary-replica";
+            lab.run(&[
+                node,
+                "--nodes=1",
+                workload,
+                &limit,
+                "--schedule=crash-states=4",
+            ])
+        });
+        expect(&run, 0, "; 0 failed");
     }
     Ok(())
 }

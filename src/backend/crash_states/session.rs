@@ -12,7 +12,7 @@ use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{CustomFaults, FaultStep};
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
-use crate::runner::sequel::Step;
+use crate::runner::sequel::{LAG_MAX, Step};
 use crate::targets::library::Library;
 use crate::topology::node::NodeId;
 
@@ -34,6 +34,8 @@ pub struct Session<'a> {
     within: Duration,
     /// No call has followed the last restart. A library fails the first, to show it to the checker.
     is_restarted: bool,
+    /// After each start, the store gets time to apply what it has recovered.
+    pub is_patient: bool,
 }
 
 impl<'a> Session<'a> {
@@ -48,6 +50,7 @@ impl<'a> Session<'a> {
             },
             within: setting.recovery_deadline(),
             is_restarted: false,
+            is_patient: false,
         }
     }
 
@@ -75,7 +78,13 @@ impl<'a> Session<'a> {
         for step in steps {
             self.like.is_final = matches!(step, Step::Read(_)) && workload.converges();
             match step {
-                Step::Recovered => self.story.note_recovery(),
+                Step::Recovered => {
+                    if self.is_patient {
+                        self.call(&workload.probe()).await?;
+                        sleep(LAG_MAX).await;
+                    }
+                    self.story.note_recovery();
+                }
                 Step::Read(call) | Step::Update(call) => self.call(call).await?,
                 Step::Updated => updated = Instant::now(),
                 Step::Maintain(name) => {
@@ -91,9 +100,15 @@ impl<'a> Session<'a> {
         Ok(updated)
     }
 
+    /// A new client knows nothing of the last one's session.
+    fn connect(&mut self) {
+        self.client = self.cluster.connect(NodeId(0));
+        self.story.change_process();
+    }
+
     async fn restart(&mut self) -> Result<(), Unserved> {
         let restarted = self.cluster.restart_alone(self.within).await;
-        self.client = self.cluster.connect(NodeId(0));
+        self.connect();
         self.is_restarted = true;
         restarted.map_err(Unserved::NotReady)
     }
@@ -158,7 +173,7 @@ impl<'a> Session<'a> {
             if self.cluster.library().is_some() && !may_fail || self.is_over(first) {
                 return Err(Unserved::Refused { f: call.f(), why });
             }
-            self.client = self.cluster.connect(NodeId(0));
+            self.connect();
             // Sending it again could apply it twice.
             if is_in_doubt {
                 break;

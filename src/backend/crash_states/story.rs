@@ -227,6 +227,10 @@ impl Story {
         self.push(op, self.time_ns(Instant::now()));
     }
 
+    pub fn change_process(&mut self) {
+        self.process += 1;
+    }
+
     pub fn note_recovery(&mut self) {
         let now_ns = self.time_ns(Instant::now());
         let op = event(

@@ -14,7 +14,7 @@ use crate::backend::cluster::{Cluster, Deployment, Ending};
 use crate::host::disk::{Image, Trace};
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::runner::Taken;
-use crate::runner::sequel::{Sequel, Step};
+use crate::runner::sequel::{Sequel, Step, may_lag};
 use crate::text::names::{Name, intern};
 use crate::verdict::analysis::Request;
 use crate::verdict::logs::failure::FailureOutput;
@@ -193,13 +193,20 @@ impl<'a> Trials<'a> {
         let mut has_failed = false;
         let is_fit = |it: &mut Node| depth == Depth::Plain && it.states < STATES_PER_PROCESS_MAX;
         if let Some(node) = self.idle.take_if(is_fit) {
-            match self.on(node, image, story, depth).await? {
+            match self.on(node, image, story, depth, false).await? {
                 Tried::Failed(_) => has_failed = true,
                 other => return Ok(other),
             }
         }
         let node = self.new_node(depth == Depth::Recorded)?;
-        let tried = self.on(node, image, story, depth).await?;
+        let mut tried = self.on(node, image, story, depth, false).await?;
+        if matches!(&tried, Tried::Failed(it) if matches!(it.problem, Problem::Violation))
+            && self.of.cluster.library().is_none()
+            && may_lag(&self.of.setting)
+        {
+            let node = self.new_node(depth == Depth::Recorded)?;
+            tried = self.on(node, image, story, depth, true).await?;
+        }
         if has_failed && !matches!(tried, Tried::Failed(_)) {
             self.reuses = false;
             self.retire();
@@ -262,6 +269,7 @@ impl<'a> Trials<'a> {
         image: &Image,
         story: &Story,
         depth: Depth,
+        is_patient: bool,
     ) -> Result<Tried, String> {
         let goes_on = depth == Depth::Recorded;
         node.states += 1;
@@ -270,6 +278,7 @@ impl<'a> Trials<'a> {
             node.cluster.begin_trace()?;
         }
         let mut session = Session::new(&node.cluster, &self.of.setting, story);
+        session.is_patient = is_patient;
         let began = Instant::now();
         let served = session
             .serve(&*self.workload, &self.steps(story, depth))
@@ -295,11 +304,7 @@ impl<'a> Trials<'a> {
             if let Some(problem) = in_light_of(node.finish(), problem) {
                 let summary = problem.summary(&report);
                 if self.scratch.is_nearly_full() || problem.blames_space(&summary) {
-                    self.doubt = Some(format!(
-                        "a crash state needs more than the {} MiB of its tmpfs; lower --rate or \
-                         --time-limit, or test the store with `power`. It said: {summary}",
-                        SCRATCH_BYTES_MAX >> 20
-                    ));
+                    self.doubt = Some(lack_of_space(&summary));
                     return Ok(Tried::Undecided);
                 }
                 let logs = node.cluster.log_ends(LOG_BYTES_MAX);
@@ -325,6 +330,14 @@ impl<'a> Trials<'a> {
             Tried::Undecided
         })
     }
+}
+
+fn lack_of_space(summary: &str) -> String {
+    format!(
+        "a crash state needs more than the {} MiB of its tmpfs; lower --rate or --time-limit, or \
+         test the store with `power`. It said: {summary}",
+        SCRATCH_BYTES_MAX >> 20
+    )
 }
 
 /// A crash explains a call that failed, and is a problem even if none did.

@@ -7,9 +7,9 @@ use faultbench_checkers::Value;
 use faultbench_checkers::check::durability::RECOVERED;
 use faultbench_workloads::Call;
 use tokio::task::block_in_place;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use super::{Sequel, Step, suits};
+use super::{LAG_MAX, Sequel, Step, may_lag, suits};
 use crate::faults::is_crash;
 use crate::faults::testbed::{FaultStep, Testbed};
 use crate::runner::worker::Worker;
@@ -106,6 +106,9 @@ impl Live<'_> {
         context.recorder.mark_calls_final(is_final);
         match step {
             Step::Recovered => {
+                if !context.system.is_library() && may_lag(&context.plan.setting) {
+                    sleep(LAG_MAX).await;
+                }
                 if let Some(down_ns) = self.taken.down_ns.last().copied().or(self.crashed_ns) {
                     context.record_event(RECOVERED, Value::Int(down_ns));
                 }

@@ -4,7 +4,7 @@ use super::findings::Findings;
 use super::{Answer, Campaign, Row, Status, Strategy, is_decided};
 use crate::plan::Plan;
 use crate::series::Ending;
-use crate::series::judge::{Class, Gap, Policy, Standing, judge};
+use crate::series::judge::{Class, Gap, Policy, SEQUEL_RESTART, STATE_KILL, Standing, judge};
 use crate::series::known::Tally;
 use crate::series::record::Record;
 use crate::text::names::{self, counted};
@@ -220,8 +220,13 @@ impl Campaign {
         for sighting in counting.flat_map(|it| &it.runs).filter(|it| it.is_promised) {
             if let Some(plan) = sighting.smallest().and_then(|it| Plan::load(&it).ok()) {
                 let main = &mut self.evidence[sighting.run].facts.failures[0];
-                main.after
-                    .retain(|id| plan.faults.iter().any(|it| it.id == *id));
+                let mut faults = plan.faults.iter();
+                let has_states = faults.any(|it| it.fault.action.crash_states().is_some());
+                main.after.retain(|id| match *id {
+                    SEQUEL_RESTART => plan.setting.sequel,
+                    STATE_KILL => has_states,
+                    _ => plan.faults.iter().any(|it| it.id == *id),
+                });
             }
         }
     }
