@@ -140,7 +140,8 @@ fn a_read_can_fail() -> Outcome {
 }
 
 fn damage_may_be_refused_but_not_skipped() -> Outcome {
-    let schedule = "corrupt-file:zero-block=journal when write:journal #40 for 200ms";
+    // Not the last block, where zeros look like an unfinished write.
+    let schedule = "corrupt-file:zero-block=journal#3 when write:journal #40 for 200ms";
     gives(
         "exits",
         schedule,
