@@ -472,10 +472,11 @@ command = ["python3", "-c", """
 import json, os, sys
 log = open("log", "ab", buffering=0)
 for request in map(json.loads, sys.stdin):
+    value = [] if request["f"] == "scan" else None
     while request["f"] == "batch":
         os.fsync(log.fileno())
         os.close(os.open("{dir}/syncing", os.O_CREAT))
-    print(json.dumps(dict(id=request["id"], type="ok")), flush=True)
+    print(json.dumps(dict(id=request["id"], type="ok", value=value)), flush=True)
 """]
 "#;
 
