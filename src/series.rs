@@ -24,6 +24,7 @@ pub mod signals;
 #[cfg(can_run)]
 mod source;
 pub mod spec;
+mod unplanned;
 #[cfg(can_run)]
 pub mod why;
 #[cfg(can_run)]

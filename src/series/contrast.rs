@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::judge::{Milder, Removal, SEQUEL_RESTART};
+use super::judge::{Milder, Removal};
+use super::unplanned::Unplanned;
 use crate::faults::crash_states::Variant;
 use crate::faults::request::Request;
 use crate::faults::{Action, KILL, POWER, POWER_CLEAN, ROLLING_RESTART};
@@ -32,7 +33,9 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
         removal.leaves.is_none() && stops
     };
     edited.setting.sequel |= plan.setting.sequel && !removals.iter().any(ends_restarts);
-    edited.setting.sequel &= removals.iter().all(|it| it.fault != SEQUEL_RESTART);
+    edited.setting.sequel &= removals
+        .iter()
+        .all(|it| it.fault != Unplanned::SequelRestart.id());
     edited
 }
 

@@ -4,9 +4,10 @@ use super::findings::Findings;
 use super::{Answer, Campaign, Row, Status, Strategy, is_decided};
 use crate::plan::Plan;
 use crate::series::Ending;
-use crate::series::judge::{Class, Gap, Policy, SEQUEL_RESTART, STATE_KILL, Standing, judge};
+use crate::series::judge::{Class, Gap, Policy, Standing, judge};
 use crate::series::known::Tally;
 use crate::series::record::Record;
+use crate::series::unplanned::Unplanned;
 use crate::text::names::{self, counted};
 use crate::verdict::Exit;
 
@@ -220,12 +221,9 @@ impl Campaign {
         for sighting in counting.flat_map(|it| &it.runs).filter(|it| it.is_promised) {
             if let Some(plan) = sighting.smallest().and_then(|it| Plan::load(&it).ok()) {
                 let main = &mut self.evidence[sighting.run].facts.failures[0];
-                let mut faults = plan.faults.iter();
-                let has_states = faults.any(|it| it.fault.action.crash_states().is_some());
-                main.after.retain(|id| match *id {
-                    SEQUEL_RESTART => plan.setting.sequel,
-                    STATE_KILL => has_states,
-                    _ => plan.faults.iter().any(|it| it.id == *id),
+                main.after.retain(|id| match Unplanned::with_id(*id) {
+                    Some(fault) => fault.can_happen_in(&plan),
+                    None => plan.faults.iter().any(|it| it.id == *id),
                 });
             }
         }

@@ -8,11 +8,6 @@ use super::minimum::Minimum;
 use crate::faults::crash_states::Flaw;
 use crate::verdict::{Exit, Symptom};
 
-/// The id of the fault that stands for the restart in a sequel.
-pub(crate) const SEQUEL_RESTART: u32 = u32::MAX;
-/// The same for the kills among crash states of which others have lost data.
-pub(crate) const STATE_KILL: u32 = u32::MAX - 1;
-
 #[derive(Debug, Clone)]
 pub(crate) struct Run {
     /// Tells it from all other runs, in any shard.

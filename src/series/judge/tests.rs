@@ -6,6 +6,7 @@ mod findings;
 mod passes;
 
 use super::*;
+use crate::faults::crash_states::Flaw;
 use crate::series::known::Known;
 use crate::verdict::Symptom;
 use crate::verdict::symptom::Named;
@@ -145,6 +146,17 @@ fn run(events: &str) -> Run {
         });
     }
     run
+}
+
+/// Its first failure is that of a crash state.
+fn flawed(flaw: Flaw, events: &str) -> Run {
+    let mut run = run(events);
+    run.facts.failures[0].flaw = Some(flaw);
+    run
+}
+
+fn unsynced(file: &str) -> Flaw {
+    Flaw::Unsynced(file.to_owned())
 }
 
 fn runs(all: &[&str]) -> Vec<Run> {

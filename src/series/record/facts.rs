@@ -7,14 +7,13 @@ use super::Record;
 use crate::faults::crash_states::Flaw;
 use crate::faults::disk_fault::Failure as DiskFailure;
 use crate::faults::trigger::START_UP;
-use crate::faults::{DISK, KILL, MEMORY, RESTART, fail_once};
+use crate::faults::{DISK, KILL, MEMORY, fail_once};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
-use crate::series::judge::{
-    Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run, SEQUEL_RESTART, STATE_KILL,
-};
+use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
 use crate::series::known::names_of;
+use crate::series::unplanned::Unplanned;
 use crate::verdict::results::Results;
 use crate::verdict::{Cause, Exit, Symptom};
 
@@ -102,17 +101,6 @@ fn flaws_of(symptom: &Symptom, results: &Results) -> Vec<Option<Flaw>> {
     flaws
 }
 
-/// A fault that is not in the plan, but that a failure may need.
-fn unplanned(id: u32, word: &str) -> Fault {
-    Fault {
-        id,
-        word: word.to_owned(),
-        names: vec![word.to_owned()],
-        reach: Reach::Observed,
-        ..Fault::default()
-    }
-}
-
 /// A state that fails although every write survives has had a kill, whatever the others have had.
 fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[PlannedFault]) {
     let mut own = faults.iter().zip(planned);
@@ -122,12 +110,13 @@ fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[Pla
     let Some(cut) = cut.map(|(it, _)| it.id) else {
         return;
     };
+    let kill = Unplanned::StateKill;
     for failure in failures.iter_mut().filter(|it| it.flaw == Some(Flaw::Kill)) {
         failure.after.remove(&cut);
-        failure.after.insert(STATE_KILL);
+        failure.after.insert(kill.id());
     }
-    let is_needed = failures.iter().any(|it| it.after.contains(&STATE_KILL));
-    faults.extend(is_needed.then(|| unplanned(STATE_KILL, KILL.name)));
+    let is_needed = failures.iter().any(|it| it.after.contains(&kill.id()));
+    faults.extend(is_needed.then(|| kill.fault()));
 }
 
 /// The modes of `disk` are different faults, and so is the one that fails a sync.
@@ -239,7 +228,7 @@ impl Record {
         let restarted_ns = results
             .and_then(|it| it.restarted_ns)
             .filter(|_| !is_killed);
-        faults.extend(restarted_ns.map(|_| unplanned(SEQUEL_RESTART, RESTART.name)));
+        faults.extend(restarted_ns.map(|_| Unplanned::SequelRestart.fault()));
         let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results
                 .zip(symptom.as_ref())
@@ -258,7 +247,7 @@ impl Record {
                 symptom,
                 after: before
                     .map(|(it, _)| it.id)
-                    .chain(restart.map(|_| SEQUEL_RESTART))
+                    .chain(restart.map(|_| Unplanned::SequelRestart.id()))
                     .collect(),
                 flaw,
             }

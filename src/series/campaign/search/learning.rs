@@ -10,8 +10,9 @@ use crate::series::campaign::findings::{Account, text_of};
 use crate::series::campaign::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
 use crate::series::gate::shard::Shard;
-use crate::series::judge::{Purpose, Reach, Run, SEQUEL_RESTART, STATE_KILL, Standing};
+use crate::series::judge::{Purpose, Reach, Run, Standing};
 use crate::series::record::{Record, record_of};
+use crate::series::unplanned::Unplanned;
 use crate::verdict::results::Results;
 
 /// After this many sequences, the swarm begins again with its first kinds of run.
@@ -271,7 +272,7 @@ impl Search<'_> {
             .facts
             .faults
             .iter_mut()
-            .filter(|it| [SEQUEL_RESTART, STATE_KILL].contains(&it.id))
+            .filter(|it| Unplanned::with_id(it.id).is_some())
         {
             fault.class = kill.0;
             fault.planned_class = kill.0;

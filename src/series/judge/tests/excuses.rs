@@ -382,3 +382,31 @@ fn a_known_kill_is_the_cause_under_a_power_cut_too() {
     assert_eq!(told(&judgement), "lost Known(0) kill");
     assert!(!judgement.sightings[1].is_explained);
 }
+
+#[test]
+fn a_fault_after_a_failure_does_not_take_the_blame_in_a_contrast_run() {
+    let all = ["kill !lost clock", "kill- clock !lost"];
+    let both = "lost Counts kill; lost Counts clock";
+    expect(&promising(&[]), &all, Exit::Safety, both);
+}
+
+#[test]
+fn only_a_failure_with_the_same_flaw_shows_that_a_fault_is_not_needed() {
+    for (file, exit) in [("log", Exit::Coverage), ("index", Exit::Valid)] {
+        let failed = vec![flawed(unsynced("log"), "strict-power !lost")];
+        let results = vec![flawed(unsynced(file), "power !lost")];
+        let judgement = contrasted(failed, results, &promising(&[]));
+        assert_eq!(judgement.sightings[0].exit(), exit, "{file}");
+    }
+}
+
+#[test]
+fn a_loss_under_kills_does_not_explain_one_that_needs_a_power_cut() {
+    for (flaw, findings) in [
+        (unsynced("log"), "lost Counts kill; lost Open power"),
+        (Flaw::Kill, "lost Counts kill"),
+    ] {
+        let all = [flawed(flaw, "power !lost"), run("kill !lost")];
+        assert_eq!(told(&judge(&all, &promising(&[]))), findings);
+    }
+}

@@ -1,7 +1,6 @@
 //! Findings, and the table that points to them.
 
 use super::*;
-use crate::faults::crash_states::Flaw;
 
 #[test]
 fn a_finding_has_one_symptom_and_one_cause() {
@@ -62,11 +61,7 @@ fn a_missing_sync_joins_the_ways_to_refuse_its_file() {
         ("!crash:a", "index"),
         ("!lost", "log"),
     ];
-    let all = all.map(|(events, file)| {
-        let mut run = run(events);
-        run.facts.failures[0].flaw = Some(Flaw::Unsynced(file.to_owned()));
-        run
-    });
+    let all = all.map(|(events, file)| flawed(unsynced(file), events));
     let findings = judge(&all, &Policy::default()).findings;
     let runs = |it: &Finding| Vec::from_iter(it.sightings.iter().map(|it| it.run));
     assert_eq!(

@@ -442,6 +442,23 @@ fn only_the_same_symptom_and_cause_are_still_there() {
 }
 
 #[test]
+fn a_replay_that_shows_another_flaw_or_symptom_has_not_shown_the_finding() {
+    for (file, events, is_same) in [
+        ("log", "kill !lost", true),
+        ("log", "kill !stale", false),
+        ("index", "kill !lost", false),
+    ] {
+        let earlier = EarlierFinding {
+            flaw: Some(unsynced("log")),
+            ..earlier()
+        };
+        let judgement = replayed(earlier, flawed(unsynced(file), events), 1, &[]);
+        let status = judgement.earlier[0].status;
+        assert_eq!(status == Status::StillThere, is_same, "{file}: {events}");
+    }
+}
+
+#[test]
 fn a_known_finding_is_counted_in_the_runs_with_its_faults_and_a_verdict() {
     let others = ["kill? !lost", "kill !stale", "kill", "kill- !lost"];
     let tally = replayed(earlier(), lacking(Lack::Calls, 1, "kill"), 1, &others).known[0];
