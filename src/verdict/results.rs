@@ -309,3 +309,27 @@ impl Results {
         replace(path, text)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_in_other_words_is_repeated_only_with_its_flaw() {
+        let run = "fixtures/released/d1323bae/store/engine-storage/20261229T074809Z-1";
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(run);
+        let mut results = Results::read(&path.join("results.json")).unwrap();
+        let [own, other] = ["bad checksum", "short record"].map(|it| Symptom::Crash {
+            reason: Some(it.to_owned()),
+        });
+        results.failed_states[0].symptoms = vec![own.clone()];
+        let unsynced = |file: &str| Flaw::Unsynced(file.to_owned());
+        assert!(results.repeats(&own, &other, Some(&unsynced("./log"))));
+        assert!(!results.repeats(&own, &other, Some(&unsynced("./index"))));
+        assert!(!results.repeats(&own, &other, None));
+        let loss = Symptom::anomaly("lost-write", None);
+        assert!(!results.repeats(&own, &loss, Some(&unsynced("./log"))));
+        results.failed_states[0].flaw = Some(Flaw::Kill);
+        assert!(!results.repeats(&own, &other, Some(&Flaw::Kill)));
+    }
+}

@@ -192,12 +192,13 @@ fn a_lack_of_scratch_space_is_no_verdict() -> Outcome {
 }
 
 fn three_bugs_are_three_findings() -> Outcome {
-    let flaws = "buffers+unsynced-snapshot+reuses-temporary";
-    let run = gives(flaws, "--schedule=crash-states=300", 1, "lost-write")?;
-    let states = run["failed_states"].as_array().unwrap();
-    let flaws = Vec::from_iter(states.iter().map(|it| it["flaw"].to_string()));
-    for flaw in ["log", "snapshot", "kill"] {
-        assert!(flaws.iter().any(|it| it.contains(flaw)), "{flaw}: {run}");
+    let options = format!(
+        "campaign|{FIXTURES}/engine.toml|--with=flaw=buffers+unsynced-snapshot+reuses-temporary|\
+         --workload=storage|--only=crash-states|--until-fails|--no-shrink|--jobs=1"
+    );
+    let campaign = lab()?.faultbench(&Vec::from_iter(options.split('|')));
+    for cause in ["`./log` unsynced", "`./snapshot` unsynced", ", under kill"] {
+        expect(&campaign, 1, cause);
     }
     Ok(())
 }

@@ -3,8 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use serde_json::Value;
+
 use super::{RELEASED, assert_code, copy, run_of, text, version, with_python};
-use crate::lab::Lab;
+use crate::lab::{Lab, until_covered};
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -12,6 +14,7 @@ pub const TESTS: &[Test] = tests![
     a_released_gate_keeps_its_known_finding_and_its_regression,
     a_released_campaign_keeps_its_finding,
     released_crash_states_and_request_faults_are_replayed,
+    a_released_kept_state_fails_again,
 ];
 
 /// Runs each command in its own copy of 76957e23's files. It must find a violation, and say `texts`.
@@ -66,5 +69,26 @@ fn released_crash_states_and_request_faults_are_replayed() -> Outcome {
         assert!(matches!(replayed.code, Some(1 | 4)), "{replayed}");
         assert_eq!(replayed.results()["faults"][0]["family"], fault);
     }
+    Ok(())
+}
+
+fn a_released_kept_state_fails_again() -> Outcome {
+    let lab = with_python()?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    let run = run_of(&version(&lab, "d1323bae"), "engine-storage");
+    let state = |run: &Path| run.join("nodes/n1/states/1/state.json");
+    let read = |run: &Path| -> Value { fs::read_to_string(state(run)).unwrap().parse().unwrap() };
+    // The build includes this machine's Python, so the sample must get that of a run here.
+    let afresh = || lab.faultbench(&["replay", text(&run), "--afresh", "--store=store"]);
+    assert_code(&until_covered(|_| afresh()), 1);
+    let mut kept = read(&run);
+    kept["build"] = read(&lab.latest())["build"].take();
+    fs::write(state(&run), kept.to_string()).unwrap();
+    let replayed = lab.faultbench(&["replay", text(&run)]);
+    crate::blame::expect(&replayed, 1, "the earlier run has kept");
+    assert_eq!(
+        replayed.results()["failed_states"][0]["flaw"],
+        kept["account"]["flaw"]
+    );
     Ok(())
 }
