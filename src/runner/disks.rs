@@ -150,15 +150,19 @@ impl RunContext {
                 .entry(node)
                 .or_insert_with(Instant::now);
             let since_ns = self.time_ns(since);
+            let waited = since.elapsed();
             let restart = || self.files().is_some_and(|files| files.restart(node));
             let reaction = match self.answers.last_update_ns(node) {
-                Some(ns) if ns >= since_ns => Reaction::WentOn,
+                Some(ns) if ns >= since_ns => Some(Reaction::WentOn),
                 // Nothing shows whether a node that takes no updates anyway has given up.
                 None if !self.topology.servers().eq([node]) => continue,
-                _ if since.elapsed() >= patience && restart() => Reaction::NeededRestart,
+                // An error in the last moment of the load leaves no time for an update.
+                _ if waited >= patience && restart() => {
+                    (waited >= POLL).then_some(Reaction::NeededRestart)
+                }
                 _ => continue,
             };
-            self.note_reaction(node, reaction);
+            reaction.inspect(|it| self.note_reaction(node, *it));
             self.reactions.answered.lock().insert(node, report.errors);
         }
     }

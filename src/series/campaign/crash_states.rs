@@ -1,5 +1,7 @@
 //! Draws short runs of a lone node, each of which then tries its crash states.
 
+use std::time::Duration;
+
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use serde::Serialize;
@@ -25,7 +27,11 @@ const STATES_MS: u64 = 15_000;
 /// The numbers for the first run, before the speed is known.
 const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 8;
-const ERRORS_PER_RUN: u64 = 6;
+const ERRORS_PER_ROUND: u64 = 6;
+/// A library is back at once after an error, and the one operation that it mishandles may be rare.
+/// So some of its runs have many rounds of errors, with a few calls between two errors.
+const DENSE_LOAD_MS: u64 = 6_000;
+const DENSE_STEP_MS: u64 = 20;
 /// Until a recording has shown how many writes a commit has.
 const USUAL_COMMIT_WRITES: u32 = 8;
 
@@ -193,6 +199,14 @@ impl Turn {
         if let Turn::Plain(variant) = self { variant } else { Variant::Usual }
     }
 
+    fn has_dense_errors(self, space: &Space) -> bool {
+        space.target.is_library()
+            && matches!(
+                self,
+                Turn::After(Operation::Read | Operation::Write, Failure::Io)
+            )
+    }
+
     /// Of classes for different settings, the promised one.
     fn classes(self, space: &Space) -> Vec<ClassId> {
         let error =
@@ -239,19 +253,23 @@ impl Turn {
             };
             Entry::triggered(placed(fault), trigger)
         };
-        let step_ms = LOAD_MS / (ERRORS_PER_RUN + 1);
+        let is_dense = self.has_dense_errors(space);
+        let length_ms = if is_dense { DENSE_LOAD_MS } else { LOAD_MS };
+        let sparse_ms = LOAD_MS / (ERRORS_PER_ROUND + 1);
+        let step_ms = if is_dense { DENSE_STEP_MS } else { sparse_ms };
         let fault = match self {
             Turn::Plain(Variant::Strict) => "strict crash states",
             Turn::Plain(_) => "crash states",
             Turn::After(operation, failure) => {
-                entries.extend((1..=ERRORS_PER_RUN).map(|it| {
-                    at_operation(
-                        fail_once(failure),
-                        operation,
-                        so_far.nth(operation, it, rng),
-                    )
-                    .at_ms(it * step_ms - step_ms / 2)
-                    .within_ms(step_ms - 10)
+                let round = Duration::from_millis(ERRORS_PER_ROUND * step_ms);
+                entries.extend((1..=ERRORS_PER_ROUND).map(|it| {
+                    let nth = so_far.nth(operation, it, rng);
+                    Entry {
+                        every: is_dense.then_some(round),
+                        ..at_operation(fail_once(failure), operation, nth)
+                            .at_ms(it * step_ms - step_ms / 2)
+                            .within_ms(step_ms - 1)
+                    }
                 }));
                 "crash states after errors"
             }
@@ -264,7 +282,7 @@ impl Turn {
             }
         };
         let work = space.maintenance(workload).choose(rng).cloned();
-        entries.extend(work.map(|it| Entry::new(placed(it)).at_ms(LOAD_MS / 2).for_ms(step_ms)));
+        entries.extend(work.map(|it| Entry::new(placed(it)).at_ms(LOAD_MS / 2).for_ms(sparse_ms)));
         Draft {
             strategy: Strategy::CrashStates,
             settings: space.stress(workload, 0.8, rng),
@@ -275,7 +293,7 @@ impl Turn {
             schedule: Script { entries },
             fault: fault.to_owned(),
             during: None,
-            length_ms: LOAD_MS,
+            length_ms,
             is_exclusive: false,
         }
     }
