@@ -20,8 +20,7 @@ from pathlib import Path
 from typing import Any
 
 SECONDS = 30
-FEW_STATES = 1000
-MANY_STATES = 5000
+BUDGETS = (1, 1000, 9000)
 SERVER = """
 import json, sqlite3, sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -63,6 +62,30 @@ class Finished:
     cpu_s: float
 
 
+@dataclass
+class Added:
+    """What one run has done beyond another."""
+
+    plain: int
+    sequels: int
+    cpu_s: float
+
+    @staticmethod
+    def between(less: Finished, more: Finished) -> "Added":
+        def added(field: str) -> int:
+            return int(more.report["crash_states"].get(field, 0) - less.report["crash_states"].get(field, 0))
+
+        return Added(added("tried") - added("with_sequel"), added("with_sequel"), more.cpu_s - less.cpu_s)
+
+
+@dataclass
+class Costs:
+    plain: Measured
+    sequels: Measured
+    # The states after the first 1,000, of which one in 200 has the sequel.
+    mixed: Added
+
+
 def call(*command: str) -> Finished:
     before = os.times()
     printed = subprocess.run([*command, "--json"], capture_output=True, check=False).stdout
@@ -74,17 +97,18 @@ def run(program: str, schedule: str, seconds: int = 3, target: str = "engine.tom
     return call(program, "run", f"--target={target}", f"--schedule={schedule}", *load)
 
 
-def further_states(program: str) -> Measured:
-    """Leaves out the recording, and the first state of each kind."""
-    few, many = (run(program, f"crash-states={it}") for it in (FEW_STATES, MANY_STATES))
-    states = many.report["crash_states"]["tried"] - few.report["crash_states"]["tried"]
-    return Measured(states, many.cpu_s - few.cpu_s)
-
-
-def sequels(program: str) -> Measured:
-    """Takes their elapsed time, in which one process works at a time."""
-    states = run(program, f"crash-states={FEW_STATES}").report["crash_states"]
-    return Measured(states["with_sequel"], states["sequels_took_ms"] / 1000)
+def further_states(program: str) -> Costs:
+    """Solves for the two costs, from what two higher budgets add to a run."""
+    runs = [run(program, f"crash-states={it}") for it in BUDGETS]
+    first = Added.between(runs[0], runs[1])
+    second = Added.between(runs[1], runs[2])
+    if first.sequels == 0:
+        return Costs(Measured(second.plain, second.cpu_s), Measured(0, 1), second)
+    determinant = first.plain * second.sequels - second.plain * first.sequels
+    plain_s = (first.cpu_s * second.sequels - second.cpu_s * first.sequels) / determinant
+    sequel_s = (first.cpu_s - first.plain * plain_s) / first.sequels
+    plain = Measured(second.plain, second.plain * plain_s)
+    return Costs(plain, Measured(first.sequels, first.sequels * sequel_s), second)
 
 
 def campaign(program: str, target: str, strategy: str) -> Measured:
@@ -129,10 +153,12 @@ def main() -> None:
         subprocess.run([programs[0], "new", "driver"], capture_output=True, check=True)
         Path("lazy.py").write_text(Path("driver.py").read_text().replace("= full", "= off"))
         Path("lazy.toml").write_text(Path("engine.toml").read_text().replace("driver.py", "lazy.py"))
+        own = further_states(programs[0])
         rows = {
-            "plain states": further_states(programs[0]),
-            "baseline's": further_states(programs[-1]),
-            "with the sequel": sequels(programs[0]),
+            "plain states": own.plain,
+            "baseline's": further_states(programs[-1]).plain,
+            "with some sequels": Measured(own.mixed.plain + own.mixed.sequels, own.mixed.cpu_s),
+            "with the sequel": own.sequels,
             "campaign": campaign(programs[0], "engine.toml", "crash-states"),
             "baseline's campaign": campaign(programs[-1], "engine.toml", "crash-states"),
             "crash points": campaign(programs[0], "server.toml", "crash-points"),

@@ -197,11 +197,13 @@ fn rows(op: &Op) -> Result<Vec<Row>, OpError> {
         }),
         _ => None,
     };
-    let rows = op
-        .value
-        .as_items()
-        .and_then(|it| it.iter().map(row).collect());
-    rows.ok_or_else(|| OpError::wrong_value(op, "a list of [key value] pairs with integer keys"))
+    let wrong = || OpError::wrong_value(op, "a list of [key value] pairs with integer keys");
+    let items = op.value.as_items().ok_or_else(wrong)?;
+    let mut rows = Vec::with_capacity(items.len());
+    for item in items {
+        rows.push(row(item).ok_or_else(wrong)?);
+    }
+    Ok(rows)
 }
 
 fn keys(op: &Op) -> Result<Range<i64>, OpError> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, Hash};
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::{FileExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -122,18 +122,28 @@ impl Node {
     /// Leaves holes for the zeros.
     fn save(&self, path: &Path) -> io::Result<()> {
         let file = File::create_new(path)?;
-        let mut run = Vec::with_capacity(WRITE_BYTES_MAX);
+        let mut run = Vec::new();
         let mut pages = self.pages.iter().peekable();
         while let Some((number, page)) = pages.next() {
-            run.extend_from_slice(&page.bytes);
+            run.push(IoSlice::new(&page.bytes));
             let goes_on = pages.peek().is_some_and(|(next, _)| **next == number + 1);
-            if !goes_on || run.len() == WRITE_BYTES_MAX {
-                file.write_all_at(&run, (number + 1) * PAGE_BYTES as u64 - run.len() as u64)?;
+            if !goes_on || run.len() * PAGE_BYTES == WRITE_BYTES_MAX {
+                let first = number + 1 - run.len() as u64;
+                write_all_at(&file, &mut run, first * PAGE_BYTES as u64)?;
                 run.clear();
             }
         }
         file.set_len(self.size)
     }
+}
+
+fn write_all_at(file: &File, mut pages: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+    while !pages.is_empty() {
+        let bytes = rustix::io::retry_on_intr(|| rustix::io::pwritev(file, pages, offset))?;
+        IoSlice::advance_slices(&mut pages, bytes);
+        offset += bytes as u64;
+    }
+    Ok(())
 }
 
 impl Image {
