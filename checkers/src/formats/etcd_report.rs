@@ -2,19 +2,16 @@
 //! directory contains the client's requests (`operations.json`) and watches (`watch.json`), with
 //! one object per line. These files are concatenated into one history.
 //!
-//! Requests become operations such as `etcd/txn`, in the compact forms described in [`value`]. Each
-//! watch becomes an event with the process name `watch` and the value
-//! `[[revision [:put key value]] …]`.
+//! Requests become operations such as `etcd/txn`, in the compact forms described in [`value`]. The
+//! responses of each [`watch`] become events between them.
 //!
 //! Source: `tests/robustness` in etcd (github.com/etcd-io/etcd). Older versions write `range`
 //! instead of `range-operation`, and store the arguments in the same object as `Type`.
 
 mod value;
+mod watch;
 
-use std::borrow::Cow;
-use std::collections::HashSet;
-
-use crate::history::{Op, OpType, Process, Value};
+use crate::history::Op;
 
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
@@ -22,6 +19,7 @@ use super::in_order::{Call, End, InOrder};
 use super::json::Json;
 use super::scratch::Scratch;
 use super::{Format, Grammar, Step};
+use watch::Notice;
 
 pub(super) static ETCD_REPORT: Format = Format {
     name: "etcd-report",
@@ -32,8 +30,6 @@ pub(super) static ETCD_REPORT: Format = Format {
     grammar: || Box::new(Report::default()),
     writer: None,
 };
-
-const WATCH: Process = Process::Named(Cow::Borrowed("watch"));
 
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
@@ -52,22 +48,48 @@ fn detect(text: &str) -> bool {
 #[derive(Default)]
 struct Report {
     in_order: InOrder,
-    /// Hashes of the watch events seen so far.
-    watched: HashSet<u64>,
+    watches: i64,
+    /// Once the files have been read, the latest comes first.
+    notices: Vec<Notice>,
+    is_read: bool,
+    next_of_calls: Option<Op>,
     scratch: Scratch,
+}
+
+impl Report {
+    /// The next event of a call or of a watch.
+    fn next_event(&mut self, context: Context) -> Option<Op> {
+        if !std::mem::replace(&mut self.is_read, true) {
+            self.notices.sort_by_key(Notice::due);
+            self.notices.reverse();
+        }
+        let mut op = Op::default();
+        if self.next_of_calls.is_none() && self.in_order.next(&mut op, context) {
+            self.next_of_calls = Some(op);
+        }
+        let call = self.next_of_calls.as_ref();
+        let is_due = |it: &mut Notice| call.is_none_or(|call| Some(it.due()) < call.time);
+        let notice = self.notices.pop_if(is_due).map(Notice::into_op);
+        Some(Op {
+            index: context.position,
+            ..notice.or_else(|| self.next_of_calls.take())?
+        })
+    }
 }
 
 impl Grammar for Report {
     fn next(&mut self, text: &str, context: Context, op: &mut Op) -> Parsed<Step> {
         if text.is_empty() {
-            return Ok(if self.in_order.next(op, context) {
-                Step::Op { used: 0 }
-            } else {
-                Step::End
-            });
+            let Some(next) = self.next_event(context) else {
+                return Ok(Step::End);
+            };
+            *op = next;
+            return Ok(Step::Op { used: 0 });
         }
         let mut json = Json::new(text, &mut self.scratch);
-        let (mut call, mut seen) = (Call::default(), None);
+        let mut call = Call::default();
+        let mut request = None;
+        let mut responses = None;
         let (mut end, mut returned) = (None, 0);
         json.members(|key, json| {
             match key {
@@ -76,24 +98,18 @@ impl Grammar for Report {
                 "Call" => call.begin = (value::int(json)?, 0),
                 "Output" => end = Some(value::response(json)?),
                 "Return" => returned = value::int(json)?,
-                "Responses" => seen = Some(value::watched(json, &self.watched)?),
+                "Request" => request = Some(watch::request(json)?),
+                "Responses" => responses = Some(watch::responses(json)?),
                 _ => return Ok(false),
             }
             Ok(true)
         })?;
         let used = json.cursor.at;
-        if let Some((seen, hashes)) = seen {
-            // Record the hashes only after a full parse, since an incomplete line will be retried.
-            self.watched.extend(hashes);
-            *op = Op {
-                index: context.position,
-                kind: OpType::Info,
-                process: WATCH,
-                f: Cow::Borrowed("watch"),
-                value: Value::List(seen),
-                ..Op::default()
-            };
-            return Ok(Step::Op { used });
+        if request.is_some() || responses.is_some() {
+            self.watches += 1;
+            let notices = watch::of_watch(self.watches, request, responses.unwrap_or_default());
+            self.notices.extend(notices);
+            return Ok(Step::Nothing { used });
         }
         let end: value::Response = end.ok_or_else(|| ParseError::bad(0, LINE))?;
         call.end = Some(End {

@@ -6,6 +6,7 @@
 //!
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
+//! - each [watch](watches) gets all changes of its keys, once and in order;
 //! - each answer's revision is at least as new as any that a client saw before the request began.
 //!
 //! The check takes O(n log n) for n requests and changes. Reads at a past revision are exempt from
@@ -15,6 +16,7 @@ mod replay;
 mod request;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 use std::collections::BTreeMap;
 
@@ -31,6 +33,7 @@ use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
 use replay::Replay;
 use request::{Answer, Change, Request};
+use watches::{Facts, Watches};
 
 pub const FUNCTIONS: &[&str] = &[
     "etcd/txn",
@@ -41,6 +44,8 @@ pub const FUNCTIONS: &[&str] = &[
     "etcd/compact",
 ];
 
+const MERGED: &str = "the order and the gaps of the watches were not judged, because this file has \
+                      merged them; check the report's own directory";
 const OLD_REVISION: &str = "old-revision";
 const WATCHES_DISAGREE: &str = "watches-disagree";
 
@@ -51,8 +56,19 @@ pub struct Etcd {
     calls: Vec<Call>,
     /// The changes of each revision, as reported by watches.
     watched: BTreeMap<i64, Vec<Change>>,
+    first_watched: BTreeMap<i64, Sighting>,
+    watches: Watches,
+    /// Earlier versions converted a report's watches to bare lists of their new events.
+    has_merged_watches: bool,
     found: Kept<&'static str, Finding>,
     events: u32,
+}
+
+#[derive(Debug)]
+struct Sighting {
+    at: Moment,
+    /// In the event order.
+    position: u32,
 }
 
 #[derive(Debug)]
@@ -107,11 +123,21 @@ impl Checker for Etcd {
     }
 
     fn event(&mut self, op: &Op) {
-        for event in op.value.as_items().unwrap_or_default() {
-            if let Some([Value::Int(revision), done]) = event.as_items()
+        self.events += 1;
+        self.watches.take(op, &mut self.values);
+        let response = op.value.get("events");
+        for event in response.unwrap_or(&op.value).as_items().unwrap_or_default() {
+            if let Some([Value::Int(revision), done, ..]) = event.as_items()
                 && let Some(change) = Change::of(done, &mut self.values)
             {
                 self.watch(*revision, change, op);
+                self.has_merged_watches |= response.is_none();
+                if response.is_some() {
+                    self.first_watched.entry(*revision).or_insert(Sighting {
+                        at: Moment::of(op),
+                        position: self.events,
+                    });
+                }
             }
         }
     }
@@ -126,10 +152,20 @@ impl Checker for Etcd {
             changes.sort_unstable();
         }
         self.find_old_revisions();
-        let replay = Replay::new(&self.calls, &self.watched, &self.values);
-        let doubt = replay.run(&mut self.found);
-        report.add_violations(std::mem::take(&mut self.found).into_first());
-        if let Some(doubt) = doubt {
+        let mut found = std::mem::take(&mut self.found);
+        let replayed = Replay::new(&self).run(&mut found);
+        let facts = Facts {
+            watched: &self.watched,
+            made: &replayed.made,
+            values: &self.values,
+        };
+        self.watches.judge(&facts, &mut found);
+        report.figure("watches", self.watches.count());
+        report.add_violations(found.into_first());
+        report
+            .warnings
+            .extend(self.has_merged_watches.then(|| MERGED.to_owned()));
+        if let Some(doubt) = replayed.doubt {
             report.doubt(doubt);
         }
         report

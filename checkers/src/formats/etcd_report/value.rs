@@ -11,8 +11,6 @@
 //! is either `[count [key value revision] …]` or the number of deleted keys.
 
 use std::borrow::Cow;
-use std::collections::HashSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::formats::error::{ParseError, Parsed};
 use crate::formats::json::Json;
@@ -25,13 +23,13 @@ pub(super) fn int(json: &mut Json<'_>) -> Parsed<i64> {
 }
 
 /// Drops spare capacity, because the whole report stays in memory until it is sorted.
-fn list(mut items: Vec<Value>) -> Value {
+pub(super) fn list(mut items: Vec<Value>) -> Value {
     items.shrink_to_fit();
     Value::List(items)
 }
 
 /// Parses an object and returns one value for each field name in `names`.
-fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Value; N]> {
+pub(super) fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Value; N]> {
     let mut values = [const { Value::Nil }; N];
     json.members(|key, json| {
         let place = names.iter().position(|name| *name == key);
@@ -47,7 +45,7 @@ fn values<const N: usize>(json: &mut Json<'_>, names: [&str; N]) -> Parsed<[Valu
 }
 
 /// Parses a stored value. etcd's reports contain only the hash of a long value, not its text.
-fn stored(json: &mut Json<'_>) -> Parsed<Value> {
+pub(super) fn stored(json: &mut Json<'_>) -> Parsed<Value> {
     if json.cursor.peek() != Some(b'{') {
         return json.value();
     }
@@ -270,42 +268,4 @@ fn result(json: &mut Json<'_>) -> Parsed<Value> {
     }
     shown.insert(0, count);
     Ok(list(shown))
-}
-
-/// Returns the new events of a watch, along with their hashes. Most clients see the same events, so
-/// events whose hash is in `known` are skipped to save parsing time.
-pub(super) fn watched(json: &mut Json<'_>, known: &HashSet<u64>) -> Parsed<(Vec<Value>, Vec<u64>)> {
-    let (mut seen, mut hashes) = (Vec::new(), Vec::new());
-    json.items(|json| {
-        json.members(|key, json| {
-            if key != "Events" {
-                return Ok(false);
-            }
-            json.items(|json| {
-                let begin = json.cursor.at;
-                json.skip()?;
-                let text = &json.cursor.text[begin..json.cursor.at];
-                let mut hash = DefaultHasher::new();
-                text.hash(&mut hash);
-                if !known.contains(&hash.finish()) {
-                    hashes.push(hash.finish());
-                    json.cursor.at = begin;
-                    seen.push(event(json)?);
-                }
-                Ok(())
-            })?;
-            Ok(true)
-        })
-    })?;
-    Ok((seen, hashes))
-}
-
-fn event(json: &mut Json<'_>) -> Parsed<Value> {
-    let [kind, key, value, revision] = values(json, ["Type", "Key", "Value", "Revision"])?;
-    let kind = kind.as_name().unwrap_or_default();
-    let action = match kind.strip_suffix("-operation").unwrap_or(kind) {
-        "delete" => vec![Value::keyword("delete"), key],
-        _ => vec![Value::keyword("put"), key, value],
-    };
-    Ok(Value::List(vec![revision, Value::List(action)]))
 }

@@ -293,17 +293,24 @@ fn calls_become_events_in_order_of_time() {
 #[test]
 fn etcd_reports_have_requests_and_watches() {
     let events = [
-        "watch info watch  [[2 [:put \"a\" \"1\"]]]",
         "1 invoke etcd/txn  [[[\"a\" 0 nil]] [[:put \"a\" \"1\" 0]] []]",
         "1 ok etcd/txn  [2 false [0]]",
         "2 invoke etcd/range  [[:range \"a\" \"b\" 0] 0]",
         "2 ok etcd/range  [2 false [[1 [\"a\" \"1\" 2]]]]",
     ];
-    assert_eq!(summaries(ETCD_SAMPLE), events);
+    let (watch, calls): (Vec<_>, Vec<_>) = summaries(ETCD_SAMPLE)
+        .into_iter()
+        .partition(|it| it.starts_with("watch"));
+    assert_eq!(calls, events);
+    let watch_events = watch.len();
+    assert!(
+        watch[1].contains(":events [[2 [:put \"a\" \"1\"] "),
+        "{watch:?}"
+    );
     // Repeat the watch, as if from a second client, after padding that spans several chunks.
     let watch = ETCD_SAMPLE.lines().last().unwrap_or_default();
     let twice = format!("{ETCD_SAMPLE}{}{watch}\n", " ".repeat(100_000));
-    assert_eq!(summaries(&twice).len(), events.len() + 1);
+    assert_eq!(summaries(&twice).len(), events.len() + 2 * watch_events);
 }
 
 /// Newer versions of etcd pretty-print their reports and have keys-only ranges.
@@ -313,10 +320,8 @@ fn newer_etcd_reports() {
     let lines = newer.replace(",\"", ",\n  \"").replace(":{\"", ": {\n  \"");
     let [newer, lines] = [newer, lines].map(|text| summaries(&text));
     assert_eq!(newer, lines);
-    assert_eq!(
-        newer[3],
-        "2 invoke etcd/range  [[:range \"a\" \"b\" 0 :keys-only] 0]"
-    );
+    let range = "2 invoke etcd/range  [[:range \"a\" \"b\" 0 :keys-only] 0]";
+    assert!(newer.iter().any(|it| it == range), "{newer:?}");
     assert_eq!(newer.len(), summaries(ETCD_SAMPLE).len());
 }
 

@@ -6,8 +6,8 @@ use std::ops::Bound;
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use super::Call;
 use super::request::{Action, ActionResult, Answer, Change, Lease, Range, Request};
+use super::{Call, Etcd, Sighting};
 use crate::check::kept::Kept;
 use crate::check::report::Finding;
 use crate::history::intern::{Interner, ValueId};
@@ -16,18 +16,34 @@ use crate::history::value::Text;
 
 const TWO_CHANGES: &str = "two-changes";
 const WRONG_ANSWER: &str = "wrong-answer";
+const FUTURE: &str = "future-read";
 const UNASKED: &str = "unasked-change";
 
 /// The revision of a store in which nothing was ever written.
 const EMPTY: i64 = 1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct StoredKey {
-    value: ValueId,
-    revision: i64,
+pub(super) struct StoredKey {
+    pub value: ValueId,
+    pub revision: i64,
     /// The number of puts since the key was created.
-    version: i64,
+    pub version: i64,
     lease: Lease,
+}
+
+/// What the replay has done in one revision.
+#[derive(Debug)]
+pub(super) struct Made {
+    /// The changes, if an answer has told of them.
+    pub answered: Vec<Change>,
+    /// What each changed key held before.
+    pub before: BTreeMap<Text, Option<StoredKey>>,
+}
+
+pub(super) struct Replayed {
+    pub made: BTreeMap<i64, Made>,
+    /// Why it had to stop early.
+    pub doubt: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -152,6 +168,7 @@ struct Revision {
 pub(super) struct Replay<'a> {
     calls: &'a [Call],
     watched: &'a BTreeMap<i64, Vec<Change>>,
+    first_watched: &'a BTreeMap<i64, Sighting>,
     values: &'a Interner,
     store: Store,
     at: BTreeMap<i64, Revision>,
@@ -164,15 +181,13 @@ pub(super) struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    pub fn new(
-        calls: &'a [Call],
-        watched: &'a BTreeMap<i64, Vec<Change>>,
-        values: &'a Interner,
-    ) -> Replay<'a> {
+    pub fn new(of: &'a Etcd) -> Replay<'a> {
+        let calls = &of.calls;
         let mut replay = Replay {
             calls,
-            watched,
-            values,
+            watched: &of.watched,
+            first_watched: &of.first_watched,
+            values: &of.values,
             store: Store::default(),
             at: BTreeMap::new(),
             unanswered: FxHashMap::default(),
@@ -229,8 +244,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Replays all revisions. Returns a reason if the replay had to stop early.
-    pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Option<String> {
+    pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Replayed {
+        let mut made = BTreeMap::new();
         let mut revisions: Vec<i64> = self.at.keys().chain(self.watched.keys()).copied().collect();
         revisions.sort_unstable();
         revisions.dedup();
@@ -240,31 +255,34 @@ impl<'a> Replay<'a> {
             let seen = self.watched.get(&revision);
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
-                return Some(format!(
+                let doubt = Some(format!(
                     "cannot check responses from revision {} on, because neither a response nor \
                      a watch shows what changed in that revision",
                     last + 1
                 ));
+                return Replayed { made, doubt };
             }
             if is_made {
-                self.make(revision, &at, seen, found);
+                let answered = self.make(revision, &at, seen, found);
+                let before = self.store.before.drain(..).rev().collect();
+                made.insert(revision, Made { answered, before });
                 last = revision;
             }
             for number in &at.readers {
                 self.judge(*number, revision, found);
             }
         }
-        None
+        Replayed { made, doubt: None }
     }
 
-    /// Runs the request that created a revision.
+    /// Runs the request that created a revision. Returns its changes, if it was answered.
     fn make(
         &mut self,
         revision: i64,
         at: &Revision,
         seen: Option<&Vec<Change>>,
         found: &mut Kept<&'static str, Finding>,
-    ) {
+    ) -> Vec<Change> {
         for pair in at.writers.windows(2) {
             let [one, other] = [pair[0], pair[1]].map(|number| &self.calls[number as usize]);
             found.add(TWO_CHANGES, || {
@@ -284,11 +302,12 @@ impl<'a> Replay<'a> {
             if let Some(seen) = seen.filter(|seen| !seen.iter().all(|one| changes.contains(one))) {
                 self.unasked(revision, &seen[0], found);
             }
-            return;
+            self.judge_time(&self.calls[*number as usize], revision, found);
+            return changes;
         }
         let seen = seen.map(Vec::as_slice).unwrap_or_default();
         if self.explain(revision, seen) {
-            return;
+            return Vec::new();
         }
         // An expiring lease deletes its keys without any request.
         let is_expiry = seen.iter().all(|change| {
@@ -299,8 +318,26 @@ impl<'a> Replay<'a> {
             self.unasked(revision, change, found);
         }
         let mut outcome = Effects::default();
+        self.store.before.clear();
         for change in seen {
             self.store.change(change.clone(), 0, revision, &mut outcome);
+        }
+        Vec::new()
+    }
+
+    /// No watch can get a change before its request has begun.
+    fn judge_time(&self, call: &Call, revision: i64, found: &mut Kept<&'static str, Finding>) {
+        let first = self.first_watched.get(&revision);
+        if let Some(first) = first.filter(|it| it.position < call.began) {
+            found.add(FUTURE, || {
+                let summary = format!(
+                    "a watch got revision {revision} {}, but process {} asked for it only {}",
+                    first.at, call.process, call.begin
+                );
+                let details = json!({ "revision": revision });
+                Finding::new(FUTURE, summary, &[call.begin, first.at], details)
+                    .with_title("Read from the future")
+            });
         }
     }
 
@@ -310,7 +347,11 @@ impl<'a> Replay<'a> {
     /// An exact match is preferred. A request with extra changes also matches, because clients may
     /// watch only some keys. An unanswered request may take effect at any time after it starts.
     fn explain(&mut self, revision: i64, seen: &[Change]) -> bool {
-        let known = self.known_by(revision);
+        let watched = self
+            .first_watched
+            .get(&revision)
+            .map_or(u32::MAX, |it| it.position);
+        let known = self.known_by(revision).min(watched);
         let key = seen.first().map(|change| &change.key);
         let by_key = key.and_then(|key| self.unanswered.get(key));
         let candidates = by_key.into_iter().flatten().chain(&self.revocations);

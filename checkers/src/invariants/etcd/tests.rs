@@ -1,5 +1,7 @@
 //! Correct and faulty etcd histories.
 
+mod watches;
+
 use super::{OLD_REVISION, WATCHES_DISAGREE};
 use crate::check::report::Validity;
 use crate::testing::recording::{Recording, anomalies};
