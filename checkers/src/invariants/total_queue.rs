@@ -170,6 +170,9 @@ impl Checker for TotalQueue {
         report.figure("lost", lost);
         report.figure("unexpected", unexpected);
         report.figure("duplicated", duplicated);
+        report.warnings.extend((duplicated > 0).then(|| {
+            "this model allows duplicates; to forbid them, pass --model unordered-queue".to_owned()
+        }));
         let was_left = self.drains > 0 && self.answered_drains == 0;
         let may_be_taken = self.unseen_drains > 0 || lost <= self.unseen_dequeues;
         report.findings = [loss, invention, repetition]

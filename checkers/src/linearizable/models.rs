@@ -2,6 +2,7 @@
 
 pub(crate) mod container;
 mod counter;
+pub(crate) mod drains;
 mod gaps;
 mod key_value;
 mod lock;

@@ -11,6 +11,7 @@ use crate::invariants::{
     total_queue, unique_ids, watch,
 };
 use crate::linearizable::Linearizable;
+use crate::linearizable::models::drains::Drains;
 use crate::linearizable::models::versioned::{Numbering, VersionedRegisters};
 use crate::linearizable::models::{
     Containers, Counters, FencedLocks, KeyValues, Logs, MultiRegisters, Mutexes, PriorityQueue,
@@ -132,17 +133,23 @@ pub static MODELS: &[ModelKind] = &[
         name: "queue",
         aliases: &["fifo-queue"],
         about: "a first-in-first-out queue; linearizable",
-        functions: &["enqueue", "dequeue"],
+        functions: total_queue::FUNCTIONS,
         judged: Judged::Objects,
-        build: |params| linearizable(Containers::<Queue>::default(), params),
+        build: |params| {
+            let queue = linearizable(Containers::<Queue>::default(), params);
+            Box::new(Drains::new(queue, true))
+        },
     },
     ModelKind {
         name: "unordered-queue",
         aliases: &[],
         about: "a queue that may dequeue in any order; linearizable",
-        functions: &["enqueue", "dequeue"],
+        functions: total_queue::FUNCTIONS,
         judged: Judged::Objects,
-        build: |params| linearizable(Containers::<UnorderedQueue>::default(), params),
+        build: |params| {
+            let queue = linearizable(Containers::<UnorderedQueue>::default(), params);
+            Box::new(Drains::new(queue, false))
+        },
     },
     ModelKind {
         name: "stack",
