@@ -37,7 +37,7 @@ pub(crate) mod simulated;
 
 use crate::Op;
 use crate::check::budget::{Budget, Exhausted, Meter};
-use crate::check::report::Report;
+use crate::check::report::{Claim, Report, Validity};
 use crate::check::{self, OpError, Params};
 use crate::consistency::Model::{self, *};
 use crate::consistency::weaker_or_equal;
@@ -124,7 +124,41 @@ pub fn judge(
         }
         Ok(found)
     };
-    judge::judge(history, claims, "registers", succeeded, budget, &violations)
+    let mut report = judge::judge(history, claims, "registers", succeeded, budget, &violations);
+    doubt_without_common_order(&mut report, history, agreement, budget);
+    report
+}
+
+/// Two guarantees can be checked only in sessions that satisfy the first two by one order.
+fn doubt_without_common_order(
+    report: &mut Report,
+    history: &History,
+    agreement: Agreement,
+    budget: &Budget,
+) {
+    let names = [MonotonicWrites, WritesFollowReads].map(Model::name);
+    let is_meant = |it: &Claim| it.validity == Validity::Valid && names.contains(&it.model);
+    if !report.claims.iter().any(is_meant) {
+        return;
+    }
+    let first_two = [ReadYourWrites, MonotonicReads];
+    let reason = match agreement.violations_together(history, &first_two, &mut budget.meter()) {
+        Ok(found) if found.is_empty() => return,
+        Ok(_) => format!(
+            "no order of the writes satisfies both read-your-writes and monotonic-reads, so {} \
+             cannot be checked; add those models to --consistency",
+            report
+                .claims
+                .iter()
+                .find(|it| is_meant(it))
+                .map_or("", |it| it.model)
+        ),
+        Err(exhausted) => exhausted.to_string(),
+    };
+    for claim in report.claims.iter_mut().filter(|it| is_meant(it)) {
+        claim.validity = Validity::Unknown;
+    }
+    report.doubt(reason);
 }
 
 /// Returns the guarantees that must be checked against one common write order. The list is empty if

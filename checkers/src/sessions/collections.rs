@@ -16,7 +16,7 @@ use super::calls::Calls;
 use super::judge::{each_branch, judge};
 use crate::Op;
 use crate::check::budget::{Budget, Meter};
-use crate::check::report::Report;
+use crate::check::report::{Report, Validity};
 use crate::check::{self, OpError};
 use crate::consistency::Model;
 use crate::history::CallId;
@@ -29,6 +29,8 @@ pub(crate) struct CollectionsChecker {
     /// True for lists, false for sets.
     is_ordered: bool,
     calls: Calls<Lowering>,
+    /// The first function that these rules say nothing about.
+    unjudged: Option<String>,
 }
 
 impl CollectionsChecker {
@@ -37,6 +39,7 @@ impl CollectionsChecker {
             claims,
             is_ordered: false,
             calls: Calls::new(Lowering::default()),
+            unjudged: None,
         }
     }
 
@@ -54,6 +57,9 @@ impl check::Checker for CollectionsChecker {
     }
 
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        if self.unjudged.is_none() && matches!(&*op.f, "contains" | "get" | "remove") {
+            self.unjudged = Some(op.f.to_string());
+        }
         self.calls.take(call, op)
     }
 
@@ -69,7 +75,7 @@ impl check::Checker for CollectionsChecker {
                 meter,
             ),
         };
-        each_branch(
+        let mut report = each_branch(
             self.calls.finish(),
             |it| &mut it.units,
             |lowering| {
@@ -83,7 +89,16 @@ impl check::Checker for CollectionsChecker {
                     &violations,
                 )
             },
-        )
+        );
+        if let Some(f) = self.unjudged {
+            for claim in &mut report.claims {
+                claim.validity = claim.validity.and(Validity::Unknown);
+            }
+            report.doubt(format!(
+                "`{f}` was not judged: these models cover adds and whole reads"
+            ));
+        }
+        report
     }
 }
 

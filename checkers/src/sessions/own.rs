@@ -3,7 +3,7 @@
 //! A read violates a guarantee if it returns a value older than a write that must be visible. A
 //! session knows that write `a` is older than write `b` if:
 //! - `a` precedes `b` in session order,
-//! - the session saw `a` before it wrote `b`, or
+//! - the session read `a`, or a later write of that key by its writer, before it wrote `b`, or
 //! - the session read `a` and then `b`.
 //!
 //! These orderings hold in every PRAM serialization, so a PRAM history passes all three checks.
@@ -23,18 +23,22 @@ pub struct Broken {
     pub monotonic_writes: Vec<Overwritten>,
 }
 
+#[derive(Clone, Copy)]
+struct Advance {
+    reader: UnitId,
+    source: UnitId,
+}
+
 /// The observations of the current session.
 struct SessionView<'a> {
     history: &'a History,
     session: u32,
     /// For each other session, the position of its latest write that the current session has read.
     known: Vec<u32>,
-    /// For each session, every change to its entry in `known`, as `(reading unit, new position)`.
-    raised: Vec<Vec<(UnitId, u32)>>,
     /// The session's last write of each key.
     own: FxHashMap<u32, UnitId>,
-    /// For each `(key, writing session)`, the latest write that the current session has read.
-    read: FxHashMap<(u32, u32), UnitId>,
+    /// For each `(key, writing session)`, the reads by which the current session saw a later write.
+    read: FxHashMap<(u32, u32), Vec<Advance>>,
     /// The source of the last read of each key.
     read_of_key: FxHashMap<u32, UnitId>,
     touched: Vec<u32>,
@@ -47,7 +51,6 @@ pub fn broken(history: &History, meter: &mut Meter) -> Result<Broken, Exhausted>
         history,
         session: 0,
         known: vec![0; sessions],
-        raised: vec![Vec::new(); sessions],
         own: FxHashMap::default(),
         read: FxHashMap::default(),
         read_of_key: FxHashMap::default(),
@@ -99,7 +102,6 @@ impl SessionView<'_> {
         self.session = session;
         for other in self.touched.drain(..) {
             self.known[other as usize] = 0;
-            self.raised[other as usize].clear();
         }
         self.own.clear();
         self.read.clear();
@@ -120,7 +122,7 @@ impl SessionView<'_> {
             newer,
         };
         let unseen = self.own.get(&read.key).copied();
-        let unseen = unseen.filter(|own| self.is_older(read.source, *own));
+        let unseen = unseen.filter(|own| self.is_older(read, *own));
         broken.read_your_writes.extend(unseen.map(found));
         let forgotten = self.newer_read(read);
         broken.monotonic_reads.extend(forgotten.map(found));
@@ -131,18 +133,23 @@ impl SessionView<'_> {
         Ok(())
     }
 
-    /// Whether the write by `source` is known to be older than `own`, a write of this session.
-    fn is_older(&self, source: UnitId, own: UnitId) -> bool {
-        if source == INIT {
+    /// Whether the read's write is known to be older than `own`, a write of this session. What the
+    /// session has seen of other keys says nothing: only stronger models tie the keys together.
+    fn is_older(&self, read: &Read, own: UnitId) -> bool {
+        if read.source == INIT {
             return true;
         }
-        let session = self.history.session_of(source);
+        let session = self.history.session_of(read.source);
         if session == self.session {
-            return source < own;
+            return read.source < own;
         }
-        let raised = &self.raised[session as usize];
-        let then = raised.partition_point(|(by, _)| *by <= own);
-        then > 0 && raised[then - 1].1 >= self.history.position(source)
+        let advances = self.advances(read.key, session);
+        let then = &advances[..advances.partition_point(|it| it.reader <= own)];
+        then.last().is_some_and(|it| it.source >= read.source)
+    }
+
+    fn advances(&self, key: u32, writer: u32) -> &[Advance] {
+        self.read.get(&(key, writer)).map_or(&[], Vec::as_slice)
     }
 
     /// Finds a write that the session read earlier and that is newer than the source of `read`.
@@ -153,12 +160,13 @@ impl SessionView<'_> {
             return last;
         }
         let session = self.history.session_of(read.source);
-        let of_session = self.read.get(&(read.key, session)).copied();
-        let own = self.read.get(&(read.key, self.session)).copied();
+        let latest = |writer| self.advances(read.key, writer).last().map(|it| it.source);
+        let of_session = latest(session);
+        let own = latest(self.session);
         let is_read_again = of_session == Some(read.source);
         of_session
             .filter(|newer| *newer > read.source)
-            .or_else(|| own.filter(|own| *own != read.source && self.is_older(read.source, *own)))
+            .or_else(|| own.filter(|own| *own != read.source && self.is_older(read, *own)))
             .or_else(|| last.filter(|last| is_read_again && *last != read.source))
     }
 
@@ -190,8 +198,13 @@ impl SessionView<'_> {
             return;
         }
         let session = self.history.session_of(read.source);
-        let newest = self.read.entry((read.key, session)).or_insert(read.source);
-        *newest = (*newest).max(read.source);
+        let advances = self.read.entry((read.key, session)).or_default();
+        if advances.last().is_none_or(|it| it.source < read.source) {
+            advances.push(Advance {
+                reader: unit,
+                source: read.source,
+            });
+        }
         self.read_of_key.insert(read.key, read.source);
         let position = self.history.position(read.source);
         let known = &mut self.known[session as usize];
@@ -200,7 +213,6 @@ impl SessionView<'_> {
                 self.touched.push(session);
             }
             *known = position;
-            self.raised[session as usize].push((unit, position));
         }
     }
 }

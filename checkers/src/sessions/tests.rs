@@ -23,6 +23,8 @@ struct Naive<'a> {
     causality: Relation,
     /// For each session, the causal order computed from only that session's reads.
     own: Vec<Relation>,
+    /// The same for each key, from only the reads of that key.
+    of_key: Vec<Vec<Relation>>,
 }
 
 impl Naive<'_> {
@@ -31,8 +33,14 @@ impl Naive<'_> {
         Naive {
             history,
             causality: oracle::causality(history),
-            own: sessions
-                .map(|session| oracle::order(history, |reader| reader == session))
+            own: (sessions.clone())
+                .map(|session| oracle::order(history, |reader, _| reader == session))
+                .collect(),
+            of_key: sessions
+                .map(|session| {
+                    let of = |key| oracle::order(history, |it, read| (it, read) == (session, key));
+                    (0..history.keys() as u32).map(of).collect()
+                })
                 .collect(),
         }
     }
@@ -77,9 +85,9 @@ impl Naive<'_> {
     }
 
     fn is_fresh(&self, guarantee: Model, unit: UnitId) -> bool {
-        let older = match guarantee {
+        let older = |key: u32| match guarantee {
             WritesFollowReads => &self.causality,
-            _ => &self.own[self.history.session_of(unit) as usize],
+            _ => &self.of_key[self.history.session_of(unit) as usize][key as usize],
         };
         oracle::is_fresh(self.history, unit, older, |writer| {
             self.knows(guarantee, unit, writer)
@@ -88,8 +96,8 @@ impl Naive<'_> {
 
     /// Whether the session's reads are monotonic in some write order that fits the session's view.
     fn goes_on(&self, session: u32) -> bool {
-        let own = &self.own[session as usize];
         (0..self.history.keys() as u32).all(|key| {
+            let own = &self.of_key[session as usize][key as usize];
             let reads = self.history.session(session).flat_map(|unit| {
                 let reads = self.history.reads(unit).iter();
                 reads.filter(|read| read.key == key).map(|read| read.source)

@@ -23,9 +23,9 @@ pub(crate) fn is_cyclic(relation: &Relation) -> bool {
     (0..relation.len()).any(|at| relation[at][at])
 }
 
-/// The transitive closure of session order and reads-from. Uses only the reads of the sessions that
-/// `reads_of` accepts.
-pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relation {
+/// The transitive closure of session order and reads-from. Uses only the reads whose session and
+/// key `counts` accepts.
+pub(crate) fn order(history: &History, counts: impl Fn(u32, u32) -> bool) -> Relation {
     let n = history.units();
     let mut relation = vec![vec![false; n]; n];
     for a in 0..n as UnitId {
@@ -33,10 +33,8 @@ pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relati
             relation[a as usize][b as usize] |=
                 history.session_of(a) == history.session_of(b) && a < b;
         }
-        if reads_of(history.session_of(a)) {
-            for read in history.reads(a).iter().filter(|read| read.source != INIT) {
-                relation[read.source as usize][a as usize] = true;
-            }
+        for read in history.reads(a).iter().filter(|read| read.source != INIT) {
+            relation[read.source as usize][a as usize] |= counts(history.session_of(a), read.key);
         }
     }
     close(&mut relation);
@@ -44,7 +42,7 @@ pub(crate) fn order(history: &History, reads_of: impl Fn(u32) -> bool) -> Relati
 }
 
 pub(crate) fn causality(history: &History) -> Relation {
-    order(history, |_| true)
+    order(history, |_, _| true)
 }
 
 /// Whether some linear extension of `before` on `members` satisfies `passes`.
@@ -168,14 +166,15 @@ pub(crate) fn is_causal_memory(history: &History) -> bool {
 }
 
 pub(crate) fn is_pram(history: &History) -> bool {
-    each_session(history, |_| order(history, |_| false), false)
+    each_session(history, |_| order(history, |_, _| false), false)
 }
 
 /// Whether every read by `unit` is at least as recent as the writes selected by `seen`.
-pub(crate) fn is_fresh(
+/// `older` orders the writes of a key.
+pub(crate) fn is_fresh<'a>(
     history: &History,
     unit: UnitId,
-    older: &Relation,
+    older: impl Fn(u32) -> &'a Relation,
     seen: impl Fn(UnitId) -> bool,
 ) -> bool {
     history.reads(unit).iter().all(|read| {
@@ -185,6 +184,7 @@ pub(crate) fn is_fresh(
                 && seen(*writer)
                 && writes(history, *writer, read.key)
         });
+        let older = older(read.key);
         !newer.any(|writer| read.source == INIT || older[read.source as usize][writer as usize])
     })
 }

@@ -23,6 +23,7 @@ type Entry = (u32, u32);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Done {
     adds: Vec<Entry>,
+    removed: Option<Entry>,
     reads: Vec<(u32, Vec<u32>)>,
 }
 
@@ -56,7 +57,10 @@ impl Recording for Lowering {
                 }
             }
             "read" if is_ok => self.read(op, key, &op.value, &mut done)?,
-            "read" => {}
+            "read" | "contains" | "get" => {}
+            "remove" => {
+                done.removed = Some((self.keys.intern(key), self.elements.intern(&op.value)))
+            }
             _ => self.add(key, &op.value, &mut done),
         }
         Ok(done)
@@ -64,7 +68,7 @@ impl Recording for Lowering {
 
     /// The result of a log append is an offset, so the element must come from the invocation.
     fn is_known_from_invocation(&self, op: &Op, done: &Done) -> bool {
-        op.f != "txn" && !done.adds.is_empty()
+        op.f != "txn" && (!done.adds.is_empty() || done.removed.is_some())
     }
 
     fn unit(&mut self, process: i64, span: Span, outcome: Outcome, done: Done) {
@@ -199,6 +203,14 @@ impl Numbering {
         let mut adders: FxHashMap<Entry, (u32, bool)> = FxHashMap::default();
         let mut aborted = FxHashMap::default();
         for (at, unit) in (0..).zip(units) {
+            // Nothing is owed of an element that may have been removed.
+            if let Some(entry) = unit
+                .done
+                .removed
+                .filter(|_| unit.outcome != Outcome::Aborted)
+            {
+                adders.entry(entry).or_insert((at, true)).1 = true;
+            }
             for entry in &unit.done.adds {
                 if unit.outcome == Outcome::Aborted {
                     aborted.insert(*entry, unit.span);

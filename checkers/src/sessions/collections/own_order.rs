@@ -29,6 +29,12 @@ pub(super) fn cycle(
             meter.step(builder.bytes())?;
             builder.edge(unit_of(&pair[0]), unit_of(&pair[1]), WW);
         }
+        let mut shown = longest.to_vec();
+        shown.sort_unstable();
+        let unshown = history.adds_of_key(same[0].key).iter();
+        let unshown = unshown
+            .filter(|it| shown.binary_search(it).is_err())
+            .map(unit_of);
         let mut complete = None;
         for read in same {
             let length = history.shown(read).len();
@@ -37,6 +43,17 @@ pub(super) fn cycle(
             }
             match longest.get(length) {
                 Some(next) => builder.edge(read.unit, unit_of(next), RW),
+                // A transaction does not precede its own append.
+                None if history
+                    .adds_of(read.unit)
+                    .iter()
+                    .any(|it| it.key == read.key) =>
+                {
+                    for later in unshown.clone().filter(|it| *it != read.unit) {
+                        meter.step(builder.bytes())?;
+                        builder.edge(read.unit, later, RW);
+                    }
+                }
                 None => {
                     let behind = *complete.get_or_insert_with(|| builder.add_nodes(1));
                     builder.edge(read.unit, behind, RW);
@@ -44,13 +61,9 @@ pub(super) fn cycle(
             }
         }
         if let Some(behind) = complete {
-            let mut shown = longest.to_vec();
-            shown.sort_unstable();
-            for add in history.adds_of_key(same[0].key) {
+            for later in unshown {
                 meter.step(builder.bytes())?;
-                if shown.binary_search(add).is_err() {
-                    builder.edge(behind, unit_of(add), THROUGH);
-                }
+                builder.edge(behind, later, THROUGH);
             }
         }
     }

@@ -25,8 +25,12 @@ fn assuming(recording: &Recording, guarantee: Model, assume: Assume) -> Report {
     given(recording, guarantee, &params)
 }
 
+/// Two guarantees are unknown in a session that breaks the first two.
 fn is_kept(recording: &Recording, guarantee: Model, assume: Assume) -> bool {
-    assuming(recording, guarantee, assume).validity == Validity::Valid
+    match assuming(recording, guarantee, assume).validity {
+        Validity::Unknown => matches!(guarantee, MonotonicWrites | WritesFollowReads),
+        validity => validity == Validity::Valid,
+    }
 }
 
 /// A session overwrites another session's acknowledged write, then reads the older value.

@@ -5,6 +5,7 @@ mod transactions;
 
 use std::collections::BTreeMap;
 
+use super::together::judged_together;
 use super::*;
 use crate::check::Assume;
 use crate::history::Span;
@@ -312,7 +313,7 @@ impl Meant {
     pub fn contradicted(&self, naive: &Naive<'_>, real_time: bool) -> Vec<u32> {
         // Reading a write makes only that write visible, not the rest of its transaction.
         let is_old = |unit: UnitId, read: &Read| {
-            let own = &naive.own[self.history.session_of(unit) as usize];
+            let own = &naive.of_key[self.history.session_of(unit) as usize][read.key as usize];
             self.units().any(|other| {
                 let is_seen = naive.wrote(unit, other) || self.had_read(unit, read.key, other);
                 let is_newer = read.source == INIT || own[read.source as usize][other as usize];
@@ -455,7 +456,7 @@ let name = guarantee.name();
                 }
                 let report = given(&recording, guarantee, &params);
                 let skips = matches!(guarantee, MonotonicWrites | WritesFollowReads)
-                    && !(meant.is_kept(ReadYourWrites) && meant.is_kept(MonotonicReads));
+                    && judged_together(&recording, &UNITED[..2], &params).validity != Validity::Valid;
                 prop_assert!(!skips || report.validity != Validity::Valid);
                 let is_kept = report.validity == if skips { Validity::Unknown } else { Validity::Valid };
                 let real_time = agreement == Agreement::RealTime;

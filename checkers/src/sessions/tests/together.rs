@@ -5,7 +5,7 @@ use super::*;
 use crate::sessions::agreement::{Agreement, UNITED};
 use crate::{OpType, Value};
 
-fn judged_together(recording: &Recording, claims: &[Model], params: &Params) -> Report {
+pub(super) fn judged_together(recording: &Recording, claims: &[Model], params: &Params) -> Report {
     let mut checker: Box<dyn check::Checker> = Box::new(Checker::new(claims.to_vec(), params));
     each_call(&recording.ops, |call, op| checker.take(call, op)).expect("a readable history");
     checker.finish(&Budget::unlimited())
@@ -157,7 +157,9 @@ fn monotonic_reads_and_read_your_writes_can_conflict() {
     let params = Params::default();
     for claim in UNITED {
         let report = judged_together(&recording, &[claim], &params);
-        assert_eq!(report.validity, Validity::Valid, "{claim:?}");
+        let needs_both = matches!(claim, MonotonicWrites | WritesFollowReads);
+        let expected = if needs_both { Validity::Unknown } else { Validity::Valid };
+        assert_eq!(report.validity, expected, "{claim:?}");
     }
     let report = judged_together(&recording, &UNITED, &params);
     assert_eq!(anomalies(&report), ["no-common-order"]);
@@ -194,4 +196,17 @@ fn all_four_guarantees_imply_causal_consistency() {
     assert_eq!(check(&recording, Causal).validity, Validity::Invalid);
     let report = judged_together(&recording, &UNITED, &params);
     assert_eq!(report.validity, Validity::Invalid);
+}
+
+#[test]
+fn what_a_session_has_seen_of_another_key_orders_no_write() {
+    let recording = calls(&[
+        (0, "write", 1, Some(1)),
+        (0, "write", 2, Some(2)),
+        (1, "read", 2, Some(2)),
+        (1, "write", 1, Some(3)),
+        (1, "read", 1, Some(1)),
+    ]);
+    let verdicts = [ReadYourWrites, Pram].map(|it| check(&recording, it).validity);
+    assert_eq!(verdicts, [Validity::Valid, Validity::Invalid]);
 }
