@@ -20,6 +20,8 @@ mod requests;
 pub mod shrink;
 pub mod suite;
 pub(crate) mod sums;
+pub mod times;
+mod updates;
 pub(crate) mod words;
 
 pub use crate::history::op::OpError;
@@ -38,11 +40,11 @@ use assertions::Assertions;
 use budget::Budget;
 use commands::CommandChecks;
 use durability::Durability;
-use foresight::Foresight;
-pub(crate) use foresight::Reads;
+pub(crate) use foresight::{Foresight, Reads};
 pub use keys::Separator;
-use report::{NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
+use report::{Finding, NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 use requests::Requests;
+use updates::Updates;
 
 /// A check of one history. It receives the events one at a time, in recorded order.
 pub struct Check {
@@ -61,6 +63,7 @@ pub struct Check {
     is_asked: bool,
     /// Whether any completion revealed part of the store's state.
     has_observation: bool,
+    updates: Updates,
     /// The number of rejected events and unreadable lines.
     left_out: u64,
     durability: Option<Box<Durability>>,
@@ -89,6 +92,7 @@ impl Check {
             observer: Observer::of(functions),
             is_asked: false,
             has_observation: false,
+            updates: Updates::default(),
             left_out: 0,
             durability: None,
             commands: CommandChecks::default(),
@@ -103,11 +107,20 @@ impl Check {
     /// model. If `are_collections`, each element of a read is such a value. `init` needs no write.
     pub fn forbid_foresight(&mut self, are_collections: bool, init: Option<Value>) {
         let reads = if are_collections { Reads::Elements } else { Reads::Values };
-        self.forbid_foresight_of(reads, init);
+        let blanks = init.into_iter().chain([Value::Int(0)]);
+        self.watch_for(Foresight::new(
+            reads,
+            blanks.filter(|_| !are_collections).collect(),
+        ));
     }
 
-    pub(crate) fn forbid_foresight_of(&mut self, reads: Reads, init: Option<Value>) {
-        self.foresight = Some(Foresight::new(reads, init));
+    pub(crate) fn watch_for(&mut self, foresight: Foresight) {
+        self.foresight = Some(foresight);
+    }
+
+    /// Gives no verdict if updates were tried and none took effect. By default, that is a warning.
+    pub fn require_an_update(&mut self) {
+        self.updates.is_required = true;
     }
 
     /// Adds the next event and returns the operation it belongs to.
@@ -250,11 +263,14 @@ impl Check {
     fn judge(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         self.checker.take(call, op)?;
         if let Some(foresight) = &mut self.foresight {
-            foresight.take(op);
+            foresight.take(call, op);
         }
         self.succeeded += u64::from(op.kind == OpType::Ok);
         if let Some(durability) = &mut self.durability {
             durability.take(call, op);
+        }
+        if !self.updates.has_succeeded {
+            self.updates.take(self.observer, op);
         }
         self.is_asked = self.is_asked || self.observer.asks(op);
         self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;
@@ -290,6 +306,11 @@ impl Check {
         if let Some(foresight) = self.foresight {
             foresight.conclude(&mut report);
         }
+        let mut titles = report.findings.iter().map(Finding::title);
+        if titles.any(|it| it == Some(foresight::TITLE)) {
+            // It breaks even the models whose definitions allow it.
+            report.figures.remove("strongest_standing");
+        }
         report.warn(self.pairing.warnings());
         if let Some(durability) = self.durability {
             durability.conclude(&mut report);
@@ -307,6 +328,7 @@ impl Check {
                 _ => NO_SUCCESSFUL_READS,
             });
         }
+        self.updates.conclude(&mut report);
         let has_assertions = self.assertions.were_evaluated();
         self.commands.conclude(&mut report, has_assertions);
         self.assertions.conclude(&mut report);
@@ -317,6 +339,7 @@ impl Check {
             };
             report.withdraw(format!("{skipped} could change the verdict"));
         }
+        times::round_all(&mut report);
         report
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use faultbench_checkers::check::times::{digits_for, with_digits};
+
 use super::style::{BAD, DIM};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::explanation::operations::Operation;
@@ -45,13 +47,15 @@ pub fn table(operations: &[Operation]) -> Vec<Vec<String>> {
         return Vec::new();
     }
     let mut rows = vec![HEADINGS.map(str::to_owned).to_vec()];
+    let times = operations.iter().flat_map(|it| [it.begin_ns, it.end_ns]);
+    let digits = digits_for(times.flatten());
     for op in operations {
         let mark = if op.wrong { WRONG } else { " " };
         let label = format!("{mark} {}", op.label.as_deref().unwrap_or_default());
         let node = op.node.clone().unwrap_or_default();
         let mut head = [
             label.trim_end().to_owned(),
-            time(op),
+            time(op, digits),
             op.process.clone(),
             node,
         ];
@@ -74,11 +78,13 @@ pub fn table(operations: &[Operation]) -> Vec<Vec<String>> {
     rows
 }
 
-fn time(op: &Operation) -> String {
-    let seconds = |ns: i64| ns as f64 / 1e9;
-    match (op.begin_ns.map(seconds), op.end_ns.map(seconds), op.indices) {
-        (Some(begin), Some(end), _) if begin < end => format!("{begin:.3}–{end:.3} s"),
-        (Some(begin), ..) => format!("{begin:.3} s"),
+fn time(op: &Operation, digits: usize) -> String {
+    let seconds = |ns| with_digits(ns, digits);
+    match (op.begin_ns, op.end_ns, op.indices) {
+        (Some(begin), Some(end), _) if begin < end => {
+            format!("{}–{} s", seconds(begin), seconds(end))
+        }
+        (Some(begin), ..) => format!("{} s", seconds(begin)),
         (None, _, [first, last]) if first < last => format!("op {first}–{last}"),
         (None, _, [only, _]) => format!("op {only}"),
     }

@@ -52,6 +52,23 @@ impl dyn Workers + '_ {
     }
 }
 
+/// Runs jobs on the calling thread and disables shrinking.
+pub(crate) struct NoShrinking;
+
+impl Workers for NoShrinking {
+    fn count(&self) -> usize {
+        1
+    }
+
+    fn run(&self, job: &(dyn Fn() + Sync)) {
+        job();
+    }
+
+    fn may_shrink(&self) -> bool {
+        false
+    }
+}
+
 /// Runs all work on the calling thread.
 #[derive(Debug, Clone, Copy)]
 pub struct Alone;

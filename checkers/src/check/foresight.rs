@@ -1,227 +1,288 @@
 //! Finds a read that ended before any client began to write its value. No store can do that, so it
 //! breaks every model, including those whose definitions ignore real time.
+//!
+//! Most reads are explained by writes that have ended. Any other becomes a [`Doubt`], which the
+//! writes that end later either clear or turn into a finding. A value that nobody ever writes is
+//! left to the model's own checker, which knows more about initial values, unless the object
+//! [starts empty](Foresight::starts_empty).
 
-mod composed;
+mod accesses;
+mod doubt;
+mod supply;
 
-use std::hash::BuildHasher;
-
-use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
-use serde_json::json;
+use rustc_hash::FxHashMap;
 
 use super::report::{Finding, Report, Validity};
-use super::words::Moment;
-use crate::history::value::{MicroF, MicroValue, natural};
+use crate::consistency::{self, Anomaly, breaks};
+use crate::history::CallId;
+use crate::history::intern::{Interner, NIL, ValueId};
+use crate::history::value::{MicroF, MicroOps, MicroValue, natural};
 use crate::{Op, OpType, Value};
-use composed::Supply;
+pub(crate) use accesses::Reads;
+use accesses::{Access, is_unchanged_add};
+use doubt::{Doubt, Event};
+use supply::{Part, Supply};
 
-/// What a read returns.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Reads {
-    #[default]
-    Values,
-    /// Many elements, each written by its own call.
-    Elements,
-    Sums,
-    Strings,
+pub(super) use doubt::TITLE;
+
+/// The most open doubts about one sum or string. Each costs time at every write of it.
+const DOUBTS_MAX: usize = 256;
+
+/// A value of a key, or for sums and strings just the key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+struct Subject {
+    object: ValueId,
+    key: ValueId,
+    value: ValueId,
 }
 
-/// A read of a value that the writes so far cannot give.
 #[derive(Debug)]
-struct Early {
-    at: Moment,
-    process: i64,
-    value: Value,
+struct Write {
+    subject: Subject,
+    part: Part,
 }
 
-impl Early {
-    fn of(op: &Op, value: &Value) -> Early {
-        Early {
-            at: Moment::of(op),
-            process: op.process.client().unwrap_or_default(),
-            value: value.clone(),
-        }
-    }
-
-    /// The finding, if the write that explains the read began at a later time.
-    fn finding(&self, write: &Op, what: &str) -> Option<Finding> {
-        let Early { at, process, value } = self;
-        let began = Moment::of(write);
-        (at.time < write.time).then(|| {
-            let writer = &write.process;
-            let summary = format!(
-                "process {process} read {value} {at}, but process {writer} began {what} only {began}"
-            );
-            Finding::new("future-read", summary, &[began, *at], json!({})).with_title("Read from the future")
-        })
-    }
-}
-
-/// A sum or a string, with its first read that is still unexplained.
 #[derive(Debug)]
-struct Composed {
-    supply: Supply,
-    early: Option<Early>,
+struct Call {
+    began: Event,
+    writes: Vec<Write>,
+    /// Its argument, if that is needed to understand the answer.
+    element: Value,
+}
+
+/// What the writes of a sum or a string can give.
+#[derive(Debug)]
+struct Supplies {
+    /// Those that have ended and not failed.
+    settled: Supply,
+    begun: Supply,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Foresight {
+pub(crate) struct Foresight {
     reads: Reads,
-    /// By the hash of the key.
-    composed: FxHashMap<u64, Composed>,
-    /// A value besides nil and zero that needs no write.
-    init: Option<Value>,
-    /// A hash of each key and value that a client has begun to write.
-    written: FxHashSet<u64>,
-    /// The first read of each key and value that had no write yet.
-    early: FxHashMap<u64, Early>,
-    found: Option<Finding>,
-}
-
-fn mix(mut bits: u64) -> u64 {
-    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ (bits >> 31)
-}
-
-fn hash(value: &Value) -> u64 {
-    match value {
-        Value::Nil => u64::MAX,
-        Value::Int(int) => int.cast_unsigned(),
-        Value::Str(text) => mix(FxBuildHasher.hash_one(text)),
-        other => mix(FxBuildHasher.hash_one(other.identity())),
-    }
+    /// The values besides nil that need no write. The first is the initial one.
+    blanks: Vec<Value>,
+    /// Whether any other value needs a write.
+    pub starts_empty: bool,
+    ids: Interner,
+    open: FxHashMap<usize, Call>,
+    /// For each value that a client has begun to write, whether such a write is settled.
+    written: FxHashMap<Subject, bool>,
+    composed: FxHashMap<Subject, Supplies>,
+    /// The longest packed list of each key whose elements have been looked at.
+    lists: FxHashMap<Subject, Vec<u8>>,
+    doubts: FxHashMap<Subject, Vec<Doubt>>,
 }
 
 impl Foresight {
-    pub fn new(reads: Reads, init: Option<Value>) -> Foresight {
+    pub fn new(reads: Reads, blanks: Vec<Value>) -> Foresight {
         Foresight {
             reads,
-            init,
+            blanks,
             ..Foresight::default()
         }
     }
 
-    pub fn take(&mut self, op: &Op) {
-        if self.found.is_some()
-            || op.time.is_none()
-            || !matches!(op.kind, OpType::Invoke | OpType::Ok)
-        {
+    pub fn take(&mut self, call: CallId, op: &Op) {
+        if op.time.is_none() {
             return;
         }
-        let object = op.key.as_ref().map_or(0, |key| mix(hash(key)));
-        match (&*op.f, &op.value) {
-            _ if matches!(self.reads, Reads::Sums | Reads::Strings) => self.compose(op, object),
-            (_, Value::Packed(steps)) => {
-                for step in steps.as_slice() {
-                    let value = match step.value {
-                        MicroValue::Int(int) => Some(int),
-                        // The last element of a list is its newest.
-                        MicroValue::List(begin, end) => {
-                            let last = steps.digits(begin, end).rsplit(|byte| *byte == b' ').next();
-                            last.and_then(natural)
-                        }
-                        MicroValue::Nil => None,
-                    };
-                    let key = object ^ step.key.cast_unsigned();
-                    if let Some(value) = value {
-                        self.access(op, step.f == MicroF::Read, key, &Value::Int(value));
-                    }
-                }
+        if op.kind == OpType::Invoke {
+            return self.begin(call, op);
+        }
+        let mut element = Value::Nil;
+        if let Some(mut begun) = self.open.remove(&call.number) {
+            element = std::mem::take(&mut begun.element);
+            if op.kind == OpType::Ok && op.f == "write" && begun.writes.is_empty() {
+                // Some clients name the value only when the write ends.
+                begun.writes = self.writes(op);
             }
-            ("txn", Value::List(steps)) => {
-                for step in steps {
-                    if let Some([f, key, value]) = step.as_items() {
-                        self.step(
-                            op,
-                            f.as_name().unwrap_or_default(),
-                            object ^ hash(key),
-                            value,
-                        );
-                    }
-                }
+            if !is_unchanged_add(op, &element) {
+                self.end(&begun, op.kind);
             }
-            ("cas", Value::List(pair)) if pair.len() == 2 => {
-                self.access(op, false, object, &pair[1])
-            }
-            (f, value) => self.step(op, f, object, value),
+        }
+        match &op.value {
+            _ if op.kind != OpType::Ok => {}
+            Value::Packed(steps) => self.read_packed(op, steps),
+            _ => (self.reads).each_read(op, &element, &mut |it| self.read(op, it)),
         }
     }
 
-    fn compose(&mut self, op: &Op, key: u64) {
-        let supply = if self.reads == Reads::Sums { Supply::of_sums } else { Supply::of_strings };
-        let Composed { supply, early } = self.composed.entry(key).or_insert_with(|| Composed {
-            supply: supply(self.init.as_ref().unwrap_or(&Value::Nil)),
-            early: None,
+    fn subject(&mut self, op: &Op, key: &Value, value: &Value) -> Subject {
+        Subject {
+            object: op.key.as_ref().map_or(NIL, |it| self.ids.intern(it)),
+            key: self.ids.intern(key),
+            value: if self.reads.are_composed() { NIL } else { self.ids.intern(value) },
+        }
+    }
+
+    fn writes(&mut self, op: &Op) -> Vec<Write> {
+        let mut writes = Vec::new();
+        let reads = self.reads;
+        reads.each_write(op, &mut |it| {
+            writes.extend(Part::of(reads, it).map(|part| Write {
+                subject: self.subject(op, it.key, it.value),
+                part,
+            }));
         });
-        let only_reads = matches!(&*op.f, "read" | "get");
-        if op.kind == OpType::Invoke && !only_reads {
-            supply.add(op);
-            let explained = early.take_if(|read| supply.may_give(&read.value));
-            self.found =
-                explained.and_then(|read| read.finding(op, "a write that this value needs"));
-        } else if op.kind == OpType::Ok
-            && (only_reads || op.f.contains("get"))
-            && !supply.may_give(&op.value)
-        {
-            early.get_or_insert_with(|| Early::of(op, &op.value));
+        writes
+    }
+
+    fn supplies(&mut self, subject: Subject) -> &mut Supplies {
+        let initial = || Supply::initial(self.reads, self.blanks.first().unwrap_or(&Value::Nil));
+        self.composed.entry(subject).or_insert_with(|| Supplies {
+            settled: initial(),
+            begun: initial(),
+        })
+    }
+
+    fn begin(&mut self, call: CallId, op: &Op) {
+        let writes = self.writes(op);
+        for write in &writes {
+            match &write.part {
+                Part::Whole => _ = self.written.entry(write.subject).or_insert(false),
+                part => self.supplies(write.subject).begun.add(part),
+            }
+        }
+        let asks = matches!(&*op.f, "contains" | "remove" | "add" | "append-and-get");
+        let begun = Call {
+            began: Event::of(op),
+            writes,
+            element: if asks { op.value.clone() } else { Value::Nil },
+        };
+        self.open.insert(call.number, begun);
+    }
+
+    fn end(&mut self, call: &Call, outcome: OpType) {
+        let has_failed = outcome == OpType::Fail;
+        for Write { subject, part } in &call.writes {
+            match part {
+                _ if has_failed => {}
+                Part::Whole => _ = self.written.insert(*subject, true),
+                part => self.supplies(*subject).settled.add(part),
+            }
+            if let Some(doubts) = self.doubts.get_mut(subject) {
+                doubts.retain_mut(|it| it.remains_after(part, call.began, has_failed));
+                if doubts.is_empty() {
+                    self.doubts.remove(subject);
+                }
+            }
         }
     }
 
-    fn step(&mut self, op: &Op, f: &str, key: u64, value: &Value) {
-        match (f, value.as_items()) {
-            ("r" | "read", Some(items)) if self.reads == Reads::Elements => {
-                items
-                    .iter()
-                    .for_each(|item| self.access(op, true, key, item));
-            }
-            ("get-and-set", _) => self.access(op, op.kind == OpType::Ok, key, value),
-            ("r" | "read" | "dequeue" | "pop" | "delete-min", _) => {
-                self.access(op, true, key, value)
-            }
-            ("w" | "write" | "append" | "add" | "broadcast" | "enqueue" | "push" | "insert", _) => {
-                self.access(op, false, key, value)
-            }
-            _ => {}
-        }
-    }
-
-    fn access(&mut self, op: &Op, is_read: bool, key: u64, value: &Value) {
-        let is_blank =
-            matches!(value, Value::Nil | Value::Int(0)) || self.init.as_ref() == Some(value);
-        if is_read != (op.kind == OpType::Ok) || is_blank && self.reads != Reads::Elements {
+    fn read(&mut self, op: &Op, Access { key, value, .. }: Access<'_>) {
+        let is_composed = self.reads.are_composed();
+        if value.is_nil() || !is_composed && self.is_blank(key, value) {
             return;
         }
-        let id = mix(mix(key).wrapping_add(hash(value)));
-        if is_read {
-            if !self.written.contains(&id) {
-                self.early.entry(id).or_insert_with(|| Early::of(op, value));
-            }
-        } else if self.written.insert(id)
-            && let Some(read) = self.early.remove(&id)
-        {
-            self.found = self
-                .found
-                .take()
-                .or_else(|| read.finding(op, "to write that value"));
+        let subject = self.subject(op, key, value);
+        let doubt = if is_composed {
+            let Supplies { settled, begun } = self.supplies(subject);
+            let is_dirty = || begun.lack(value).is_none();
+            let lack = settled.lack(value);
+            lack.map(|lack| Doubt::new(op, value, lack, is_dirty()))
+        } else {
+            let is_settled = self.written.get(&subject).copied();
+            let doubt = || Doubt::of_whole(op, value, is_settled.is_some());
+            (is_settled != Some(true)).then(doubt)
+        };
+        if let Some(doubt) = doubt {
+            let doubts = self.doubts.entry(subject).or_default();
+            // Of the reads of one value, the first says the most.
+            let most = if is_composed { DOUBTS_MAX } else { 1 };
+            doubts.extend((doubts.len() < most).then_some(doubt));
         }
     }
 
-    /// Adds the finding, which breaks every claim.
-    pub fn conclude(self, report: &mut Report) {
-        let is_news = report
-            .claims
-            .iter()
-            .any(|claim| claim.validity != Validity::Invalid);
-        if let Some(finding) = self
-            .found
-            .filter(|_| is_news || report.validity != Validity::Invalid)
-        {
-            report.add_violations([finding]);
-            report.figures.remove("strongest_standing");
-            report.unknown = None;
-            for claim in &mut report.claims {
-                claim.validity = Validity::Invalid;
+    fn is_blank(&self, key: &Value, value: &Value) -> bool {
+        self.blanks.iter().any(|blank| match blank {
+            _ if blank == value => true,
+            Value::Map(by_key) => by_key.iter().any(|(at, held)| at == key && held == value),
+            _ => false,
+        })
+    }
+
+    fn read_packed(&mut self, op: &Op, steps: &MicroOps) {
+        for step in steps.as_slice().iter().filter(|it| it.f == MicroF::Read) {
+            let key = &Value::Int(step.key);
+            let read = |it: &mut Foresight, int: i64| {
+                it.read(op, Access::new("r", key, &Value::Int(int)));
+            };
+            match step.value {
+                MicroValue::Int(int) => read(self, int),
+                MicroValue::List(begin, end) if self.reads == Reads::Elements => {
+                    let subject = self.subject(op, key, &Value::Nil);
+                    let known = self.lists.entry(subject).or_default();
+                    let rest = beyond(known, steps.digits(begin, end));
+                    let elements = rest.split(|it| *it == b' ').filter(|it| !it.is_empty());
+                    elements.filter_map(natural).for_each(|it| read(self, it));
+                }
+                _ => {}
             }
         }
+    }
+
+    /// Adds the first finding. One that a failed write explains spares the claims that allow dirty
+    /// reads, and any other breaks them all.
+    pub fn conclude(mut self, report: &mut Report) {
+        for call in std::mem::take(&mut self.open).into_values() {
+            self.end(&call, OpType::Info);
+        }
+        let doubts = self.doubts.into_values().flatten();
+        let proven = doubts.filter_map(|it| Some((it.finding(self.starts_empty)?, it)));
+        let Some((finding, doubt)) = proven.min_by_key(|(_, it)| (it.is_dirty, it.rank())) else {
+            return;
+        };
+        convict(report, finding, |claim| {
+            !doubt.is_dirty || !allows_dirty_reads(claim)
+        });
+    }
+}
+
+/// The part of a list that `known` does not already begin with. `known` becomes the longer one.
+fn beyond<'a>(known: &mut Vec<u8>, list: &'a [u8]) -> &'a [u8] {
+    let continues = |long: &[u8], short: &[u8]| {
+        long.starts_with(short) && long.get(short.len()).is_none_or(|it| *it == b' ')
+    };
+    if continues(known, list) {
+        return &[];
+    }
+    if !continues(list, known) {
+        known.clear();
+    }
+    let rest = &list[known.len()..];
+    known.extend_from_slice(rest);
+    rest
+}
+
+fn allows_dirty_reads(claim: &str) -> bool {
+    let kind = consistency::MODELS.iter().find(|it| it.name == claim);
+    kind.is_some_and(|it| it.model.is_transactional() && !breaks(Anomaly::G1a, it.model))
+}
+
+/// Leaves a report alone that already says as much.
+fn convict(report: &mut Report, finding: Finding, is_broken: impl Fn(&str) -> bool) {
+    let mut is_news = report.claims.is_empty() && report.validity != Validity::Invalid;
+    for claim in report.claims.iter_mut().filter(|it| is_broken(it.model)) {
+        is_news |= claim.validity != Validity::Invalid;
+        claim.validity = Validity::Invalid;
+    }
+    if is_news {
+        report.add_violations([finding]);
+        report.unknown = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_new_end_of_a_list_is_looked_at() {
+        let known = &mut Vec::new();
+        let lists = ["1 2", "1", "1 2 3", "1 2 34", "1 2 3"];
+        let rests = lists.map(|it| String::from_utf8_lossy(beyond(known, it.as_bytes())));
+        assert_eq!(rests, ["1 2", "", " 3", "1 2 34", "1 2 3"]);
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use rustc_hash::FxHashMap;
 use serde_json::Value as Json;
 
+pub(crate) use super::times::seconds;
 use crate::Op;
 use crate::history::{Span, Value};
 
@@ -110,11 +111,6 @@ pub(crate) fn abbreviated(text: &str) -> String {
 /// Formats a list with "and", such as `1, 2 and 3` or `1, 2, 3, 4 and 7 more`.
 pub(crate) fn list(items: &[String]) -> String {
     joined(items, "and")
-}
-
-/// Formats nanoseconds as seconds with three decimal places.
-pub(crate) fn seconds(nanoseconds: i64) -> String {
-    format!("{:.3} s", nanoseconds as f64 / 1e9).replace("-0.000", "0.000")
 }
 
 /// Formats a list with "or", such as `1, 2 or 3`. An empty list becomes `nothing`.
@@ -242,7 +238,7 @@ mod tests {
     #[test]
     fn moments_and_choices_read_like_sentences() {
         let at = |time| Moment { index: 7, time }.to_string();
-        assert_eq!(at(Some(12_481_000_000)), "at 12.481 s");
+        assert_eq!(at(Some(12_481_000_000)), "at 12.481000000\u{202f}s");
         assert_eq!(at(None), "at op 7");
         let items: Vec<String> = ["1", "2", "3"].map(String::from).to_vec();
         assert_eq!(either(&items), "1, 2 or 3");

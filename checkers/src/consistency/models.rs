@@ -164,7 +164,13 @@ pub const MODELS: &[ModelKind] = &[
         ],
         &[Internal, G1, GSi, GNonadjacent, Nonsnapshot],
     ),
-    incomplete(row(ViewSerializable, "view-serializable", &[], &[], &[])),
+    incomplete(row(
+        ViewSerializable,
+        "view-serializable",
+        &[],
+        &[],
+        &[GarbageRead],
+    )),
     incomplete(row(
         UpdateSerializable,
         "update-serializable",
@@ -299,7 +305,7 @@ pub const MODELS: &[ModelKind] = &[
         "read-uncommitted",
         &["PL-1"],
         &[],
-        &[G0, DuplicateElements, CyclicVersions],
+        &[G0, GarbageRead, DuplicateElements, CyclicVersions],
     ),
     row(
         Linearizable,

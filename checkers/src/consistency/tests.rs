@@ -79,7 +79,7 @@ fn the_weakest_models_an_anomaly_rules_out() {
     let cases: [(Anomaly, &[&str]); 12] = [
         (G0, &["read-uncommitted"]),
         (G1a, &["read-committed"]),
-        (GarbageRead, &["read-committed"]),
+        (GarbageRead, &["view-serializable", "read-uncommitted"]),
         (G1cProcess, &["strong-session-read-committed"]),
         (G0Realtime, &["strong-read-uncommitted"]),
         (

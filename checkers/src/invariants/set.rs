@@ -22,13 +22,14 @@ use crate::check::budget::Budget;
 use crate::check::report::{Finding, Report, Validity};
 use crate::check::words::{self, ReportedFailure};
 use crate::check::{Checker, OpError, Params, keys};
+use crate::consistency::Model;
 use crate::history::CallId;
 use crate::history::by_int::slot;
 use crate::history::events::Timeline;
-use crate::history::intern::Interner;
+use crate::history::intern::{Interner, NIL};
 use crate::history::sorting::sort_few;
 use crate::{Op, OpType, Value};
-use elements::{Add, Moment, OneSet, Verdicts};
+use elements::{Add, Moment, OneSet, ReadOf, Verdicts};
 use explain::Explainer;
 
 pub const FUNCTIONS: &[&str] = &["add", "broadcast", "read"];
@@ -43,6 +44,8 @@ const BEFORE_ALL: u32 = 0;
 /// Checks one set per key. `add` and `broadcast` take an element, and `read` returns all elements.
 pub struct Set {
     linearizable: bool,
+    /// Whether that was asked for by name, so that it holds for broadcasts too.
+    is_claimed: bool,
     keys: Interner,
     replicas: Interner,
     sets: Vec<OneSet>,
@@ -63,14 +66,16 @@ struct Call {
     begin: Moment,
     /// The element added; `None` for a read.
     element: Option<u32>,
-    /// For a final read, its node, or its process if the history names no nodes.
-    replica: Option<u32>,
+    /// Its node, or its process if the history names no nodes.
+    replica: u32,
+    is_final: bool,
 }
 
 impl Set {
     pub fn new(params: &Params) -> Set {
         Set {
             linearizable: params.linearizable,
+            is_claimed: params.consistency.contains(&Model::Linearizable),
             keys: Interner::default(),
             replicas: Interner::default(),
             sets: Vec::new(),
@@ -86,15 +91,16 @@ impl Set {
     fn begin(&mut self, call: CallId, op: &Op, begin: Moment) {
         let key = self.keys.intern(keys::of(op));
         let set = slot(&mut self.sets, key as usize);
-        self.linearizable &= op.f != BROADCAST;
+        self.linearizable &= op.f != BROADCAST || self.is_claimed;
         let element = (op.f != "read").then(|| set.attempt(&op.value));
         let is_final = self.timeline.is_final_read(op);
-        let replica = is_final.then(|| self.replica(call, op));
+        let replica = if element.is_none() { self.replica(call, op) } else { NIL };
         let begun = Call {
             key,
             begin,
             element,
             replica,
+            is_final,
         };
         self.open.insert(call.number, begun);
     }
@@ -117,7 +123,12 @@ impl Set {
             let position = BEFORE_ALL;
             self.begin(call, op, Moment { position, ..now });
         }
-        let marked = op.is_final.then(|| self.replica(call, op));
+        // Some clients name the node only when a call ends.
+        let named = op
+            .node
+            .as_ref()
+            .filter(|_| op.f == "read")
+            .map(|_| self.replica(call, op));
         let Some(call) = self.open.remove(&call.number) else {
             return Ok(());
         };
@@ -138,7 +149,16 @@ impl Set {
             }
             (Some(element), OpType::Fail) => set.refuse(element, ReportedFailure::of(op)),
             (None, OpType::Ok) => {
-                set.read(call.begin, now, shown, call.replica.or(marked));
+                let of = ReadOf {
+                    begin: call.begin,
+                    end: now,
+                };
+                set.read(
+                    of,
+                    shown,
+                    named.unwrap_or(call.replica),
+                    call.is_final || op.is_final,
+                );
                 self.reads_ok += 1;
             }
             _ => {}
@@ -157,7 +177,7 @@ impl Checker for Set {
             OpType::Invoke => self.begin(call, op, now),
             _ => self.end(call, op, now)?,
         }
-        self.linearizable &= !op.is_final;
+        self.linearizable &= !op.is_final || self.is_claimed;
         self.events = self.events.saturating_add(1);
         Ok(())
     }
@@ -194,6 +214,7 @@ impl Checker for Set {
                 key: self.keys.value(key as u32),
                 verdicts: &verdicts,
                 timeline: &self.timeline,
+                replicas: &self.replicas,
             };
             let found = report.findings.len();
             explainer.explain(&mut report);

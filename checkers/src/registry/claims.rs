@@ -1,10 +1,10 @@
 //! Routes each *claim* (a consistency model to check) to a checker, and combines the reports.
 
 use crate::Op;
-use crate::check::budget::Budget;
-use crate::check::report::{Claim, Report};
+use crate::check::budget::{Budget, NoShrinking};
+use crate::check::report::{Claim, Report, Validity};
 use crate::check::{Checker, OpError, Params};
-use crate::consistency::Model;
+use crate::consistency::{Model, weaker_or_equal};
 use crate::history::CallId;
 use crate::sessions::collections::CollectionsChecker;
 use crate::sessions::counters::Counters;
@@ -117,6 +117,8 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
     if !together.is_empty() {
         parts.push((together.clone(), own(&together)));
     }
+    let may_help = judged.is_object() && together.is_empty() && !guarantees.is_empty();
+    let linearizable = (may_help && !params.lenient).then(|| own(&[]));
     if !guarantees.is_empty() {
         parts.push((guarantees.clone(), sessions(judged, guarantees, params)));
     }
@@ -132,6 +134,7 @@ pub(super) fn checker(judged: Judged, params: &Params, build: Build) -> Box<dyn 
             _ => "registers",
         },
         parts,
+        linearizable,
     })
 }
 
@@ -141,12 +144,49 @@ struct Combined {
     object: &'static str,
     /// Each checker with its claims. Never empty.
     parts: Vec<(Vec<Model>, Box<dyn Checker>)>,
+    /// Asked only if a claim stays open, as when values repeat. Dropped if it refuses an event.
+    linearizable: Option<Box<dyn Checker>>,
+}
+
+/// The most steps of a search for a linearization that would settle a weaker claim.
+const SETTLING_STEPS_MAX: u64 = 10_000_000;
+
+/// Lets the open claims hold that linearizability implies, if it holds.
+fn settle(report: &mut Report, linearizable: Option<Box<dyn Checker>>, budget: &Budget) {
+    let name = Model::Linearizable.name();
+    let is_claimed = |it: &Claim| it.model == name && it.validity == Validity::Valid;
+    let budget = Budget {
+        steps: budget.steps.min(SETTLING_STEPS_MAX),
+        workers: &NoShrinking,
+        ..*budget
+    };
+    let holds = report.claims.iter().any(is_claimed)
+        || linearizable.is_some_and(|it| it.finish(&budget).validity == Validity::Valid);
+    if !holds {
+        return;
+    }
+    let implied = weaker_or_equal(Model::Linearizable);
+    for claim in &mut report.claims {
+        if implied.iter().any(|it| it.name() == claim.model) {
+            claim.validity = Validity::Valid;
+        }
+    }
+    if report
+        .claims
+        .iter()
+        .all(|it| it.validity == Validity::Valid)
+    {
+        report.validity = Validity::Valid;
+        report.unknown = None;
+    }
 }
 
 impl Checker for Combined {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         let mut checkers = self.parts.iter_mut().map(|(_, checker)| checker);
-        checkers.try_for_each(|checker| checker.take(call, op))
+        checkers.try_for_each(|checker| checker.take(call, op))?;
+        self.linearizable.take_if(|it| it.take(call, op).is_err());
+        Ok(())
     }
 
     fn takes_ends_alone(&self) -> bool {
@@ -172,6 +212,9 @@ impl Checker for Combined {
             report
         });
         let mut report = Report::joined(reports).expect("there is at least one report");
+        if report.validity == Validity::Unknown {
+            settle(&mut report, self.linearizable, budget);
+        }
         let names: Vec<&str> = report.claims.iter().map(|claim| claim.model).collect();
         report.promise = format!("{} {object}", names.join(", "));
         report

@@ -1,6 +1,7 @@
 //! The table of models, and model detection.
 
 mod findings;
+mod laws;
 mod objects;
 mod verdicts;
 

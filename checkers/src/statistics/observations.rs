@@ -42,6 +42,26 @@ const READS: &[&str] = &[
     "breaker", "contains", "get", "inspect", "poll", "read", "revision", "rewind", "scan", "watch",
 ];
 
+/// Functions that are not reads, but that put no data into the store.
+const STORE_NOTHING: &[&str] = &[
+    "assign",
+    "crash",
+    "delete-min",
+    "dequeue",
+    "drain",
+    "etcd/compact",
+    "etcd/defragment",
+    "etcd/lease-grant",
+    "etcd/range",
+    "flush",
+    "maintain",
+    "open",
+    "pop",
+    "release",
+    "reopen",
+    "subscribe",
+];
+
 /// Counts observations for one model's functions.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Observer {
@@ -95,6 +115,15 @@ impl Observer {
         }
     }
 
+    /// Whether the call is one that a store could lose. In a model without updates, any is.
+    pub(crate) fn is_update(self, op: &Op) -> bool {
+        let f = op.f.as_ref();
+        match of_transaction(&op.value).filter(|_| matches!(f, "txn" | "poll")) {
+            Some((_, writes)) => writes > 0,
+            None => self.has_no_updates || !READS.contains(&f) && !STORE_NOTHING.contains(&f),
+        }
+    }
+
     pub fn seen(self, op: &Op) -> Seen {
         self.seen_with(op, Effect::of(&op.f))
     }
@@ -128,6 +157,22 @@ impl Observer {
             },
             is_update: self.has_no_updates || effect != Effect::Reads,
         }
+    }
+}
+
+/// Whether an answer has more than what an empty store says.
+pub(crate) fn shows_data(answer: &Value) -> bool {
+    match answer {
+        Value::Nil | Value::Bool(false) | Value::Int(0) => false,
+        Value::Str(text) => !text.is_empty(),
+        Value::Packed(steps) => shows_data(&steps.unpacked()),
+        Value::List(steps) if of_transaction(answer).is_some() => {
+            let mut results = steps.iter().filter_map(|it| it.as_items()?.last());
+            results.any(shows_data)
+        }
+        Value::List(items) | Value::Set(items) => items.iter().any(|it| !it.is_nil()),
+        Value::Map(entries) => entries.iter().any(|(_, it)| shows_data(it)),
+        _ => true,
     }
 }
 

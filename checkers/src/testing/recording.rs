@@ -1,8 +1,10 @@
 //! Builds test histories event by event.
 
-use crate::check::budget::{Budget, Workers};
+use crate::check::budget::Budget;
+pub(crate) use crate::check::budget::NoShrinking;
 use crate::check::report::{Finding, Report};
 use crate::check::{OpError, Params};
+use crate::formats::{self, ReadOptions};
 use crate::history::{Paired, Pairing};
 use crate::registry::model_named;
 use crate::{Op, OpType, Process, Value};
@@ -30,6 +32,16 @@ impl std::fmt::Display for Recording {
 }
 
 impl Recording {
+    /// Reads a history in any format.
+    pub fn parse(text: &str) -> Recording {
+        let input = Box::new(std::io::Cursor::new(text.as_bytes().to_vec()));
+        let reader = formats::open(input, "history", ReadOptions::default());
+        let ops = reader.and_then(Iterator::collect);
+        Recording {
+            ops: ops.expect("a readable history"),
+        }
+    }
+
     pub fn event(
         &mut self,
         process: Process,
@@ -131,23 +143,6 @@ impl Recording {
     pub fn check(&self, model: &str) -> Report {
         self.try_check(model, &Params::default())
             .expect("a readable history")
-    }
-}
-
-/// Runs jobs on the calling thread and disables shrinking.
-pub(crate) struct NoShrinking;
-
-impl Workers for NoShrinking {
-    fn count(&self) -> usize {
-        1
-    }
-
-    fn run(&self, job: &(dyn Fn() + Sync)) {
-        job();
-    }
-
-    fn may_shrink(&self) -> bool {
-        false
     }
 }
 

@@ -69,6 +69,8 @@ impl CounterRead {
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
     incs: Vec<Inc>,
+    /// The increments that have failed.
+    failed: Sums,
     seen: Vec<CounterRead>,
 }
 
@@ -108,7 +110,9 @@ fn gather(history: &History<Counter>, mops: &[u32]) -> Counter {
         }
         seen.iter_mut().for_each(|seen| seen.own = sums);
         let txn = history.mops[own[0] as usize].txn;
-        if history.txn(txn).outcome != Outcome::Fail && sums != Sums::default() {
+        if history.txn(txn).outcome == Outcome::Fail {
+            all.failed = all.failed + sums;
+        } else if sums != Sums::default() {
             all.incs.push(Inc { txn, sums });
         }
     }
@@ -286,7 +290,13 @@ impl Counter {
             } else {
                 format!("at most {}", most + seen.base)
             };
-            let (anomaly, why) = wrong(history, seen, kept, is_less);
+            let with_failed = least + self.failed.minus..=most + self.failed.plus;
+            let (anomaly, why) = match wrong(history, seen, kept, is_less) {
+                (Anomaly::GarbageRead, _) if with_failed.contains(&seen.others) => {
+                    (Anomaly::G1a, "all increments that did not fail".to_owned())
+                }
+                other => other,
+            };
             let others = self.placed_by(seen.txn, kept, is_less, history);
             let what = format!(", but {why} bring the counter to {bound}");
             inference.misread(anomaly, read, &others, &what);

@@ -332,8 +332,11 @@ fn feed<'a>(
         .consistency
         .iter()
         .any(|claim| !claim.keeps_real_time() && *claim != Model::Linearizable);
-    if ignores_time && !params.sessions_only && !params.lenient && !request.is_init_unknown {
+    if model.may_overlook_foresight(&params) && !request.is_init_unknown {
         model.forbid_foresight(&mut check, params.init.clone());
+    }
+    if !request.is_recorded {
+        check.require_an_update();
     }
     if understood.has_begins_alone {
         // Some clients log a second invocation in place of the completion. Drop the duplicate.

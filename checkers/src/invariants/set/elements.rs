@@ -37,6 +37,10 @@ impl Read {
         self.shown.iter().map(|word| word.count_ones()).sum()
     }
 
+    fn has(&self, element: u32) -> bool {
+        self.word(element as usize / 64) >> (element % 64) & 1 == 1
+    }
+
     fn word(&self, at: usize) -> u64 {
         self.shown.get(at).copied().unwrap_or(0)
     }
@@ -61,8 +65,6 @@ struct Element {
     known: Option<Moment>,
     /// The first read that returned the element.
     first_shown: Option<ReadOf>,
-    /// The first read that returned the element before any client tried to add it.
-    unattempted: Option<ReadOf>,
 }
 
 #[derive(Default)]
@@ -73,6 +75,8 @@ pub(super) struct OneSet {
     pub reads: Vec<Read>,
     /// For each replica, the position in `reads` of its last final read.
     final_reads: BTreeMap<u32, usize>,
+    /// The same for its last read of any kind.
+    latest_reads: BTreeMap<u32, usize>,
     /// The adds that did not fail.
     pub adds: Vec<Add>,
     duplicated: Vec<(u32, ReadOf)>,
@@ -165,10 +169,11 @@ impl OneSet {
         self.refusals.get(&element)
     }
 
-    pub fn read(&mut self, begin: Moment, end: Moment, elements: &[Value], replica: Option<u32>) {
-        let of = ReadOf { begin, end };
+    /// `reader` is the read's node, or its process if the history names no nodes.
+    pub fn read(&mut self, of: ReadOf, elements: &[Value], reader: u32, is_final: bool) {
         let position = self.reads.len();
-        self.final_reads.extend(replica.map(|it| (it, position)));
+        self.final_reads
+            .extend(is_final.then_some((reader, position)));
         let mut shown = vec![0u64; self.elements.len().div_ceil(64)];
         for value in elements {
             let id = self.id(value);
@@ -180,12 +185,10 @@ impl OneSet {
             }
             *word |= bit;
             let element = &mut self.elements[id as usize];
-            element.known.get_or_insert(end);
+            element.known.get_or_insert(of.end);
             element.first_shown.get_or_insert(of);
-            if element.attempts == 0 {
-                element.unattempted.get_or_insert(of);
-            }
         }
+        self.latest_reads.insert(reader, position);
         self.reads.push(Read { of, shown });
     }
 
@@ -197,18 +200,24 @@ impl OneSet {
         let seen = self.last_reads(&reads, |read, word| read.word(word));
         let absent = self.last_reads(&reads, |read, word| !read.word(word));
         let mut verdicts = Verdicts::default();
+        let mut first_adds = vec![u32::MAX; self.elements.len()];
+        for add in &self.adds {
+            let first = &mut first_adds[add.element as usize];
+            *first = add.begin.position.min(*first);
+        }
         for (id, element) in self.elements.iter().enumerate() {
-            let element = Element {
-                unattempted: element.unattempted.filter(|_| !adds_missing),
-                ..*element
-            };
-            self.judge_element(
-                id as u32,
-                &element,
-                &reads,
-                (seen[id], absent[id]),
-                &mut verdicts,
-            );
+            verdicts.attempts += u64::from(element.attempts > 0);
+            let is_refused = element.refused > 0 && element.refused == element.attempts;
+            let early = element
+                .first_shown
+                .filter(|it| it.end.position < first_adds[id]);
+            match early.filter(|_| !adds_missing || is_refused) {
+                Some(read) => verdicts.unexpected.push((id as u32, read)),
+                None => {
+                    let last = (seen[id], absent[id]);
+                    self.judge_element(id as u32, element, &reads, last, &mut verdicts);
+                }
+            }
         }
         let mut duplicated = self.duplicated.clone();
         sort_by_numbers(&mut duplicated, |(id, read)| [*id, read.end.position]);
@@ -226,16 +235,6 @@ impl OneSet {
         verdicts: &mut Verdicts,
     ) {
         if element.attempts == 0 && element.first_shown.is_none() {
-            return;
-        }
-        verdicts.attempts += u64::from(element.attempts > 0);
-        if let Some(read) = element.unattempted {
-            verdicts.unexpected.push((id, read));
-            return;
-        }
-        let is_refused = element.refused > 0 && element.refused == element.attempts;
-        if let (true, Some(read)) = (is_refused, element.first_shown) {
-            verdicts.unexpected.push((id, read));
             return;
         }
         let Some(known) = element.known else {
@@ -272,10 +271,20 @@ impl OneSet {
         }
     }
 
+    /// A reader whose last read still lacks a stale element, and that read.
+    pub fn left_behind(&self, fate: &Fate) -> Option<(u32, ReadOf)> {
+        let mut reads = self
+            .latest_reads
+            .iter()
+            .map(|(it, at)| (*it, &self.reads[*at]));
+        let is_later = |read: &Read| read.of.begin.position > fate.known.position;
+        let found = reads.find(|(_, read)| is_later(read) && !read.has(fate.element));
+        found.map(|(reader, read)| (reader, read.of))
+    }
+
     /// Finds a replica whose final read lacks an acknowledged element that another replica has.
     fn left_out(&self, fate: Fate) -> Option<Fate> {
-        let (word, bit) = (fate.element as usize / 64, 1 << (fate.element % 64));
-        let has = |read: &Read| read.word(word) & bit != 0;
+        let has = |read: &Read| read.has(fate.element);
         let mut reads = self.final_reads.values().map(|at| &self.reads[*at]);
         let is_later = |read: &Read| read.of.begin.position > fate.known.position;
         let missed = reads.clone().find(|read| is_later(read) && !has(read))?.of;

@@ -8,6 +8,7 @@ use crate::Value;
 use crate::check::report::{Finding, Report};
 use crate::check::words;
 use crate::history::events::Timeline;
+use crate::history::intern::Interner;
 
 pub(super) const ELEMENTS_LISTED_MAX: usize = 20;
 
@@ -16,6 +17,8 @@ pub(super) struct Explainer<'a> {
     pub key: &'a Value,
     pub verdicts: &'a Verdicts,
     pub timeline: &'a Timeline,
+    /// The names of nodes, and the numbers of processes.
+    pub replicas: &'a Interner,
 }
 
 impl Explainer<'_> {
@@ -94,11 +97,23 @@ impl Explainer<'_> {
     }
 
     fn stale(&self, fates: &[Fate]) -> Option<Finding> {
-        let example = fates.iter().min_by_key(|fate| fate.missed.begin.position)?;
+        let rank = |it: &&Fate| (self.set.left_behind(it).is_none(), it.missed.begin.position);
+        let example = fates.iter().min_by_key(rank)?;
+        let ending = match self.set.left_behind(example) {
+            None => "The element appeared later".to_owned(),
+            Some((reader, read)) => {
+                let reader = self.replicas.value(reader);
+                let whose = match reader.as_name() {
+                    Some(node) => format!("through {}", node.escape_debug()),
+                    None => format!("by process {reader}"),
+                };
+                let began = read.begin.event;
+                format!("Others saw it later, but the last read {whose}, {began}, still lacks it")
+            }
+        };
         let how = if example.acknowledged { "acknowledged" } else { "seen by another read" };
         let summary = format!(
-            "{}a read missed element {}, which was {how} {} this read began. The element appeared \
-             later",
+            "{}a read missed element {}, which was {how} {} this read began. {ending}",
             self.subject(),
             self.set.element(example.element),
             words::before(example.known.event.time, example.missed.begin.event.time)

@@ -1,8 +1,8 @@
 //! What is known about each model, and which options fit it.
 
 use crate::check::per_key::PerKey;
-use crate::check::{Check, Checker, Params, Reads, keys};
-use crate::consistency::{self, Model as Consistency};
+use crate::check::{Check, Checker, Foresight, Params, Reads, keys};
+use crate::consistency::{self, Anomaly, Model as Consistency, breaks};
 use crate::formats::Rival;
 use crate::registry::claims::{self, Judged, Procedure};
 use crate::{Op, Value};
@@ -87,21 +87,46 @@ impl ModelKind {
         !has_own_keys && !["bank", "long-fork"].contains(&self.name)
     }
 
+    /// Whether the checker could pass a read from the future, in a history whose times would show
+    /// it. See [`Self::forbid_foresight`].
+    pub fn may_overlook_foresight(&self, params: &Params) -> bool {
+        // A model that allows dirty reads ignores which transaction a read has come from.
+        let ignores_time = |it: &Consistency| {
+            *it != Consistency::Linearizable && !(it.keeps_real_time() && breaks(Anomaly::G1a, *it))
+        };
+        let has_times = !params.sessions_only && !params.lenient;
+        has_times
+            && (self.judged == Judged::Invariant || params.consistency.iter().any(ignores_time))
+    }
+
     /// Makes a check of this model report a read that ended before a write that it shows began.
     pub fn forbid_foresight(&self, check: &mut Check, init: Option<Value>) {
-        let reads = match (self.judged, self.name) {
-            (Judged::Registers | Judged::RegisterTransactions, _) => Reads::Values,
-            (Judged::Sets | Judged::GrowingSets | Judged::Logs | Judged::Lists, _) => {
-                Reads::Elements
+        let or_zero = |init: Option<Value>| Vec::from_iter(init.into_iter().chain([0.into()]));
+        let (reads, blanks) = match (self.judged, self.name) {
+            (Judged::Registers | Judged::RegisterTransactions, _) | (_, "multi-register") => {
+                (Reads::Values, or_zero(init))
             }
-            (Judged::Counters, _) => Reads::Sums,
-            (_, "kv") => Reads::Strings,
-            (_, "set-add") => Reads::Elements,
-            (_, "queue" | "unordered-queue" | "stack" | "priority-queue") => Reads::Values,
-            (_, "multi-register") if init.is_none() => Reads::Values,
+            (_, "versioned-register" | "counting-register") => {
+                (Reads::Versions, vec![init.unwrap_or(Value::str(""))])
+            }
+            (_, "long-fork") => (Reads::Steps, or_zero(init)),
+            (_, "dirty-reads") => (Reads::Elements, or_zero(init)),
+            (Judged::Sets | Judged::GrowingSets | Judged::Logs | Judged::Lists, _)
+            | (_, "set-add" | "comments") => (Reads::Elements, Vec::new()),
+            (Judged::Counters, _) | (_, "counter-inc" | "counter-bounds") => {
+                (Reads::Sums, Vec::from_iter(init))
+            }
+            (_, "kv") => (Reads::Strings, Vec::from_iter(init)),
+            (_, "queue" | "unordered-queue" | "total-queue" | "stack" | "priority-queue")
+            | (_, "rw-range") => (Reads::Values, Vec::from_iter(init)),
             _ => return,
         };
-        check.forbid_foresight_of(reads, init);
+        let mut foresight = Foresight::new(reads, blanks);
+        // These two say nothing of how their store begins.
+        let is_open = matches!(self.name, "dirty-reads" | "counter-bounds");
+        foresight.starts_empty =
+            matches!(reads, Reads::Elements | Reads::Steps | Reads::Sums) && !is_open;
+        check.watch_for(foresight);
     }
 
     /// Creates a check for the consistency models in `params`.

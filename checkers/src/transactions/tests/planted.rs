@@ -122,10 +122,7 @@ fn every_anomaly_of_counters_is_named() {
             "garbage-read",
             &["0 ok [[:inc :x 1]]", "1 ok [[:r :x 2]]"][..],
         ),
-        (
-            "garbage-read",
-            &["0 fail [[:inc :x 1]]", "1 ok [[:r :x 1]]"],
-        ),
+        ("G1a", &["0 fail [[:inc :x 1]]", "1 ok [[:r :x 1]]"]),
         ("garbage-read", &["0 ok [[:inc :x -2]]", "1 ok [[:r :x 1]]"]),
         (
             "garbage-read",

@@ -1,0 +1,63 @@
+//! Notices a history in which no update succeeded. Its reads can hardly be wrong.
+
+use super::report::{Report, Validity};
+use crate::statistics::observations::{Observer, shows_data};
+use crate::{Op, OpType, Value};
+
+const NONE_SUCCEEDED: &str =
+    "no update succeeded, so there was nothing to lose: nothing was tested";
+const NONE_ACKNOWLEDGED: &str = "no update was acknowledged, so there was nothing to lose";
+const NONE_TRIED: &str = "the history has no updates, so there was nothing to lose";
+
+#[derive(Debug, Default)]
+pub(super) struct Updates {
+    pub has_succeeded: bool,
+    /// Whether a history without one gets no verdict. Otherwise it gets a warning.
+    pub is_required: bool,
+    tried: u64,
+    failed: u64,
+    is_data_shown: bool,
+    /// An update has a value that an empty store might also answer.
+    is_blank_written: bool,
+}
+
+fn has_blank(value: &Value) -> bool {
+    match value.as_items() {
+        Some(items) => items.iter().any(has_blank),
+        None => !value.is_nil() && !shows_data(value),
+    }
+}
+
+impl Updates {
+    #[inline(never)]
+    pub fn take(&mut self, observer: Observer, op: &Op) {
+        let is_update = observer.is_update(op);
+        match op.kind {
+            OpType::Invoke if is_update => {
+                self.tried += 1;
+                self.is_blank_written |= has_blank(&op.value);
+            }
+            OpType::Fail => self.failed += u64::from(is_update),
+            OpType::Ok if is_update => self.has_succeeded = true,
+            OpType::Ok => {
+                self.is_data_shown |=
+                    shows_data(&op.value) || self.is_blank_written && has_blank(&op.value);
+            }
+            OpType::Invoke | OpType::Info => {}
+        }
+    }
+
+    pub fn conclude(self, report: &mut Report) {
+        if self.has_succeeded || report.validity != Validity::Valid {
+            return;
+        }
+        let may_have_shown = self.tried > self.failed && self.is_data_shown;
+        if self.tried + self.failed == 0 {
+            report.warnings.push(NONE_TRIED.to_owned());
+        } else if may_have_shown || !self.is_required {
+            report.warnings.push(NONE_ACKNOWLEDGED.to_owned());
+        } else {
+            report.withdraw(NONE_SUCCEEDED);
+        }
+    }
+}
