@@ -89,7 +89,7 @@ impl Observer {
 
     /// Whether the operation queries state that an update could have changed.
     pub fn asks(self, op: &Op) -> bool {
-        match of_transaction(&op.value) {
+        match of_transaction(&op.value).filter(|_| op.f != "read") {
             Some((reads, _)) => reads > 0,
             None => self.has_no_reads || !UPDATES.contains(&op.f.as_ref()),
         }
@@ -110,6 +110,8 @@ impl Observer {
             };
         }
         if matches!(op.value, Value::List(_) | Value::Packed(_))
+            // The rows of a read, such as `["ann" 5]`, are no steps.
+            && op.f != "read"
             && let Some((reads, writes)) = of_transaction(&op.value)
         {
             return Seen {

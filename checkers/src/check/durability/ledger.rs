@@ -125,8 +125,12 @@ impl Ledger {
         let read = Balances::of(op)
             .ok()
             .filter(|_| !self.balances.is_empty())?;
-        let balance =
-            |account: &i64| Some((*account, i128::from((*read.by_account.get(account)?)?)));
+        let balance = |account: &i64| {
+            Some((
+                *account,
+                i128::from((*read.by_account.get(&(*account).into())?)?),
+            ))
+        };
         let found: Accounts = self.balances.keys().map(balance).collect::<Option<_>>()?;
         if self.outcomes(owed)?.contains(&found) {
             return None;
