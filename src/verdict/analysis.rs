@@ -1,5 +1,6 @@
 //! Reads and checks a history, whether it comes from a faultbench run or from another tool.
 
+mod doubts;
 mod in_memory;
 mod intake;
 pub mod model_program;
@@ -21,7 +22,7 @@ use faultbench_checkers::formats::{Format, Map, ReadError, ReadOptions};
 use faultbench_checkers::history::Paired;
 use faultbench_checkers::linearizable::custom;
 use faultbench_checkers::registry::{
-    self, Alternative, Asked, Judged, ModelKind, Understood, Words, model_named,
+    self, Asked, Judged, ModelKind, Understood, Words, model_named,
 };
 use faultbench_checkers::statistics::Statistics;
 use faultbench_workloads::maelstrom;
@@ -387,36 +388,9 @@ pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, An
     let start = Instant::now();
     let (reading, fed) = read(source, request)?;
     let mut analysis = finish(reading, fed?, (source, request), (start, true))?;
-    let (is_stricter, opposite) = match analysis.report.validity {
-        Validity::Valid => (true, Validity::Invalid),
-        Validity::Invalid => (false, Validity::Valid),
-        Validity::Unknown => {
-            analysis.reading.advise(&mut analysis.report);
-            return Ok(analysis);
-        }
-    };
-    let alternatives = analysis.reading.understood.alternatives.iter();
-    let mut alternatives = alternatives.filter(|other| other.is_stricter == is_stricter);
-    // An error means that the other reading does not fit the file.
-    let doubt = |rival: &Alternative| {
-        let choices = analysis.reading.choices.with(&rival.other);
-        let (reading, fed) = reading::settle(source, request, choices).ok()?;
-        let tried = finish(reading, fed.ok()?, (source, request), (start, false))
-            .ok()?
-            .report;
-        let is_open = is_stricter && tried.validity == Validity::Unknown && !tried.shows_nothing;
-        let result = if is_open { "undecided" } else { "a violation" };
-        let (this, other) = (&rival.this, &rival.other);
-        let [valid, not_valid] = if is_stricter { [this, other] } else { [other, this] };
-        (is_open || tried.validity == opposite).then(|| {
-            format!(
-                "the file does not say {}. It is valid with {valid}, and {result} with \
-                 {not_valid}; pass the one that is right",
-                rival.question
-            )
-        })
-    };
-    if let Some(doubt) = alternatives.find_map(doubt) {
+    if analysis.report.validity == Validity::Unknown {
+        analysis.reading.advise(&mut analysis.report);
+    } else if let Some(doubt) = doubts::find(&analysis, source, request, start) {
         analysis.report.withdraw(doubt);
     }
     Ok(analysis)

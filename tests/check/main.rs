@@ -1,6 +1,8 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
 mod evidence;
+mod forms;
+mod guesses;
 mod joins;
 mod layouts;
 mod own_runs;

@@ -3,6 +3,7 @@
 
 use crate::history::Op;
 
+use super::comments;
 use super::csv::CSV;
 use super::error::Foreign;
 use super::fields::Context;
@@ -46,6 +47,7 @@ pub(super) fn of(format: &Format, text: &str, skips_bad_lines: bool) -> Beginnin
             lenient: true,
             packs: false,
         };
+        let has_begun = rest.len() < text.trim_start().len();
         let used = match grammar.next(rest, context, &mut op) {
             Ok(Step::Op { used }) => {
                 let is_indexed = events > 0 && op.index != UNNUMBERED;
@@ -56,6 +58,10 @@ pub(super) fn of(format: &Format, text: &str, skips_bad_lines: bool) -> Beginnin
             Ok(Step::Nothing { used }) => {
                 is_held |= used > 1;
                 used
+            }
+            // Leading comments are gone, unless they are the prefixes of lines.
+            Err(_) if has_begun && comments::skipped(rest).len() < rest.len() => {
+                rest.len() - comments::skipped(rest).len()
             }
             Err(fault) if fault.foreign.counts(skips_bad_lines) => return Beginning::Foreign,
             Err(fault) if fault.foreign == Foreign::No && fault.incomplete && events == 0 => {

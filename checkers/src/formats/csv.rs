@@ -1,14 +1,15 @@
 //! Tables as databases and spreadsheets export them: a header, and one call or event per row.
 //!
 //! Commas, semicolons, tabs or bars separate the cells. A title may precede the header. Empty rows,
-//! rules, repeated headers and psql's row count are no records. A cell is a number, a boolean or
-//! null if it reads as one, and may hold a list or an object in JSON or EDN. A number in any
-//! but its shortest spelling stays text.
+//! rules, comments, repeated headers and psql's row count are no records. A cell is a number, a
+//! boolean or null if it reads as one, and may hold a list or an object in JSON or EDN. A number in
+//! any but its shortest spelling stays text.
 
 use std::io::{self, BufRead};
 
 use ::csv::{ReaderBuilder, StringRecord};
 
+use super::comments::Comment;
 use super::edn::Edn;
 use super::json::{self, Json};
 use super::lexicon::Role;
@@ -162,6 +163,27 @@ impl Header {
         cells().all(|cell| cell.chars().all(|c| "-+=\u{1a}".contains(c)))
             || cells().eq(self.names.iter().map(String::as_str))
             || row.len() == 1 && cells().all(is_count)
+            || self.is_comment(row)
+    }
+
+    /// A row with all its cells needs a blank after the mark, because `#3` may name a client. If
+    /// its first cell is data, it may hold any text.
+    fn is_comment(&self, row: &StringRecord) -> bool {
+        let first = row.get(0).unwrap_or_default().trim_start();
+        let comment = Comment::at_start(first);
+        if matches!(comment, None | Some(Comment::Open)) || row.as_slice().contains('\n') {
+            return false;
+        }
+        let is_data = |name: &String| {
+            let roles = [Role::Key, Role::Value, Role::Result, Role::Old, Role::New];
+            roles.iter().any(|role| role.fits(name))
+        };
+        let has_blank = first
+            .trim_start_matches(['#', '/', '-', ';', '%'])
+            .starts_with(' ');
+        row.len() != self.names.len()
+            || row.iter().skip(1).all(str::is_empty)
+            || has_blank && !self.names.first().is_some_and(is_data)
     }
 
     fn record(

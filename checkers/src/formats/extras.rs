@@ -137,6 +137,9 @@ impl Extra {
                 Role::Value | Role::Old | Role::New => {
                     is_bare && (is_ok || op.kind == OpType::Invoke)
                 }
+                Role::Result if op.kind == OpType::Fail => {
+                    lexicon::Usage::of(&op.f) == Some(lexicon::Usage::Swaps)
+                }
                 Role::Result | Role::Found | Role::Applied => is_ok,
                 Role::Status | Role::Error => op.kind != OpType::Invoke,
                 _ => false,

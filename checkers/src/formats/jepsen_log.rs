@@ -7,6 +7,8 @@
 //! a `fail` or `info` has a keyword as its value (`:timed-out`), that keyword is the error. Entries
 //! from other loggers and continuation lines are skipped.
 //!
+//! Neither file marks final reads. In Maelstrom's log, they are the reads after [`RECOVERY`].
+//!
 //! Sources: the etcd logs in Porcupine's tests, and logs published by Jepsen users.
 
 use crate::history::Value;
@@ -53,6 +55,8 @@ pub(super) static HISTORY_TXT: Format = Format {
 
 const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
+/// What Maelstrom logs before it waits for the nodes to converge.
+const RECOVERY: &str = "Waiting for recovery...";
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
 /// Whether the line starts with a log level, optionally after a timestamp.
@@ -111,6 +115,8 @@ struct Lines {
     has_other_entries: bool,
     /// Whether the last event may go on in the next line, as errors and the nemesis's values do.
     may_go_on: bool,
+    /// Whether only reads have followed [`RECOVERY`].
+    is_recovered: bool,
     scratch: Scratch,
 }
 
@@ -120,6 +126,7 @@ impl Lines {
             fields_at,
             has_other_entries: true,
             may_go_on: false,
+            is_recovered: false,
             scratch: Scratch::default(),
         }
     }
@@ -140,6 +147,7 @@ impl Grammar for Lines {
                     "a process, a type, a function and a value",
                 ));
             }
+            self.is_recovered |= line.trim_end().ends_with(RECOVERY) && is_log_line(line);
             return Ok(Step::Nothing { used });
         };
         let mut edn = Edn::whole(line, &mut self.scratch);
@@ -147,6 +155,10 @@ impl Grammar for Lines {
         match read(&mut edn, context, op) {
             Ok(()) => {
                 self.may_go_on = op.error.is_some() || op.process == Process::NEMESIS;
+                if self.is_recovered && op.process != Process::NEMESIS {
+                    self.is_recovered = op.f == "read";
+                    op.is_final = self.is_recovered;
+                }
                 Ok(Step::Op { used })
             }
             Err(fault) if ended => Err(fault.ended_by_line()),

@@ -2,6 +2,7 @@
 
 use crate::history::Op as Operation;
 
+use super::comments;
 use super::error::{ParseError, Parsed};
 use super::extras::Extras;
 use super::fields::Context;
@@ -20,7 +21,7 @@ pub(super) static JSON_ARRAY: Format = Format {
 };
 
 fn detect(text: &str) -> bool {
-    let inside = text.strip_prefix('[').map(str::trim_start);
+    let inside = text.strip_prefix('[').map(comments::skipped);
     inside
         .and_then(|inside| inside.strip_prefix('{'))
         .is_some_and(|object| object.trim_start().starts_with('"'))

@@ -10,6 +10,7 @@ pub use write::write;
 
 use crate::history::Op;
 
+use super::comments::Comment;
 use super::error::{ParseError, Parsed};
 use super::extras::Extras;
 use super::fields::Context;
@@ -83,7 +84,9 @@ impl Lines {
             Ok(()) => {
                 json.space();
                 // Some tools put several operations on one line or separate them with commas.
-                if !matches!(json.cursor.peek(), None | Some(b'{' | b',')) {
+                if !matches!(json.cursor.peek(), None | Some(b'{' | b','))
+                    && Comment::at_start(&line[json.cursor.at..]).is_none()
+                {
                     return Err(ParseError::bad(json.cursor.at, "the end of the line"));
                 }
                 let used = json.cursor.at;

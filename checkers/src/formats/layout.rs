@@ -187,6 +187,11 @@ impl Layout {
         }
         (guesses.map.void, guesses.map.by_time) = (asked.void.clone(), asked.by_time);
         guesses.map.ties = asked.ties;
+        guesses.map.dates = asked.dates;
+        guesses.map.finals = asked.finals;
+        guesses.map.current.clone_from(&asked.current);
+        guesses.map.nil.clone_from(&asked.nil);
+        guesses.notes.extend(self.data().unjudged(&self.calls));
         let mut units = times::UNITS.into_iter();
         guesses.map.unit = units.find(|(_, unit)| Some(*unit) == self.clock.unit);
         guesses.has_nanoseconds = self.clock.unit.is_some();
@@ -284,8 +289,10 @@ impl Layout {
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = data.argument(&call)?;
         let removes = ["delete", "del", "remove"].contains(&&*function.name);
+        let found = data.found_by_refusal(&call);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
+            _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),
             Meaning::Ok => (OpType::Ok, data.result(&call, &argument)?),
             Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
             Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),

@@ -3,6 +3,9 @@
 //! The lists need not be complete: a file with leftovers is [refused](super::layout). Comparison
 //! ignores case and word separators, so `ClientId`, `client_id` and `clientId` are equal.
 
+mod answer;
+pub(crate) mod bank;
+
 use std::sync::LazyLock;
 
 use rustc_hash::FxHashMap;
@@ -10,6 +13,7 @@ use smol_str::SmolStr;
 
 use super::times;
 use crate::history::{OpType, Value};
+pub(super) use answer::Answer;
 
 /// Normalizes a name by lowercasing it and removing word separators.
 pub(crate) fn plain(name: &str) -> SmolStr {
@@ -120,7 +124,8 @@ const ROLES: [(Role, &str, &str); 23] = [
         Role::Result,
         "result",
         "result output out response resp reply res ret return returned returnvalue retval \
-         resultvalue outputvalue readvalue getvalue observed",
+         resultvalue outputvalue readvalue getvalue observed actual actualvalue current \
+         currentvalue",
     ),
     (Role::Version, "version", "version modrevision seqno"),
     (Role::Found, "found", "found exists present isfound"),
@@ -300,6 +305,7 @@ impl Meaning {
                 })
         };
         let known = KNOWN.get(&*word).copied();
+        let known = known.or_else(|| Answer::of(text).map(|answer| answer.outcome));
         known.or_else(|| is_absent().then_some(Meaning::Absent))
     }
 

@@ -2,6 +2,7 @@
 
 use crate::history::Value;
 
+use super::comments;
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
 use super::json::Json;
@@ -67,7 +68,7 @@ impl Objects {
 
 /// Parses the first object of the sequence. Returns `None` if the object is truncated or invalid.
 pub(super) fn first(text: &str) -> Option<Value> {
-    let inside = text.strip_prefix('[').unwrap_or(text).trim_start();
+    let inside = comments::skipped(text.strip_prefix('[').unwrap_or(text));
     let is_object = inside.starts_with('{');
     let mut scratch = Scratch::default();
     is_object.then(|| Json::new(inside, &mut scratch).value().ok())?

@@ -12,7 +12,8 @@ pub use opening::{open, open_mapped};
 
 use crate::history::Op;
 
-use super::by_time::Merged;
+use super::by_time::Line;
+use super::comments::Comment;
 use super::error::{Foreign, ParseError, ReadError, excerpt};
 use super::fields::Context;
 use super::layout::Guesses;
@@ -47,8 +48,8 @@ pub struct OpReader {
     stage: Stage,
     map: Map,
     guesses: Guesses,
-    /// The remaining events, if they were merged by time.
-    sorted: Option<Merged>,
+    /// The remaining events, if they were merged by time or revised.
+    held: Option<Box<dyn Iterator<Item = Line>>>,
     /// The line of the last event, if it was held in memory.
     held_line: Option<u64>,
     has_indices: bool,
@@ -185,6 +186,22 @@ impl OpReader {
     #[inline(never)]
     fn recover(&mut self, fault: Box<ParseError>) -> Result<(), ReadError> {
         let at_end = self.window.ending() == Ending::End;
+        match Comment::at_start(self.window.text()) {
+            Some(Comment::Line) => {
+                return self
+                    .window
+                    .skip_line()
+                    .map_err(|cause| self.io_error(cause));
+            }
+            Some(Comment::Block(length)) => {
+                self.window.consume(length);
+                return Ok(());
+            }
+            Some(Comment::Open) if !at_end => return self.grow(None),
+            // The window may end inside the mark of a comment.
+            None if !at_end && self.window.text().len() < 3 => return self.grow(Some(*fault)),
+            Some(Comment::Open) | None => {}
+        }
         let fault = *zeroed(self.window.text(), fault);
         if fault.incomplete && !at_end {
             return self.grow(Some(fault));

@@ -51,6 +51,49 @@ pub(super) enum Written {
     Nanoseconds(i64),
     /// Nanoseconds since midnight.
     OfDay(i64),
+    /// A date with the year last. Only all dates of a file tell whether the day comes first.
+    Unordered(Unordered),
+}
+
+/// The order of day and month in a date such as 01/02/2024.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dates {
+    DayFirst,
+    MonthFirst,
+}
+
+impl Dates {
+    pub const ALL: [Dates; 2] = [Dates::DayFirst, Dates::MonthFirst];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Dates::DayFirst => "day-first",
+            Dates::MonthFirst => "month-first",
+        }
+    }
+}
+
+/// Nanoseconds since 1970 in each order in which the date exists. There is at least one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Unordered {
+    day_first: Option<i64>,
+    month_first: Option<i64>,
+    /// The three numbers of the date, as written.
+    pub numbers: [u16; 3],
+}
+
+impl Unordered {
+    pub fn read(self, dates: Dates) -> Option<i64> {
+        match dates {
+            Dates::DayFirst => self.day_first,
+            Dates::MonthFirst => self.month_first,
+        }
+    }
+
+    /// With two digits, the year could also be the first number.
+    pub fn has_short_year(self) -> bool {
+        self.numbers[2] < 100
+    }
 }
 
 impl Written {
@@ -76,6 +119,10 @@ impl Written {
         match self {
             Written::Nanoseconds(nanos) | Written::OfDay(nanos) => {
                 i128::from(nanos) * PER_NANOSECOND
+            }
+            Written::Unordered(date) => {
+                let nanos = date.day_first.or(date.month_first);
+                Written::Nanoseconds(nanos.unwrap_or_default()).exact(unit)
             }
             Written::Number { whole, fraction } => {
                 let unit = i128::from(unit);
@@ -143,6 +190,14 @@ mod tests {
             "2024-05-01 9:00:00.123 -01:00:00",
             "2024-05-01T12:00:00.123+02:00[Europe/Paris]",
             "SystemTime { tv_sec: 1714557600, tv_nsec: 123000000 }",
+            "01.05.2024 10:00:00,123",
+            "1.5.2024, 10:00:00.123",
+            "2024.05.01 10:00:00.123",
+            "1 May 2024 10:00:00.123",
+            "01-May-2024 12:00:00.123 +02:00",
+            "01/May/2024:10:00:00.123 +0000",
+            "May 1, 2024, 10:00:00.123 AM",
+            "Wed May  1 10:00:00.123 2024",
             "476266h0m0.123s",
             "1714557600123000µs",
         ] {

@@ -4,6 +4,7 @@
 //! accounts. Under snapshot isolation or a stronger model, every read therefore sees the initial
 //! total. The check makes one pass over the history and needs constant memory per call.
 
+mod arguments;
 pub mod order;
 
 use std::collections::BTreeSet;
@@ -11,27 +12,30 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use crate::check::balances::{Balances, account_number, head, listed};
+use crate::check::balances::{Account, Balances, head, listed};
 use crate::check::budget::Budget;
 use crate::check::kept::Kept;
 use crate::check::report::{Finding, Report};
 use crate::check::words::Moment;
 use crate::check::{Checker, OpError, Params};
 use crate::history::CallId;
-use crate::{Op, OpType, Value};
+use crate::{Op, OpType};
+use arguments::{Opened, Transfer};
 
 pub const FUNCTIONS: &[&str] = &["read", "transfer", "open"];
 
 /// Checks a bank.
 ///
 /// `open` takes `{:accounts n :balance b}` and opens accounts `0..n`. `transfer` takes the map
-/// `{:from a :to b :amount n}`. A successful `read` returns a map from account to balance. Accounts
-/// are integers, written as numbers or as text.
+/// `{:from a :to b :amount n}`. A successful `read` returns the balance of each account, as a map
+/// or as rows. Accounts have numbers or names.
 pub struct Bank {
     total: Option<(i64, TotalFrom)>,
-    accounts: Option<BTreeSet<i64>>,
+    accounts: Option<BTreeSet<Account>>,
     /// Accounts that received a transfer. A transfer may create its destination account.
-    receivers: BTreeSet<i64>,
+    receivers: BTreeSet<Account>,
+    /// The fields of reads that hold neither an account nor its balance.
+    other_fields: BTreeSet<String>,
     opened: Opening,
     negative_balances: bool,
     /// Pending calls, by number.
@@ -94,6 +98,8 @@ const NEGATIVE: &str = "negative-balance";
 const MISSING: &str = "missing-account";
 const UNEXPECTED: &str = "unexpected-account";
 
+const FIELDS_LISTED_MAX: usize = 16;
+
 /// Most important first.
 const ANOMALIES: [&str; 4] = [WRONG_TOTAL, NEGATIVE, MISSING, UNEXPECTED];
 
@@ -103,6 +109,7 @@ impl Bank {
             total: params.total.map(|total| (total, TotalFrom::Given)),
             accounts: None,
             receivers: BTreeSet::new(),
+            other_fields: BTreeSet::new(),
             opened: Opening::Before,
             negative_balances: params.negative_balances,
             open: FxHashMap::default(),
@@ -119,15 +126,16 @@ impl Bank {
         match op.f.as_ref() {
             "read" => self.reads.invoked += 1,
             "transfer" => {
-                self.receivers.insert(receiver(op)?);
+                self.receivers.insert(Transfer::of(op)?.to);
                 self.transfers.invoked += 1;
             }
             _ => {
-                let (accounts, balance) = opening(op)?;
+                let Opened { accounts, balance } = Opened::of(op)?;
+                let total = balance.saturating_mul(accounts.len() as i64);
                 self.opened = Opening::Begun;
-                self.accounts = Some((0..accounts).collect());
+                self.accounts = Some(accounts.into_iter().collect());
                 if !matches!(self.total, Some((_, TotalFrom::Given))) {
-                    self.total = Some((accounts.saturating_mul(balance), TotalFrom::Opening));
+                    self.total = Some((total, TotalFrom::Opening));
                 }
             }
         }
@@ -168,10 +176,14 @@ impl Bank {
             self.reads_before_opening += 1;
             return;
         }
+        if self.other_fields.len() < FIELDS_LISTED_MAX {
+            self.other_fields
+                .extend(balances.other_fields.iter().cloned());
+        }
         let accounts = self
             .accounts
-            .get_or_insert_with(|| balances.by_account.keys().copied().collect());
-        let missing: Vec<i64> = accounts
+            .get_or_insert_with(|| balances.by_account.keys().cloned().collect());
+        let missing: Vec<Account> = accounts
             .iter()
             .filter(|account| {
                 balances
@@ -181,19 +193,19 @@ impl Bank {
                     .flatten()
                     .is_none()
             })
-            .copied()
+            .cloned()
             .collect();
-        let unexpected: Vec<i64> = balances
+        let unexpected: Vec<Account> = balances
             .by_account
             .keys()
             .filter(|account| !accounts.contains(account) && !self.receivers.contains(account))
-            .copied()
+            .cloned()
             .collect();
-        let negative: Vec<i64> = balances
+        let negative: Vec<Account> = balances
             .by_account
             .iter()
             .filter(|(_, balance)| balance.is_some_and(|b| b < 0))
-            .map(|(account, _)| *account)
+            .map(|(account, _)| account.clone())
             .collect();
         // If accounts are missing or unexpected, report those accounts and do not check the total.
         let is_whole = missing.is_empty() && unexpected.is_empty();
@@ -331,6 +343,11 @@ impl Checker for Bank {
         let severity = |found: &Finding| ANOMALIES.iter().position(|name| *name == found.anomaly);
         findings.sort_by_key(severity);
         report.add_violations(findings);
+        if !self.other_fields.is_empty() {
+            let fields = Vec::from_iter(self.other_fields).join(", ");
+            let warning = format!("these fields of reads were not checked: {fields:.200}");
+            report.warnings.push(warning);
+        }
         if self.reads.ok == self.reads_before_opening {
             report
                 .doubt("no read succeeded once the accounts existed, so the total was not checked");
@@ -345,36 +362,6 @@ impl TotalFrom {
             TotalFrom::Given => "given",
             TotalFrom::Opening => "the opening of the accounts",
             TotalFrom::FirstRead => "the first read",
-        }
-    }
-}
-
-fn receiver(op: &Op) -> Result<i64, OpError> {
-    let account = |name| op.value.get(name).and_then(account_number);
-    let amount = op.value.get("amount").and_then(Value::as_int);
-    if let (Some(_), Some(to), Some(_)) = (account("from"), account("to"), amount) {
-        return Ok(to);
-    }
-    let problem = format!("the arguments of a transfer are {}", op.value);
-    Err(OpError::new(
-        op,
-        problem,
-        "{:from account, :to account, :amount n}",
-    ))
-}
-
-const ACCOUNTS_MAX: i64 = 1 << 20;
-
-/// Parses an `open` operation into the number of accounts and the balance per account.
-fn opening(op: &Op) -> Result<(i64, i64), OpError> {
-    let field = |name| op.value.get(name).and_then(Value::as_int);
-    match (field("accounts"), field("balance")) {
-        (Some(accounts @ 0..=ACCOUNTS_MAX), Some(balance)) => Ok((accounts, balance)),
-        _ => {
-            let problem = format!("the arguments of `open` are {}", op.value);
-            let expected =
-                format!("{{:accounts n, :balance b}}, where n is at most {ACCOUNTS_MAX}");
-            Err(OpError::new(op, problem, expected))
         }
     }
 }

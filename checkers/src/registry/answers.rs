@@ -16,7 +16,62 @@ pub(super) struct Answers {
     pub has_refusals: bool,
     /// Whether true only acknowledges a call, and says nothing about the object.
     pub has_acknowledgments: bool,
+    /// Present if clients cannot tell some values from nil.
+    pub blanks: Option<Blanks>,
+    /// Whether a read of "" found something, although the model takes "" for nothing.
+    pub is_empty_a_value: bool,
 }
+
+/// Values that become nil wherever a client writes, expects or reads them.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Blanks {
+    pub words: Vec<String>,
+    /// Whether values are `[key value]` pairs.
+    pub is_keyed: bool,
+}
+
+impl Blanks {
+    fn erase(&self, op: &mut Op) {
+        op.value = std::mem::take(&mut op.value).unpacked();
+        let is_swap = Usage::of(&op.f) == Some(Usage::Swaps);
+        let values = match &mut op.value {
+            Value::List(items) if self.is_keyed && op.key.is_none() && items.len() > 1 => {
+                &mut items[1..]
+            }
+            value => std::slice::from_mut(value),
+        };
+        for value in values {
+            match value {
+                Value::List(pair) if is_swap => pair.iter_mut().for_each(|it| self.erase_one(it)),
+                Value::List(steps) => steps.iter_mut().for_each(|it| self.erase_in_step(it)),
+                value => self.erase_one(value),
+            }
+        }
+    }
+
+    fn erase_in_step(&self, step: &mut Value) {
+        if let Value::List(parts) = step
+            && let [_, _, value] = parts.as_mut_slice()
+        {
+            self.erase_one(value);
+        }
+    }
+
+    fn erase_one(&self, value: &mut Value) {
+        if value.as_items().is_none() && self.words.contains(&spelled(value)) {
+            *value = Value::Nil;
+        }
+    }
+}
+
+/// How the entry `nil=` of a map spells a value.
+pub(super) fn spelled(value: &Value) -> String {
+    let word = word_of(value);
+    if word.is_empty() { "\"\"".to_owned() } else { word.into_owned() }
+}
+
+/// Stands for "" in a model that takes "" for nothing.
+const EMPTY: &str = "empty-string";
 
 /// The error of a read, if it says that the key does not exist.
 pub(super) fn is_absence(op: &Op) -> Option<std::borrow::Cow<'_, str>> {
@@ -59,6 +114,8 @@ impl Answers {
         self.results.as_ref().is_some_and(|map| map.concerns(op))
             || self.is_absent(op)
             || self.of_boolean(op).is_some()
+            || self.blanks.is_some()
+            || self.is_empty_a_value
     }
 
     pub fn say(&self, op: &mut Op) {
@@ -69,6 +126,19 @@ impl Answers {
             (op.kind, op.value) = (kind, Value::Nil);
         } else if let Some(map) = &self.results {
             map.reinterpret(op);
+        }
+        if let Some(blanks) = &self.blanks {
+            blanks.erase(op);
+        }
+        if self.is_empty_a_value && op.kind == OpType::Ok && Usage::of(&op.f) == Some(Usage::Reads)
+        {
+            let found = match &mut op.value {
+                Value::List(pair) if pair.len() == 2 => &mut pair[1],
+                value => value,
+            };
+            if found.as_name() == Some("") {
+                *found = Value::Symbol(EMPTY.into());
+            }
         }
     }
 }

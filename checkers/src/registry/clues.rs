@@ -1,19 +1,20 @@
 //! Finds answers in disguise: errors that mean "no such key", and results that mean "nothing" or
 //! "failed". Only the whole history can tell, because a client may write any word as a value.
 
-use super::alternative::{Alternative, Choice};
+mod absent;
+
 use super::answers::is_absence;
 use super::claims::Judged;
 use super::errors::Errors;
-use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
 use crate::formats::lexicon::{Meaning, Usage, plain};
 use crate::formats::map::word_of;
 use crate::{Op, OpType, Value};
+use absent::may_find_nothing;
 
 /// The innermost last item: the value in `[key value]`, or the new one in `[key [old new]]`.
-fn payload(mut value: &Value) -> &Value {
+pub(super) fn payload(mut value: &Value) -> &Value {
     while let Value::List(items) = value
         && let [_, last] | [_, _, last] = items.as_slice()
     {
@@ -22,11 +23,31 @@ fn payload(mut value: &Value) -> &Value {
     value
 }
 
+/// Whether a function, or a step of a transaction, returns a stored value. Cheaper than [`Usage`].
+pub(super) fn is_read(f: &str) -> bool {
+    matches!(
+        f,
+        "read"
+            | "get"
+            | "r"
+            | "load"
+            | "fetch"
+            | "lookup"
+            | "dequeue"
+            | "pop"
+            | "take"
+            | "poll"
+            | "delete-min"
+    )
+}
+
 /// A value that may stand for something else.
 #[derive(Debug)]
 struct Suspect {
     value: Value,
     is_returned: bool,
+    /// Whether a read returned it, and not only the write that repeats it.
+    is_read: bool,
     is_written: bool,
 }
 
@@ -80,14 +101,17 @@ impl Clues {
     #[inline(never)]
     fn value(&mut self, op: &Op, value: &Value) {
         match value {
+            // The survey passes the steps of a transaction one by one.
+            _ if op.f == "txn" => {}
             Value::Nil => {
-                self.has_read_nil = op.kind == OpType::Ok && matches!(&*op.f, "read" | "get");
+                self.has_read_nil = op.kind == OpType::Ok && is_read(&op.f);
             }
-            Value::Int(0) => self.zero(op.kind == OpType::Invoke, matches!(&*op.f, "read" | "get")),
+            Value::Int(0) => self.zero(op.kind == OpType::Invoke, is_read(&op.f)),
             value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
                 self.word(op, value);
             }
             Value::Bool(_) if op.kind == OpType::Invoke => self.has_written_booleans = true,
+            Value::Bool(false) if is_read(&op.f) => self.word(op, value),
             Value::Bool(is_so) if Usage::of(&op.f) == Some(Usage::Writes) => {
                 self.write_answers[usize::from(*is_so)] = true;
             }
@@ -107,6 +131,19 @@ impl Clues {
 
     pub fn lack_arguments(&self) -> bool {
         self.has_bare_write && !self.has_argument
+    }
+
+    /// Notes a step of a transaction.
+    pub fn step(&mut self, op: &Op, is_read: bool, value: &Value) {
+        let is_asked = op.kind == OpType::Invoke;
+        match value {
+            Value::Nil => self.nil(op, is_read),
+            Value::Int(0) => self.zero(is_asked, is_read),
+            Value::Int(-1) | Value::Str(_) | Value::Keyword(_) if is_read != is_asked => {
+                self.word(op, value);
+            }
+            _ => {}
+        }
     }
 
     /// Notes a step of a transaction that has no value.
@@ -147,6 +184,7 @@ impl Clues {
             self.suspects.push(Suspect {
                 value: value.clone(),
                 is_returned: false,
+                is_read: false,
                 is_written: false,
             });
             return self.word(op, value);
@@ -154,6 +192,8 @@ impl Clues {
         if let Some(suspect) = known.map(|at| &mut self.suspects[at]) {
             suspect.is_written |= is_asked;
             suspect.is_returned |= !is_asked;
+            // Of a transaction's answer, only the reads get here.
+            suspect.is_read |= !is_asked && (is_read(&op.f) || op.f == "txn");
         }
     }
 
@@ -183,9 +223,7 @@ impl Clues {
                 .notes
                 .extend(answers.has_refusals.then(|| note.to_owned()));
         }
-        if may_find_nothing(model) {
-            self.conclude_results(understood, map);
-        }
+        self.conclude_absent(understood, map, has_init);
         if may_find_nothing(model) || matches!(model.judged, Judged::Counters | Judged::GrowingSets)
         {
             understood.alternatives.extend(self.errors.as_absences(map));
@@ -193,65 +231,6 @@ impl Clues {
         understood
             .alternatives
             .extend(self.errors.as_lost_answers(map));
-        if !has_init && (is_register || model.name == "rw-register") {
-            self.conclude_zero(understood);
-        }
-    }
-
-    fn conclude_results(&self, understood: &mut Understood, map: &Map) {
-        let suspects = self
-            .suspects
-            .iter()
-            .filter(|it| it.is_returned && !it.is_written);
-        let strange = self.word_read.as_ref().filter(|_| !self.has_written_words);
-        let strange = strange.filter(|word| self.suspects.iter().all(|it| it.value != **word));
-        for value in suspects.map(|it| &it.value).chain(strange) {
-            let word = word_of(value);
-            let entry = |meaning: &str| Map::of_word("result", &word, meaning);
-            let meaning = match Meaning::of(&word) {
-                _ if map.meaning("result", &word).is_some() => continue,
-                _ if word.is_empty() && understood.model.name == "kv" => continue,
-                _ if word.is_empty() => Meaning::Absent,
-                Some(Meaning::Ok | Meaning::Invoke) => continue,
-                Some(meaning) => meaning,
-                None => {
-                    let question =
-                        format!("whether {value}, which no client wrote, means \"nothing\"");
-                    let [this, other] = ["value", "absent"].map(|to| Choice::Map(entry(to)));
-                    understood
-                        .alternatives
-                        .push(Alternative::milder(question, this, other));
-                    continue;
-                }
-            };
-            let (this, other) = (entry(meaning.name()), entry("value").option());
-            understood.notes.push(format!(
-                "{value} as a status, because no client wrote it ({}); use {other} to override",
-                this.option()
-            ));
-            understood
-                .words
-                .answers
-                .results
-                .get_or_insert_default()
-                .add(&this);
-        }
-    }
-
-    fn conclude_zero(&self, understood: &mut Understood) {
-        const ZERO: &str = "registers that start at 0, because reads return 0 and no client wrote \
-                            it; use --init nil to override";
-        let is_taken = !self.has_written_zero && understood.model.name != "kv";
-        // A write of zero explains no read of another key, and none at all if it failed.
-        let has_found_nothing = self.has_read_nil || self.absence.is_some();
-        let may_be_zero = self.has_early_zero || self.has_read_zero && !has_found_nothing;
-        if self.has_read_zero && is_taken {
-            understood.notes.push(ZERO.to_owned());
-        } else if may_be_zero {
-            let [this, other] = [Value::Nil, Value::Int(0)].map(Choice::Init);
-            let alternative = Alternative::milder("whether the initial value is 0", this, other);
-            understood.alternatives.push(alternative);
-        }
     }
 }
 
@@ -271,10 +250,4 @@ fn is_placeholder(word: &str) -> bool {
         "initial",
     ];
     WORDS.contains(&&*plain(word))
-}
-
-/// Whether the model's reads and removals answer nil when there is nothing.
-fn may_find_nothing(model: &ModelKind) -> bool {
-    let takes = |f: &&str| ["dequeue", "pop", "delete-min"].contains(f);
-    model.judged == Judged::Registers || model.name == "kv" || model.functions.iter().any(takes)
 }

@@ -5,7 +5,6 @@
 
 use super::alternative::{Alternative, Choice};
 use crate::formats::Map;
-use crate::history::by_int::ByInt;
 use crate::{Op, OpType};
 
 /// What the events so far say about their order.
@@ -20,25 +19,42 @@ pub struct Order {
     lag_max: i64,
     /// Whether time went back anywhere but at the first call of a client.
     is_interleaved: bool,
-    is_known: ByInt<bool>,
+    has_read_after_pause: bool,
 }
 
 impl Order {
+    /// How long Maelstrom lets its nodes converge before the final reads, in nanoseconds.
+    const PAUSE: u64 = 10_000_000_000;
+
+    /// `is_known` means that the event's client has had an event before.
     #[inline(always)]
-    pub(super) fn see(&mut self, client: i64, op: &Op) {
+    pub(super) fn see(&mut self, is_known: bool, op: &Op) {
         let Some(time) = op.time else {
             return;
         };
         self.has_restarted_indices |= op.index < self.next_index;
         self.next_index = op.index.saturating_add(1);
-        let is_known = self.is_known.replace(client, true);
         if self.first.is_none() {
             (self.first, self.latest) = (Some(time), time);
-        } else if time < self.last {
-            self.lag_max = self.lag_max.max(self.latest.saturating_sub(time));
-            self.is_interleaved |= is_known || op.kind != OpType::Invoke;
+        } else if time.wrapping_sub(self.last).cast_unsigned() >= Order::PAUSE {
+            self.jump(is_known, op, time);
         }
         (self.last, self.latest) = (time, self.latest.max(time));
+    }
+
+    /// Notes a time that lies before the last one, or long after it.
+    #[cold]
+    fn jump(&mut self, is_known: bool, op: &Op, time: i64) {
+        if time < self.last {
+            self.lag_max = self.lag_max.max(self.latest.saturating_sub(time));
+            self.is_interleaved |= is_known || op.kind != OpType::Invoke;
+        } else {
+            self.has_read_after_pause = op.kind == OpType::Invoke && op.f == "read";
+        }
+    }
+
+    pub(super) fn has_read_after_pause(&self) -> bool {
+        self.has_read_after_pause
     }
 
     /// Whether the events must be merged by time. `has_indices` means that the file numbers them.

@@ -22,6 +22,37 @@ pub(super) fn numbers(value: Value) -> Value {
     }
 }
 
+/// Whether results may hold maps whose keys JSON has turned into text: no client names a key or
+/// value by a quoted number, and no map in a result has a plain number as its key.
+pub(super) fn may_have_quoted_keys(ops: &[&Op]) -> bool {
+    fn has_plain_key(value: &Value) -> bool {
+        match value {
+            Value::Map(entries) => entries.iter().any(|(key, _)| key.as_int().is_some()),
+            value => value
+                .as_items()
+                .is_some_and(|it| it.iter().any(has_plain_key)),
+        }
+    }
+    let mut asked = (0, 0);
+    for op in ops.iter().filter(|op| op.kind == OpType::Invoke) {
+        count_numbers(&op.value, &mut asked);
+    }
+    matches!(asked, (0, 1..)) && !ops.iter().any(|op| has_plain_key(&op.value))
+}
+
+/// Converts the quoted keys of a map, or of the maps in a list of steps, to integers.
+pub(super) fn unquote_keys(value: &mut Value) {
+    match value {
+        Value::Map(entries) => {
+            for (key, _) in entries {
+                *key = numbers(std::mem::take(key));
+            }
+        }
+        Value::List(items) => items.iter_mut().for_each(unquote_keys),
+        _ => {}
+    }
+}
+
 /// Whether the integers that clients wrote are read back as strings: never, sometimes or always.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QuotedNumbers {

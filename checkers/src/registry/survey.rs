@@ -10,8 +10,9 @@ use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
-use super::clues::Clues;
+use super::clues::{self, Clues};
 use super::detect::Sample;
+use super::echoes::Echoes;
 use super::models::{ModelKind, model_named};
 use super::order::Order;
 use super::understand::{Asked, Understood, understand};
@@ -36,6 +37,7 @@ pub struct Survey {
     /// Shapes that are known without a look at `shapes`.
     recent: [u64; RECENT],
     clues: Clues,
+    echoes: Echoes,
     pub order: Order,
 }
 
@@ -47,6 +49,7 @@ impl Default for Survey {
             shapes: FxHashSet::default(),
             recent: [0; RECENT],
             clues: Clues::default(),
+            echoes: Echoes::default(),
             order: Order::default(),
         }
     }
@@ -94,7 +97,7 @@ impl Survey {
     pub fn see(&mut self, op: &Op) {
         match op.process {
             Process::Client(client) if !self.is_early() => {
-                self.order.see(client, op);
+                self.order.see(self.echoes.see(client, op), op);
                 self.clues.see(op);
                 if self.is_new(op, true) {
                     self.keep_alone(op);
@@ -110,7 +113,11 @@ impl Survey {
         let client = op.process.client();
         let is_call = client.is_some() || op.kind != OpType::Info && op.process != Process::NEMESIS;
         if let Some(client) = client.or_else(|| is_call.then(|| hash(&op.process).cast_signed())) {
-            self.order.see(client, op);
+            let is_known = match self.is_early() {
+                true => self.echoes.see_early(client, op),
+                false => self.echoes.see(client, op),
+            };
+            self.order.see(is_known, op);
             self.clues.see(op);
         }
         let is_new = is_call && self.is_new(op, client.is_some());
@@ -168,6 +175,9 @@ impl Survey {
                     };
                     match step.value {
                         MicroValue::Int(0) => self.clues.zero(is_asked, step.f == MicroF::Read),
+                        MicroValue::Int(-1) => {
+                            self.clues.step(op, step.f == MicroF::Read, &Value::Int(-1));
+                        }
                         MicroValue::Nil => self.clues.nil(op, step.f == MicroF::Read),
                         _ => {}
                     }
@@ -176,11 +186,7 @@ impl Survey {
             }
             Value::List(steps) if steps.first().is_some_and(|step| step_of(step).is_some()) => {
                 for (f, value) in steps.iter().filter_map(step_of) {
-                    match value {
-                        Value::Int(0) => self.clues.zero(is_asked, f == "r"),
-                        Value::Nil => self.clues.nil(op, f == "r"),
-                        _ => {}
-                    }
+                    self.clues.step(op, clues::is_read(f), value);
                     is_new |= self.add((event | 1 << 16 | kinds_of(value)) ^ hash(f) << 32);
                 }
             }
@@ -199,6 +205,10 @@ impl Survey {
     #[inline(never)]
     fn remember(&mut self, shape: u64) -> bool {
         self.shapes.len() < SHAPES_MAX && self.shapes.insert(shape)
+    }
+
+    pub(super) fn sample(&self) -> &[Op] {
+        &self.sample
     }
 
     /// Whether there are writes, but no invocation has a value. The values must then be elsewhere.
@@ -240,6 +250,9 @@ impl Survey {
         let mut understood = understand(&self.sample, asked)?;
         self.clues.conclude(&mut understood, map, has_init);
         replaced::conclude(&self.sample, &mut understood, map);
+        self.echoes.conclude(&mut understood, map);
+        let bystanders = words::bystanders(&self.sample, &understood.words);
+        understood.notes.extend(bystanders);
         Ok(understood)
     }
 }

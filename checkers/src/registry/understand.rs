@@ -9,7 +9,7 @@ use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
 use super::models::{ModelKind, SUITE, model_named};
-use super::quoted_numbers::QuotedNumbers;
+use super::quoted_numbers::{QuotedNumbers, may_have_quoted_keys};
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
@@ -48,6 +48,8 @@ pub struct Understood {
     pub notes: Vec<String>,
     /// Other readings that the history does not rule out.
     pub alternatives: Vec<Alternative>,
+    /// Reasons why the history cannot be called valid, although no checker objects to it.
+    pub doubts: Vec<String>,
 }
 
 impl Understood {
@@ -124,6 +126,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         functions: choice.functions,
         clock,
         together,
+        quoted_keys: (together || model.name == "kafka") && may_have_quoted_keys(&seen.ops),
         ..Words::default()
     };
     let is_named = asked.independent.or((hint == Some(true)).then_some(false));
@@ -165,6 +168,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         sessions_only: ops.iter().any(says_sessions_only),
         init,
         notes,
+        doubts: Vec::new(),
     })
 }
 
@@ -229,6 +233,7 @@ fn as_written(model: &'static ModelKind, ops: &[Op], asked: Asked) -> Understood
         sessions_only: false,
         init: None,
         alternatives: Vec::new(),
+        doubts: Vec::new(),
         notes: guessed.into_iter().collect(),
     }
 }

@@ -7,7 +7,7 @@ use super::answers::Answers;
 use super::counter_transactions;
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
-use super::quoted_numbers::numbers;
+use super::quoted_numbers::{numbers, unquote_keys};
 use crate::formats::{lexicon, plain_name};
 use crate::history::events::HISTORY;
 use crate::{Op, OpType, Process, Value};
@@ -19,6 +19,8 @@ pub struct Words {
     pub(super) functions: Vec<(String, MappedFunction)>,
     /// Whether to treat numeric strings such as "4" as numbers.
     pub(super) numbers_in_text: bool,
+    /// Whether the keys of maps are numbers that JSON has turned into text.
+    pub(super) quoted_keys: bool,
     pub(super) clock: Option<Clock>,
     pub(super) locks: Locks,
     /// Whether each read returns several counters.
@@ -66,6 +68,13 @@ impl Words {
         self.answers.say(op);
     }
 
+    /// The model's name for a function of the history.
+    pub(super) fn function<'f>(&self, theirs: &'f str) -> &'f str {
+        let mut functions = self.functions.iter();
+        let renamed = functions.find(|(known, _)| known == theirs);
+        renamed.map_or(theirs, |(_, ours)| ours.name)
+    }
+
     pub(super) fn is_note(&self, op: &Op) -> bool {
         op.kind == OpType::Info
             && op.process.client().is_some()
@@ -79,6 +88,7 @@ impl Words {
         let is_clients = named.is_some() || op.process.client().is_some();
         let changes_calls = !self.functions.is_empty()
             || self.numbers_in_text
+            || self.quoted_keys
             || self.together
             || self.named_clients
             || self.is_note(op)
@@ -103,6 +113,9 @@ impl Words {
             }
         }
         self.locks.say(&mut op);
+        if self.quoted_keys {
+            unquote_keys(&mut op.value);
+        }
         if self.together {
             counter_transactions::say(&mut op);
         }
@@ -128,6 +141,19 @@ pub(super) fn notes(ops: &[Op]) -> Vec<String> {
     let functions: BTreeSet<&str> = infos.iter().map(|op| &*op.f).collect();
     let notes = functions.into_iter().filter(|f| has_calls && is_note(f));
     notes.map(str::to_owned).collect()
+}
+
+/// A note on the answers of named processes that invoke nothing, and so are no clients.
+pub(super) fn bystanders(ops: &[Op], words: &Words) -> Option<String> {
+    let is_ignored = |op: &&Op| {
+        op.kind == OpType::Ok && !words.named_clients && client_named(&op.process).is_some()
+    };
+    let named = |op: &Op| format!("`{}` of {}", op.f, op.process);
+    let calls: BTreeSet<String> = ops.iter().filter(is_ignored).map(named).collect();
+    let calls = Vec::from_iter(calls).join(", ").escape_debug().to_string();
+    (!calls.is_empty()).then(|| {
+        format!("a history with answers that no client asked for, which are ignored ({calls:.200})")
+    })
 }
 
 /// Assigns a number to a named client. Returns `None` for numbered clients and the nemesis.

@@ -96,6 +96,9 @@ impl Choices {
             asked.model = survey.as_registers();
             understood = survey.understand(asked, &self.map, has_init)?;
         }
+        if request.params.consistency.is_empty() {
+            survey.doubt_finals(&mut understood, reader.format(), &self.map);
+        }
         if let Some(init) = stated {
             let params = Params {
                 init: Some(init.clone()),

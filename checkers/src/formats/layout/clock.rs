@@ -5,7 +5,7 @@ use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{Role, plain};
 use crate::formats::map::Map;
-use crate::formats::times::{self, HOUR_NS, Written};
+use crate::formats::times::{self, Dates, HOUR_NS, Unordered, Written};
 
 #[derive(Debug)]
 pub(super) struct Clock {
@@ -18,6 +18,7 @@ pub(super) struct Clock {
     passes_midnight: bool,
     /// Whether a call from 0 to 0 returned within the clock's first tick.
     may_end_at_zero: bool,
+    dates: Dates,
 }
 
 /// The times of a call, in attoseconds.
@@ -39,6 +40,11 @@ struct Seen {
     earliest: Option<i64>,
     /// A record with a time of day in each hour.
     hours: [Option<Row>; 24],
+    /// The first date with the year last, and a record with another such day.
+    first_day: Option<Unordered>,
+    other_day: Option<Row>,
+    /// For each order of day and month, a record whose date does not exist in it.
+    misfits: [Option<Row>; 2],
 }
 
 impl Seen {
@@ -52,9 +58,53 @@ impl Seen {
             }
             _ if role == Role::Duration => self.has_spelled_durations = true,
             Written::Nanoseconds(_) => self.has_dates = true,
+            Written::Unordered(date) => {
+                self.has_dates = true;
+                if self.first_day.get_or_insert(date).numbers != date.numbers {
+                    self.other_day.get_or_insert(row);
+                }
+                for dates in Dates::ALL.into_iter().filter(|it| date.read(*it).is_none()) {
+                    self.misfits[dates as usize].get_or_insert(row);
+                }
+            }
             Written::OfDay(nanos) => {
                 self.has_dates = true;
                 self.hours[(nanos / HOUR_NS).min(23) as usize] = Some(row);
+            }
+        }
+    }
+
+    /// The order of day and month. Within a single day, it does not matter.
+    fn dates(&self, table: &Table) -> Settled<Dates> {
+        let allowed = table.map.dates.map_or(Dates::ALL.to_vec(), |it| vec![it]);
+        let misfit = |dates: &Dates| self.misfits[*dates as usize];
+        let fitting: Vec<Dates> = allowed
+            .iter()
+            .copied()
+            .filter(|it| misfit(it).is_none())
+            .collect();
+        let is_short = self.first_day.is_some_and(Unordered::has_short_year);
+        let is_open = table.map.dates.is_none() && (fitting.len() > 1 || is_short);
+        match (fitting.first(), self.other_day.filter(|_| is_open)) {
+            (Some(dates), None) => Ok(*dates),
+            (Some(_), Some(row)) => {
+                let words = [
+                    "a date that can be read in two ways",
+                    "to know which is the day",
+                ];
+                let choices = fitting.into_iter().map(|dates| Map {
+                    dates: Some(dates),
+                    ..Map::default()
+                });
+                Err(Refusal::of(table, row, words, choices))
+            }
+            (None, _) => {
+                let row = allowed.iter().filter_map(misfit).max().unwrap_or_default();
+                let words = [
+                    "a date with day and month in the other order",
+                    "one order in all dates, and in --map dates=",
+                ];
+                Err(Refusal::of(table, row, words, []))
             }
         }
     }
@@ -111,6 +161,7 @@ impl Clock {
             unit,
             passes_midnight: seen.passes_midnight(table)?,
             may_end_at_zero: false,
+            dates: seen.dates(table)?,
         };
         clock.may_end_at_zero = clock.is_zero_a_time(table, roles);
         Ok(clock)
@@ -140,6 +191,7 @@ impl Clock {
             {
                 Written::Nanoseconds(nanos + 24 * HOUR_NS)
             }
+            Written::Unordered(date) => Written::Nanoseconds(date.read(self.dates)?),
             time => time,
         };
         Some(time.exact(unit))
@@ -181,9 +233,7 @@ fn written(table: &Table, row: Row, column: Col) -> Settled<Option<Written>> {
     let Some(value) = table.cell(row, column).filter(|v| v.as_name() != Some("")) else {
         return Ok(None);
     };
-    Written::of(value).map(Some).ok_or_else(|| {
-        let found = format!("{value} in `{}`", table.columns[column].path);
-        let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z";
-        Refusal::of(table, row, [&found, expected], [])
-    })
+    Written::of(value)
+        .map(Some)
+        .ok_or_else(|| Refusal::of_time(table, row, column))
 }

@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 use rustc_hash::FxHashSet;
 
@@ -299,10 +300,8 @@ impl Data<'_> {
         let Some(row) = call.answered() else {
             return Ok(Value::Nil);
         };
-        let flag = habits.flags.first().map(|column| {
-            let truth = self.table.cell(row, *column).and_then(lexicon::truth);
-            truth.unwrap_or(false)
-        });
+        let flag = self.flag(call);
+        let is_current = self.table.map.answers_current(&function.name);
         let is_shared = self.roles.are_events
             || function.usage == Usage::Reads && !self.roles.value_is_argument();
         let mut result = self.field(row, Role::Result)?;
@@ -319,11 +318,16 @@ impl Data<'_> {
             (_, None | Some(true), result) if habits.answers_values => Ok(result
                 .map(|(_, result)| result.into_owned())
                 .unwrap_or_default()),
+            (Usage::Swaps, Some(true), Some((column, result)))
+                if self.is_news(call, argument, &result, column) =>
+            {
+                Err(self.unused(function, (row, column), &result))
+            }
             (_, Some(flag), _) => Ok(Value::Bool(flag)),
             (_, _, Some((column, result))) if !self.is_void(call, &result, column) => {
                 let is_news = *result != *argument && !matches!(*result, Value::Bool(_));
                 let has_no_use = matches!(function.usage, Usage::Writes | Usage::Swaps);
-                if is_news && has_no_use && !self.roles.are_standard {
+                if is_news && has_no_use && !self.roles.are_standard && !is_current {
                     return Err(self.unused(function, (row, column), &result));
                 }
                 Ok(result.into_owned())
@@ -331,6 +335,62 @@ impl Data<'_> {
             (Usage::Asks | Usage::Tries, ..) if function.name != "txn" => Ok(Value::Nil),
             _ => Ok(argument.clone()),
         }
+    }
+
+    /// The flag that answers a call, if its function has one.
+    fn flag(&self, call: &Call) -> Option<bool> {
+        let column = self.habits[call.f as usize].flags.first()?;
+        let cell = self.table.cell(call.answered()?, *column);
+        Some(cell.and_then(lexicon::truth).unwrap_or(false))
+    }
+
+    /// A result that is more than a flag or a status.
+    fn telling_result(&self, call: &Call) -> Option<(Col, Cow<'_, Value>)> {
+        let (column, result) = self.field(call.answered()?, Role::Result).ok()??;
+        let is_telling = !matches!(*result, Value::Bool(_)) && !self.is_void(call, &result, column);
+        is_telling.then_some((column, result))
+    }
+
+    /// Whether a successful compare-and-set answers neither of its values, nor a count.
+    fn is_news(&self, call: &Call, argument: &Value, result: &Value, column: Col) -> bool {
+        let is_part = argument
+            .as_items()
+            .is_some_and(|pair| pair.contains(result));
+        let is_flag = is_zero(result) || matches!(result, Value::Int(1) | Value::Bool(_));
+        !is_part && !is_flag && result != argument && !self.is_void(call, result, column)
+    }
+
+    /// The result of a compare-and-set that was refused. The registry finds out what it means.
+    pub fn found_by_refusal(&self, call: &Call) -> Option<Value> {
+        if self.usage(call) != Usage::Swaps || self.roles.has(Role::Version) {
+            return None;
+        }
+        let is_declined = call.outcome == Meaning::Ok && self.flag(call) == Some(false);
+        let result =
+            (is_declined || call.outcome == Meaning::Fail).then(|| self.telling_result(call));
+        Some(result??.1.into_owned())
+    }
+
+    /// Notes on the results that a flag overrules, so that no checker sees them.
+    pub fn unjudged(&self, calls: &Calls) -> Vec<String> {
+        let dropped = |call: &Call| {
+            let is_dropped = match (self.usage(call), self.flag(call)?) {
+                (Usage::Swaps | Usage::Other, _) | (Usage::Reads, true) => false,
+                (_, flag) => !flag || !self.habits[call.f as usize].answers_values,
+            };
+            let (column, result) = self.telling_result(call).filter(|_| is_dropped)?;
+            let is_echo = self.argument(call).is_ok_and(|asked| asked == *result);
+            (!is_zero(&result) && !is_echo).then_some((call.f as usize, column))
+        };
+        let answered = calls.all.iter().filter(|call| call.outcome == Meaning::Ok);
+        let note = |(at, column): (usize, Col)| {
+            let f = &self.functions[at].name;
+            let path = &self.table.columns[column].path;
+            let flag = &self.table.columns[self.habits[at].flags[0]].path;
+            format!("`{f}` calls that `{flag}` answers, so that their `{path}` is ignored")
+        };
+        let all: BTreeSet<_> = answered.filter_map(dropped).collect();
+        all.into_iter().map(note).collect()
     }
 
     /// Whether a result says nothing beyond the outcome.
@@ -351,12 +411,14 @@ impl Data<'_> {
         let (f, path) = (&function.name, &self.table.columns[column].path);
         let found = format!("a `{f}` that returned {result} in `{path}`");
         let void = Map::of_void(f);
-        let previous =
-            (function.usage == Usage::Writes).then(|| Map::of_word("f", f, "get-and-set"));
+        let previous = match function.usage {
+            Usage::Writes => Map::of_word("f", f, "get-and-set"),
+            _ => Map::of_current(f),
+        };
         let words =
             ["ok", "fail", "info"].map(|meaning| Map::of_word(path, &word_of(result), meaning));
         let roles = [Role::Status, Role::Applied].map(|role| Map::of_field(role, path));
-        let choices = roles.into_iter().chain(words).chain([void]).chain(previous);
+        let choices = roles.into_iter().chain(words).chain([void, previous]);
         let expected = "no result, or a status that is known";
         Refusal::of(self.table, row, [&found, expected], choices)
     }

@@ -1,6 +1,6 @@
 //! Says what is unclear about a file, and which `--map` settles it.
 
-use super::table::{Row, Table};
+use super::table::{Col, Row, Table};
 use crate::formats::error::ReadError;
 use crate::formats::map::Map;
 
@@ -38,6 +38,14 @@ impl Refusal {
                 shortened(&table.record(row).to_string())
             ),
         }
+    }
+
+    /// Refuses a cell that should hold a time.
+    pub(super) fn of_time(table: &Table, row: Row, column: Col) -> Refusal {
+        let value = table.cell(row, column).cloned().unwrap_or_default();
+        let found = format!("{value} in `{}`", table.columns[column].path);
+        let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z";
+        Refusal::of(table, row, [&found, expected], [])
     }
 
     pub fn in_file(self, file: &str) -> ReadError {

@@ -1,5 +1,7 @@
 //! Gives each field its role: as the map says, or else as its name and all its values suggest.
 
+mod bank;
+
 use super::refusal::{Refusal, Settled};
 use super::table::{Col, Column, Row, Table};
 use crate::formats::fields::is_transaction;
@@ -62,6 +64,7 @@ impl Roles {
         roles.are_events = roles.has(Role::Type);
         roles.are_standard &= roles.are_events;
         roles.find_documents(table);
+        bank::find(table, &mut roles);
         roles.find_by_name(table);
         let is_in = |at: &Col, is_part: &dyn Fn(&str) -> bool| {
             table
@@ -340,9 +343,15 @@ impl Roles {
             let fitting = left.iter().filter(move |(_, column)| fits(column));
             fitting.map(move |(_, column)| Map::of_field(role, &column.path))
         };
+        let is_start = |(_, column): &&(Col, &Column)| {
+            Role::Start.fits(&column.name) && column.all(|it| word_of(it).contains(':'))
+        };
+        let has_no_times = !self.are_events && !self.has(Role::Start);
+        if let Some((at, column)) = left.iter().find(is_start).filter(|_| has_no_times) {
+            return Err(Refusal::of_time(table, column.first, *at));
+        }
         let is_words: fn(&Column) -> bool = |column| column.has_few_words();
-        let (words, choices): ([&str; 2], Vec<Map>) = if !self.are_events && !self.has(Role::Start)
-        {
+        let (words, choices): ([&str; 2], Vec<Map>) = if has_no_times {
             let words = [
                 "an operation without `type` or a start time",
                 "a field that tells invocations from completions, or the time at which a call began",

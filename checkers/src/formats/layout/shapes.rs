@@ -1,5 +1,7 @@
 //! Rewrites records whose shape says what other records say with a field.
 
+mod enums;
+
 use crate::formats::lexicon::{Meaning, Role, Usage, plain};
 use crate::formats::map::Map;
 use crate::history::Value;
@@ -28,6 +30,7 @@ pub(super) fn reshape(record: &mut Members, map: &Map) {
         inside.push((Value::str(field), name.clone()));
         *record = std::mem::take(inside);
     }
+    enums::flatten(record, map);
     for (_, value) in record {
         if let Some(steps) = steps(value) {
             *value = steps;

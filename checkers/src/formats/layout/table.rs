@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use rustc_hash::FxHashMap;
 
 use crate::formats::lexicon::{Role, Usage, plain};
-use crate::formats::map::Map;
+use crate::formats::map::{Map, word_of};
 use crate::formats::times::Written;
 use crate::history::Value;
 use crate::history::value::Text;
@@ -158,7 +158,10 @@ impl Table {
         Usage::of(name.as_name()?)?;
         let (name, inside) = parts.pop()?;
         let has_key = ["get", "put"].contains(&&*plain(name.as_name().unwrap_or_default()));
+        let takes_key = ["get", "read", "delete", "remove"].contains(&&*plain(&word_of(&name)))
+            && self.by_name.contains_key(&(Some(column), "key".into()));
         *parts = match inside {
+            key @ (Value::Str(_) | Value::Int(_)) if takes_key => vec![(Value::str("key"), key)],
             Value::List(pair) if has_key && pair.len() == 2 => ["key", "value"]
                 .map(Value::str)
                 .into_iter()

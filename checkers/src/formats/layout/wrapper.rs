@@ -42,6 +42,17 @@ pub(super) fn records(
             advice: advice(paths.chunks(1).map(naming).chain(all)),
         });
     }
+    let unread = paths
+        .iter()
+        .filter(|path| arrays.iter().all(|(read, _)| read != *path));
+    let unread = Vec::from_iter(unread.map(String::as_str)).join(", ");
+    if !unread.is_empty() && map.records.is_empty() {
+        guesses.notes.push(format!(
+            "an object with other arrays, which are ignored ({:.200}); use --map records=FIELD \
+             for each one that holds operations",
+            unread.escape_debug().to_string()
+        ));
+    }
     let mut records = Vec::new();
     for (path, items) in arrays {
         if !guesses.map.records.contains(&path) {

@@ -7,6 +7,7 @@ use super::{FIX_ADVICE, OpReader};
 use crate::formats::by_time::{Line, Merged};
 use crate::formats::csv::Header;
 use crate::formats::error::ReadError;
+use crate::formats::hindsight;
 use crate::formats::in_order::CALLS_MAX;
 use crate::formats::layout::{Layout, Records, Refusal};
 use crate::formats::map::{Map, Rival};
@@ -99,32 +100,45 @@ impl OpReader {
 
     #[inline(never)]
     pub(super) fn read_mapped(&mut self, op: &mut Op) -> Result<bool, ReadError> {
-        if self.map.by_time != Some(true) {
+        if !self.map.needs_all_events() {
             return self.read_unsorted(op);
         }
-        if self.sorted.is_none() {
-            let mut events = Vec::new();
-            while self.read_unsorted(op)? {
-                if events.len() >= 2 * CALLS_MAX {
-                    let problem = format!("more than {CALLS_MAX} calls are too many to sort");
-                    return Err(self.io_error(io::Error::new(io::ErrorKind::OutOfMemory, problem)));
-                }
-                events.push(Line {
-                    number: self.line(),
-                    op: std::mem::take(op),
-                });
-            }
-            let merged = Merged::of(events, self.map.ties);
-            self.guesses.rivals.extend(merged.rivals());
-            self.sorted = Some(merged);
+        if self.held.is_none() {
+            self.held = Some(self.read_all()?);
             self.is_written = false;
         }
-        let Some(next) = self.sorted.as_mut().and_then(Iterator::next) else {
+        let Some(next) = self.held.as_mut().and_then(Iterator::next) else {
             return Ok(false);
         };
         self.held_line = next.number;
         *op = next.op;
         Ok(true)
+    }
+
+    fn read_all(&mut self) -> Result<Box<dyn Iterator<Item = Line>>, ReadError> {
+        let mut events = Vec::new();
+        let mut op = Op::default();
+        while self.read_unsorted(&mut op)? {
+            if events.len() >= 2 * CALLS_MAX {
+                let purpose = if self.map.by_time == Some(true) { "sort" } else { "hold" };
+                let problem = format!("more than {CALLS_MAX} calls are too many to {purpose}");
+                return Err(self.io_error(io::Error::new(io::ErrorKind::OutOfMemory, problem)));
+            }
+            events.push(Line {
+                number: self.line(),
+                op: std::mem::take(&mut op),
+            });
+        }
+        if self.map.by_time == Some(true) {
+            let merged = Merged::of(events, self.map.ties);
+            self.guesses.rivals.extend(merged.rivals());
+            if !self.map.needs_hindsight() {
+                return Ok(Box::new(merged));
+            }
+            events = merged.collect();
+        }
+        hindsight::revise(&mut events, &self.map);
+        Ok(Box::new(events.into_iter()))
     }
 
     fn read_unsorted(&mut self, op: &mut Op) -> Result<bool, ReadError> {
@@ -149,6 +163,7 @@ impl OpReader {
             }
         };
         self.map.reinterpret(op);
+        op.is_final &= self.map.finals != Some(false);
         Ok(is_read)
     }
 

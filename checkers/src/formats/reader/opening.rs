@@ -13,8 +13,8 @@ use crate::formats::map::Map;
 use crate::formats::options::ReadOptions;
 use crate::formats::window::{Ending, Window};
 use crate::formats::{
-    FORMATS, Format, Grammar, carriage_returns, cobra, compression, dbcop, edn, not_a_history,
-    prefix, records, utf16, wrapped,
+    FORMATS, Format, Grammar, carriage_returns, cobra, comments, compression, dbcop, edn,
+    not_a_history, prefix, records, utf16, wrapped,
 };
 
 /// Opens a plain, gzip or zstd history. `source` is the file name to use in error messages.
@@ -69,11 +69,12 @@ pub fn open_mapped(
         packs: false,
         is_direct: matches!(stage, Stage::Events)
             && map.words.is_empty()
-            && map.by_time != Some(true),
+            && map.finals.is_none()
+            && !map.needs_all_events(),
         stage,
         map: map.clone(),
         guesses: Guesses::default(),
-        sorted: None,
+        held: None,
         held_line: None,
         has_indices: beginning == Beginning::Indexed,
         needs_whole_file: false,
@@ -152,6 +153,12 @@ fn open_window(input: Box<dyn BufRead>) -> io::Result<Window> {
         window.consume('\u{feff}'.len_utf8());
     }
     window.skip_blanks();
+    // The header of a table may look like a comment, and so may the prefix of every line.
+    let rest = comments::skipped(window.text());
+    let length = window.text().len() - rest.len();
+    if length > 0 && !rest.is_empty() && FORMATS.iter().any(|format| (format.detect)(rest)) {
+        window.consume(length);
+    }
     Ok(window)
 }
 

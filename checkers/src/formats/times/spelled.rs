@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, NaiveDateTime, NaiveTime, Timelike};
 
-use super::{HOUR_NS, PER_NANOSECOND, UNITS, Written, decimal};
+use super::{HOUR_NS, PER_NANOSECOND, UNITS, Unordered, Written, decimal};
 use crate::history::Value;
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -12,7 +12,11 @@ pub(super) fn text(text: &str) -> Option<Written> {
         _ if text.ends_with('}') => debugged(text),
         _ if !text.contains(':') => duration(text),
         _ if text.find(':') <= Some(2) => return of_day(text).map(Written::OfDay),
-        _ => date(text),
+        _ => {
+            return date(text)
+                .map(Written::Nanoseconds)
+                .or_else(|| local_date(text));
+        }
     };
     nanoseconds.map(Written::Nanoseconds)
 }
@@ -93,6 +97,46 @@ fn date(text: &str) -> Option<i64> {
         .and_utc()
         .timestamp_nanos_opt()?
         .checked_sub(offset(zone)?)
+}
+
+/// A date as people write it, such as `17.06.2026 14:00:01` or `Jun 17, 2026 2:00:01 PM`.
+fn local_date(text: &str) -> Option<Written> {
+    const NAMED: [&str; 4] = ["%d %B %Y", "%d-%B-%Y", "%B %d %Y", "%Y.%m.%d"];
+    let text = text
+        .replace(", ", " ")
+        .replace(',', ".")
+        .replace('\u{202f}', " ");
+    let read = |form: &str| {
+        let (local, zone) = NaiveDateTime::parse_and_remainder(&text, form).ok()?;
+        let nanos = local.and_utc().timestamp_nanos_opt()?;
+        nanos.checked_sub(offset(zone)?)
+    };
+    let with_time = |date: &str| {
+        let mut times = ["%T%.f", "%I:%M:%S%.f %p", "%R", "%I:%M %p"].into_iter();
+        times.find_map(|time| read(&format!("{date} {time}")))
+    };
+    let day = text.split(' ').next()?;
+    let mark = day.chars().find(|c| !c.is_ascii_digit()).unwrap_or(' ');
+    let numbers: Option<Vec<u16>> = day.split(mark).map(|part| part.parse().ok()).collect();
+    let numbers = numbers.and_then(|numbers| <[u16; 3]>::try_from(numbers).ok());
+    let Some(numbers) = numbers.filter(|it| it[0] < 100 && "./-".contains(mark)) else {
+        let mut others = ["%d/%B/%Y:%T%.f", "%a %B %e %T%.f %Y"].into_iter();
+        let nanos = NAMED.into_iter().find_map(with_time);
+        return nanos
+            .or_else(|| others.find_map(read))
+            .map(Written::Nanoseconds);
+    };
+    let year = if numbers[2] < 100 { "%y" } else { "%Y" };
+    let day_first = with_time(&format!("%d{mark}%m{mark}{year}"));
+    // No country puts the month first in a date with dots.
+    let month_first = (mark != '.').then(|| with_time(&format!("%m{mark}%d{mark}{year}")));
+    let month_first = month_first.flatten();
+    day_first.or(month_first)?;
+    Some(Written::Unordered(Unordered {
+        day_first,
+        month_first,
+        numbers,
+    }))
 }
 
 /// The nanoseconds by which a zone is ahead of UTC. Its name and Go's monotonic clock may follow.

@@ -5,8 +5,9 @@
 
 use std::collections::HashMap;
 
-use super::{Bank, opening, receiver};
-use crate::check::balances::{Balances, account_number};
+use super::Bank;
+use super::arguments::{Opened, Transfer};
+use crate::check::balances::{Account, Balances};
 use crate::check::budget::Budget;
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError, Params};
@@ -81,9 +82,10 @@ impl OrderedBank {
 }
 
 /// One micro-operation `[f account number]` for each entry.
-fn micro_ops(f: &str, entries: impl Iterator<Item = (i64, Value)>) -> Value {
-    let micro_op =
-        |(account, number)| Value::List(vec![Value::str(f), Value::Int(account), number]);
+fn micro_ops<'a>(f: &str, entries: impl Iterator<Item = (&'a Account, i64)>) -> Value {
+    let micro_op = |(account, number): (&Account, i64)| {
+        Value::List(vec![Value::str(f), account.value(), Value::Int(number)])
+    };
     Value::List(entries.map(micro_op).collect())
 }
 
@@ -92,7 +94,7 @@ fn of_balances(f: &str, balances: &Balances) -> Value {
     let accounts = balances.by_account.iter();
     micro_ops(
         f,
-        accounts.filter_map(|(account, held)| Some((*account, Value::Int((*held)?)))),
+        accounts.filter_map(|(account, held)| Some((account, (*held)?))),
     )
 }
 
@@ -101,27 +103,13 @@ fn as_transaction(op: &Op) -> Result<Value, OpError> {
         ("read", OpType::Ok) => of_balances("r", &Balances::of(op)?),
         ("read", _) => Value::Nil,
         ("open", OpType::Invoke) => {
-            let (accounts, balance) = opening(op)?;
-            micro_ops(
-                "inc",
-                (0..accounts).map(|account| (account, Value::Int(balance))),
-            )
+            let Opened { accounts, balance } = Opened::of(op)?;
+            micro_ops("inc", accounts.iter().map(|account| (account, balance)))
         }
         ("transfer", OpType::Invoke) => {
-            let to = receiver(op)?;
-            let from = op.value.get("from").and_then(account_number).unwrap_or(to);
-            let amount = op
-                .value
-                .get("amount")
-                .and_then(Value::as_int)
-                .unwrap_or_default();
-            let moved = [(from, amount.saturating_neg()), (to, amount)];
-            micro_ops(
-                "inc",
-                moved
-                    .map(|(account, n)| (account, Value::Int(n)))
-                    .into_iter(),
-            )
+            let Transfer { from, to, amount } = Transfer::of(op)?;
+            let moved = [(&from, amount.saturating_neg()), (&to, amount)];
+            micro_ops("inc", moved.into_iter())
         }
         _ => Value::Nil,
     })

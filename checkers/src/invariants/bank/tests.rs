@@ -1,6 +1,7 @@
 //! Plants each anomaly in a valid history and checks the resulting finding.
 
 use super::*;
+use crate::Value;
 use crate::check::report::{NOTHING_TESTED, Validity};
 use crate::testing::recording::{Recording, anomalies};
 

@@ -1,0 +1,231 @@
+//! Finds answers of updates that no checker looks at.
+//!
+//! An update usually repeats its argument or answers nothing, and checkers rely on the argument.
+//! Any other answer is named. It leaves the verdict open if it breaks the function's own habit, or
+//! if it may be the value that a refused compare-and-set found.
+
+use std::hash::BuildHasher;
+use std::mem::discriminant;
+
+use rustc_hash::FxBuildHasher;
+
+use super::alternative::{Alternative, Choice};
+use super::claims::Judged;
+use super::clues::payload;
+use super::models::ModelKind;
+use super::understand::Understood;
+use crate::formats::Map;
+use crate::formats::lexicon::{Meaning, Usage};
+use crate::formats::map::result_of;
+use crate::history::by_int::ByInt;
+use crate::{Op, OpType, Value};
+
+const FUNCTIONS_MAX: usize = 64;
+
+/// Stands for a value that says nothing: nil, a flag, or the steps of a transaction.
+const BLANK: u64 = 1;
+/// Stands for the last event of a client that has had none.
+const UNSEEN: u64 = 0;
+
+/// A value in 64 bits. Equal digests can only hide an answer, never cause a finding.
+#[inline(always)]
+fn digest(value: &Value) -> u64 {
+    match value {
+        Value::Int(int) => int.cast_unsigned() << 2 | 2,
+        Value::Nil | Value::Packed(_) => BLANK,
+        _ => rarer_digest(value),
+    }
+}
+
+#[inline(never)]
+fn rarer_digest(value: &Value) -> u64 {
+    let mixed = |sum: u64, part: u64| sum.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ part;
+    let hash = match value {
+        Value::List(items) => match items.as_slice() {
+            [Value::List(_), ..] | [.., Value::Nil | Value::Bool(_)] => return BLANK,
+            items @ ([_, _] | [_, _, _]) => items.iter().map(digest).fold(1, mixed),
+            _ => return BLANK,
+        },
+        Value::Str(text) | Value::Keyword(text) | Value::Symbol(text) => match text.parse() {
+            Ok(number) => return digest(&Value::Int(number)),
+            Err(_) if text.is_empty() => return BLANK,
+            Err(_) => FxBuildHasher.hash_one(&**text),
+        },
+        Value::Map(members) => {
+            let member = |(name, value): &(Value, Value)| mixed(digest(name), digest(value));
+            let mixes = members.iter().map(|it| mixed(member(it), 0));
+            mixes.fold(members.len() as u64, u64::wrapping_add)
+        }
+        _ => return BLANK,
+    };
+    hash << 2 | 3
+}
+
+/// What the calls of one function answered.
+#[derive(Debug, Default)]
+struct Habit {
+    f: String,
+    /// Of the first calls: those that repeat an argument other than 0 or 1, which may be counts,
+    /// and those that answer something else.
+    echoes: usize,
+    news: usize,
+    /// The first success that answers something else.
+    first: Option<Op>,
+    /// Whether it is a compare-and-set that may answer the value that it found.
+    may_show_value: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Echoes {
+    /// The digest of each client's last event.
+    last: ByInt<u64>,
+    /// In the first events, also that of the value without its key.
+    last_payload: ByInt<u64>,
+    habits: Vec<Habit>,
+}
+
+impl Echoes {
+    /// Notes one of the first events. Returns whether its client has had one before.
+    pub fn see_early(&mut self, client: i64, op: &Op) -> bool {
+        let answer = digest(&op.value);
+        let asked = self.last.replace(client, answer);
+        let bare = self
+            .last_payload
+            .replace(client, digest(payload(&op.value)));
+        let lacks_key = op.kind == OpType::Ok && answer == bare;
+        if op.kind == OpType::Invoke
+            || answer == BLANK
+            || asked == UNSEEN
+            || lacks_key && answer != asked
+        {
+            return asked != UNSEEN;
+        }
+        if answer != asked {
+            self.differs(op, true);
+        } else if op.kind == OpType::Ok
+            && !matches!(payload(&op.value), Value::Int(0 | 1))
+            && let Some(habit) = self.habit(&op.f)
+        {
+            habit.echoes += 1;
+        }
+        true
+    }
+
+    /// Like [`Echoes::see_early`], but notes only an answer that differs from an argument.
+    #[inline(always)]
+    pub fn see(&mut self, client: i64, op: &Op) -> bool {
+        let answer = digest(&op.value);
+        let asked = self.last.replace(client, answer);
+        if (op.kind != OpType::Invoke) & (answer != asked) & (answer.min(asked) > BLANK) {
+            self.differs(op, false);
+        }
+        asked != UNSEEN
+    }
+
+    fn habit(&mut self, f: &str) -> Option<&mut Habit> {
+        let known = self.habits.iter().position(|habit| habit.f == f);
+        let at = known.unwrap_or(self.habits.len());
+        if known.is_none() && at < FUNCTIONS_MAX {
+            self.habits.push(Habit {
+                f: f.to_owned(),
+                ..Habit::default()
+            });
+        }
+        self.habits.get_mut(at)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn differs(&mut self, op: &Op, is_early: bool) {
+        let Some(habit) = self.habit(&op.f) else {
+            return;
+        };
+        let answer = payload(&op.value);
+        let is_settled = !is_early && habit.first.is_some() && op.kind == OpType::Ok;
+        if is_settled || op.kind == OpType::Info || answer.as_name().and_then(Meaning::of).is_some()
+        {
+            return;
+        }
+        let is_flag = matches!(
+            (op.kind, answer),
+            (_, Value::Int(0)) | (OpType::Ok, Value::Int(1))
+        );
+        let is_value = matches!(answer, Value::Int(_) | Value::Str(_)) && !is_flag;
+        habit.may_show_value |= is_value && Usage::of(&op.f) == Some(Usage::Swaps);
+        if op.kind == OpType::Ok {
+            habit.news += usize::from(is_early);
+            habit.first.get_or_insert_with(|| op.clone());
+        }
+    }
+
+    /// Names the answers that the model ignores. `map` is what the user has settled.
+    pub fn conclude(&self, understood: &mut Understood, map: &Map) {
+        let is_open = |habit: &&Habit| !map.is_void(&habit.f) && !map.answers_current(&habit.f);
+        for habit in self.habits.iter().filter(is_open) {
+            let ours = understood.words.function(&habit.f);
+            if !ignores_answers(understood.model, ours) || understood.has_ends_alone {
+                continue;
+            }
+            let void = Choice::Map(Map::of_void(&habit.f));
+            if habit.may_show_value {
+                habit.offer_current(understood, &void);
+            }
+            let Some(Op {
+                index,
+                value,
+                f,
+                key,
+                ..
+            }) = &habit.first
+            else {
+                continue;
+            };
+            let answer = value.to_string();
+            let ignored = format!("`{f}` calls whose answers are ignored");
+            let swapped = result_of(value, understood.is_keyed && key.is_none()).as_items();
+            let is_other_pair = ours == "cas"
+                && matches!(swapped, Some([old, new]) if discriminant(old) == discriminant(new));
+            if is_other_pair || habit.echoes > 0 && habit.echoes >= habit.news {
+                understood.doubts.push(format!(
+                    "the `{f}` of operation {index} answered {answer:.60}, instead of repeating \
+                     its argument; pass {void} if its answers mean nothing"
+                ));
+            } else if !understood.notes.iter().any(|it| it.starts_with(&ignored)) {
+                let note = format!("{ignored}, such as {answer:.60} in operation {index}");
+                understood.notes.push(note);
+            }
+        }
+    }
+}
+
+impl Habit {
+    fn offer_current(&self, understood: &mut Understood, void: &Choice) {
+        let f = &self.f;
+        let current = Choice::Map(Map::of_current(f));
+        understood.notes.push(format!(
+            "`{f}` calls whose answers are ignored; use {current} if a refused call answers the \
+             value that it found"
+        ));
+        let question = format!("whether a refused `{f}` answers the value that it found");
+        let milder = Alternative::milder(question, void.clone(), current);
+        let stricter = Alternative {
+            is_stricter: true,
+            ..milder.clone()
+        };
+        understood.alternatives.extend([milder, stricter]);
+    }
+}
+
+/// Whether the model's checker reads at most a flag from the answers of this function.
+fn ignores_answers(model: &ModelKind, f: &str) -> bool {
+    let is_plain = matches!(
+        model.judged,
+        Judged::Registers | Judged::Counters | Judged::Sets | Judged::GrowingSets | Judged::Bank
+    ) || ["kv", "counter-bounds", "stack"].contains(&model.name)
+        || model.name.ends_with("queue");
+    is_plain
+        && matches!(
+            Usage::of(f),
+            Some(Usage::Writes | Usage::Updates | Usage::Swaps)
+        )
+}
