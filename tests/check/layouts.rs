@@ -1,6 +1,7 @@
 //! Histories in randomly drawn layouts get the right verdict, or are refused with advice that leads
 //! to it. `FAULTBENCH_LAYOUTS` sets the number of files, and `PROPTEST_RNG_SEED` their seed.
 
+mod files;
 mod history;
 mod layout;
 mod properties;
