@@ -30,7 +30,6 @@ pub const TESTS: &[Test] = tests![
     a_stored_plan_keeps_the_first_rules,
     a_lost_write_counts_at_any_isolation_level,
     only_strict_states_lose_names,
-    the_search_goes_on_after_a_driver_has_failed,
     a_driver_must_stop_after_its_recovery,
     a_crash_does_not_hide_a_lost_write,
     each_reason_for_a_crash_is_a_symptom,
@@ -40,6 +39,8 @@ pub const TESTS: &[Test] = tests![
     reads_may_lag_after_a_recovery,
     an_interrupt_leaves_no_scratch_space,
     a_kill_during_a_recording_leaves_no_process,
+    [nightly]
+    the_search_goes_on_after_a_driver_has_failed,
 ];
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes");

@@ -14,7 +14,6 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    etcd_shrinks_and_grows => membership(&lab(&["etcd"])?, "etcd"),
     raft_shrinks_and_grows => membership(&Lab::new()?, "raft"),
     etcd_survives_its_administration,
     postgres_survives_vacuum_full,
@@ -25,7 +24,9 @@ pub const TESTS: &[Test] = tests![
     bank_that_opens_accounts => shop("accounts"),
     a_broken_model_is_an_error,
     a_function_that_never_succeeds_is_not_covered,
+    [nightly]
     the_http_client_speaks_to_etcd,
+    etcd_shrinks_and_grows => membership(&lab(&["etcd"])?, "etcd"),
 ];
 
 fn example(name: &str) -> String {

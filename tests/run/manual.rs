@@ -32,11 +32,12 @@ pub const TESTS: &[Test] = tests![
     web_stack,
     lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
     a_store_on_s3,
-    debugging,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
-    storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
+    [nightly]
+    debugging,
+    storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
 ];
 
 #[derive(Default)]
@@ -116,11 +117,7 @@ fn a_store_on_s3() -> Outcome {
     with_fixtures(REQUESTS.split_once(S3).unwrap().1)
 }
 
-/// Takes a minute, so only the nightly checks run it.
 fn debugging() -> Outcome {
-    if std::env::var_os("FAULTBENCH_FULL_MATRIX").is_none() {
-        return skip("it takes a minute; set FAULTBENCH_FULL_MATRIX=1");
-    }
     let lab = crate::virtual_time::with_kernel(&["etcd", "etcdctl"])?;
     let version = Command::new("etcd").arg("--version").output().unwrap();
     if !String::from_utf8_lossy(&version.stdout).contains("Version: 3.4.23") {

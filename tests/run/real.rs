@@ -21,7 +21,6 @@ pub const TESTS: &[Test] = tests![
     no_term_of_etcd_has_two_leaders,
     zookeeper_clients_reconnect,
     a_serializable_read_of_etcd_is_caught_being_stale,
-    lock_holder_detects_lease_expiry,
     a_holder_keeps_its_lock_after_its_last_call,
     redis_loses_what_a_deposed_primary_acknowledged,
     every_node_of_a_redis_cluster_serves_every_workload,
@@ -30,6 +29,8 @@ pub const TESTS: &[Test] = tests![
     a_daemon_is_paused_with_its_node,
     a_node_that_answers_while_it_is_stopped_is_not_covered,
     http_and_resp_targets_use_built_in_clients,
+    [nightly]
+    lock_holder_detects_lease_expiry,
 ];
 
 /// Short faults and gaps, to fit more faults into a short run.

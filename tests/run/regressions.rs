@@ -11,10 +11,7 @@ use crate::trials::{Outcome, Skipped, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    a_failure_at_start_up_is_guarded => crate::blame::with_disks().and_then(|_| is_guarded(&AT_START_UP)),
     a_violation_is_guarded => is_guarded(&VIOLATION),
-    a_crash_is_guarded => is_guarded(&CRASH),
-    a_trigger_that_no_longer_fits_is_aimed_again,
     a_known_disk_fault_does_not_excuse_the_restart_after_it,
     a_known_drift_does_not_excuse_the_restart_in_it,
     a_changed_plan_is_not_resumed,
@@ -23,6 +20,10 @@ pub const TESTS: &[Test] = tests![
     what_a_team_has_kept_is_read,
     shards_make_one_report,
     a_rare_exit_at_start_is_a_finding,
+    [nightly]
+    a_trigger_that_no_longer_fits_is_aimed_again,
+    a_failure_at_start_up_is_guarded => crate::blame::with_disks().and_then(|_| is_guarded(&AT_START_UP)),
+    a_crash_is_guarded => is_guarded(&CRASH),
 ];
 
 const STORE: &str = include_str!("../../fixtures/crashes/store.py");

@@ -5,7 +5,7 @@ use std::fs;
 use crate::assertions::expect;
 use crate::lab::{Ended, Lab, until_covered};
 use crate::real::lab;
-use crate::trials::{Outcome, Test, skip, tests};
+use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     impossible_request_faults_are_refused,
@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     too_many_connections_are_named,
     a_relayed_link_looks_the_same_and_tls_is_named,
     a_late_request_repeats_in_virtual_time,
+    [nightly]
     a_lost_answer_shrinks_to_one_call,
 ];
 
@@ -193,9 +194,6 @@ fn a_late_request_repeats_in_virtual_time() -> Outcome {
 }
 
 fn a_lost_answer_shrinks_to_one_call() -> Outcome {
-    if std::env::var_os("FAULTBENCH_FULL_MATRIX").is_none() {
-        return skip("it takes dozens of runs; set FAULTBENCH_FULL_MATRIX=1");
-    }
     let lab = lab(&["python3"])?;
     expect(
         &run(&lab, &["error after", "late after"], &["--shrink"]),

@@ -27,13 +27,26 @@ pub fn skip<T>(reason: impl Into<String>) -> Result<T, Skipped> {
 }
 
 /// Lists the current module's tests, each as a function name or as `name => expression`, and then
-/// a comma. Those after a line `[slow]` are slow.
+/// a comma. Those after a line `[slow]` are slow. Those after a line `[nightly]` are slow too, and
+/// need `FAULTBENCH_FULL_MATRIX`.
 macro_rules! tests {
     (
         $($name:ident $(=> $body:expr)?,)*
         $([slow] $($slow:ident $(=> $slow_body:expr)?,)+)?
+        $([nightly] $($nightly:ident $(=> $nightly_body:expr)?,)+)?
     ) => {
-        &[$(tests!(@ false $name $($body)?),)* $($(tests!(@ true $slow $($slow_body)?),)+)?]
+        &[
+            $(tests!(@ false $name $($body)?),)*
+            $($(tests!(@ true $slow $($slow_body)?),)+)?
+            $($(tests!(@ nightly $nightly $($nightly_body)?),)+)?
+        ]
+    };
+    (@ nightly $name:ident) => { tests!(@ nightly $name $name()) };
+    (@ nightly $name:ident $body:expr) => {
+        tests!(@ true $name match std::env::var_os("FAULTBENCH_FULL_MATRIX") {
+            Some(_) => $body,
+            None => $crate::trials::skip("nightly: set FAULTBENCH_FULL_MATRIX=1"),
+        })
     };
     (@ $is_slow:literal $name:ident) => { tests!(@ $is_slow $name $name()) };
     (@ $is_slow:literal $name:ident $body:expr) => {

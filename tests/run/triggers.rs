@@ -11,7 +11,6 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    crash_points_find_a_flaw_and_clear_the_correct_store,
     a_held_write_shows_an_early_answer,
     a_held_write_repeats_in_virtual_time,
     a_killed_node_never_sees_its_held_write_fail,
@@ -19,6 +18,8 @@ pub const TESTS: &[Test] = tests![
     a_node_is_killed_in_its_first_start,
     faults_follow_log_lines_and_elections,
     a_failure_in_a_log_fails_the_run,
+    [nightly]
+    crash_points_find_a_flaw_and_clear_the_correct_store,
 ];
 
 const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/store.toml");

@@ -7,11 +7,12 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    faults_end_after_the_cables_are_pulled,
     faults_end_after_the_controller_is_killed,
     a_kill_at_any_moment_leaves_nothing,
     an_interrupt_heals_at_once,
     a_custom_fault_needs_permission_and_ends_by_itself,
+    [nightly]
+    faults_end_after_the_cables_are_pulled,
 ];
 
 /// Starts three simultaneous faults, then runs `mishap`. Returns the hosts' original state.
