@@ -12,15 +12,20 @@ mod prefix;
 mod rules;
 mod violation;
 
+use rustc_hash::FxHashMap;
+
 use super::calls::Calls;
 use super::judge::{each_branch, judge};
-use crate::Op;
 use crate::check::budget::{Budget, Meter};
 use crate::check::report::{Report, Validity};
 use crate::check::{self, OpError};
 use crate::consistency::Model;
 use crate::history::CallId;
+use crate::{Op, OpType, Value};
 use history::{History, Lowering};
+
+const OFFSETS: &str = "the offsets that appends returned were not judged: replicas of these models \
+                       may number a log differently";
 
 /// Checks sets and lists. An `add` or `append` takes one element, and a `read` returns all
 /// elements. A `txn` is a list of `[append key element]` and `[r key elements]`.
@@ -31,6 +36,9 @@ pub(crate) struct CollectionsChecker {
     calls: Calls<Lowering>,
     /// The first function that these rules say nothing about.
     unjudged: Option<String>,
+    /// The elements of the open appends, by call number.
+    appending: FxHashMap<usize, Value>,
+    has_offsets: bool,
 }
 
 impl CollectionsChecker {
@@ -40,6 +48,8 @@ impl CollectionsChecker {
             is_ordered: false,
             calls: Calls::new(Lowering::default()),
             unjudged: None,
+            appending: FxHashMap::default(),
+            has_offsets: false,
         }
     }
 
@@ -59,6 +69,11 @@ impl check::Checker for CollectionsChecker {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if self.unjudged.is_none() && matches!(&*op.f, "contains" | "get" | "remove") {
             self.unjudged = Some(op.f.to_string());
+        }
+        if op.f == "append" && op.kind == OpType::Invoke {
+            self.appending.insert(call.number, op.value.clone());
+        } else if let Some(element) = self.appending.remove(&call.number) {
+            self.has_offsets |= op.kind == OpType::Ok && !op.value.is_nil() && op.value != element;
         }
         self.calls.take(call, op)
     }
@@ -90,6 +105,9 @@ impl check::Checker for CollectionsChecker {
                 )
             },
         );
+        if self.has_offsets && report.validity == Validity::Valid {
+            report.warnings.push(OFFSETS.to_owned());
+        }
         if let Some(f) = self.unjudged {
             for claim in &mut report.claims {
                 claim.validity = claim.validity.and(Validity::Unknown);

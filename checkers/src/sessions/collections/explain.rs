@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::history::{AddId, History, Misread, Read};
+use super::history::{AddId, History, Misread, Origin, Read};
 use super::violation::{Violation, Why};
 use crate::check::report::Finding;
 use crate::check::{shrink, words};
@@ -16,15 +16,20 @@ use crate::sessions::explain::Explanation;
 const LISTED_MAX: usize = 6;
 
 impl History {
-    /// Explains a read of an element that was never successfully added.
+    /// Explains a read that shows an element more often than it was successfully added.
     pub fn misread(&self, misread: &Misread) -> Finding {
-        let (name, title, why) = match misread.aborted {
-            Some(_) => (
+        let (name, title, why) = match misread.origin {
+            Origin::OneAdd(_) => (
+                "duplicate-elements",
+                "Duplicate element",
+                "and the same read lists it again, though it was added once",
+            ),
+            Origin::FailedAdd(_) => (
                 "aborted-read",
                 "Dirty read",
                 "though every attempt to add it was reported as failed",
             ),
-            None => (
+            Origin::Nowhere => (
                 "thin-air-read",
                 "Value never written",
                 "but no client added it",
@@ -33,6 +38,11 @@ impl History {
         let element = self.data.elements.value(misread.element);
         let key = self.data.keys.value(misread.key);
         let reader = self.span(misread.unit);
+        let adder = match misread.origin {
+            Origin::Nowhere => None,
+            Origin::FailedAdd(span) => Some(span),
+            Origin::OneAdd(unit) => Some(self.span(unit)),
+        };
         let mut finding = self.finding(Explanation {
             anomaly: name,
             title,
@@ -47,12 +57,10 @@ impl History {
             details: json!({
                 "key": words::json(key),
                 "element": words::json(element),
-                "minimal": shrink::of_read(misread.aborted, reader, key),
+                "minimal": shrink::of_read(adder, reader, key),
             }),
         });
-        finding
-            .ops
-            .splice(0..0, misread.aborted.map(|span| span.completed));
+        finding.ops.splice(0..0, adder.map(|span| span.completed));
         finding
     }
 

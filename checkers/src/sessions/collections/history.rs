@@ -138,14 +138,32 @@ pub(super) struct Read {
     end: u32,
 }
 
-/// A read of an element that was never successfully added.
+/// A read that shows an element more often than it was successfully added.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Misread {
     pub unit: u32,
     pub key: u32,
     pub element: u32,
-    /// The failed add of the element, if there was one.
-    pub aborted: Option<Span>,
+    pub origin: Origin,
+}
+
+/// Where a misread element came from.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Origin {
+    Nowhere,
+    FailedAdd(Span),
+    /// The unit that added it once.
+    OneAdd(u32),
+}
+
+/// What the reads need to know about an add.
+#[derive(Debug, Clone, Copy)]
+struct Listed {
+    id: AddId,
+    /// Whether its transaction added the element again.
+    is_repeated: bool,
+    /// Where the last read that showed it begins in `Collections::shown`.
+    last_read: Option<u32>,
 }
 
 pub(super) type History = SessionHistory<Collections>;
@@ -247,12 +265,19 @@ impl Numbering {
         };
         let (history, order) = lowering.units.numbered(&self.counts, ());
         let recorded = |at: &u32| &lowering.units.all[*at as usize].done;
-        let mut ids: FxHashMap<Entry, AddId> = FxHashMap::default();
+        let mut ids: FxHashMap<Entry, Listed> = FxHashMap::default();
         for (unit, at) in (0..).zip(&order) {
             for (key, element) in &recorded(at).adds {
                 let is_shared = self.adders.get(&(*key, *element)).is_none_or(|(_, s)| *s);
-                let next = done.adds.len() as AddId;
-                if !is_shared && *ids.entry((*key, *element)).or_insert(next) == next {
+                if let Some(listed) = ids.get_mut(&(*key, *element)) {
+                    listed.is_repeated = true;
+                } else if !is_shared {
+                    let listed = Listed {
+                        id: done.adds.len() as AddId,
+                        is_repeated: false,
+                        last_read: None,
+                    };
+                    ids.insert((*key, *element), listed);
                     done.adds.push(Add {
                         unit,
                         key: *key,
@@ -265,7 +290,7 @@ impl Numbering {
         done.by_key = Rows::new(done.keys.len(), adds);
         for (unit, at) in (0..).zip(&order) {
             for (key, shown) in &recorded(at).reads {
-                self.read(unit, *key, shown, &ids, &mut done);
+                self.read(unit, *key, shown, &mut ids, &mut done);
             }
             done.reads.end_row();
         }
@@ -277,22 +302,33 @@ impl Numbering {
         unit: u32,
         key: u32,
         shown: &[u32],
-        ids: &FxHashMap<Entry, AddId>,
+        ids: &mut FxHashMap<Entry, Listed>,
         done: &mut Collections,
     ) {
         let begin = done.shown.len() as u32;
         for element in shown {
             let entry = (key, *element);
-            match ids.get(&entry) {
-                Some(add) => done.shown.push(*add),
-                None if self.adders.contains_key(&entry) => {}
-                None => done.misreads.push(Misread {
-                    unit,
-                    key,
-                    element: *element,
-                    aborted: self.aborted.get(&entry).copied(),
-                }),
-            }
+            let origin = match ids.get_mut(&entry) {
+                Some(add) if add.last_read == Some(begin) && !add.is_repeated => {
+                    Origin::OneAdd(done.adds[add.id as usize].unit)
+                }
+                Some(add) => {
+                    add.last_read = Some(begin);
+                    done.shown.push(add.id);
+                    continue;
+                }
+                None if self.adders.contains_key(&entry) => continue,
+                None => {
+                    let failed = self.aborted.get(&entry).copied();
+                    failed.map_or(Origin::Nowhere, Origin::FailedAdd)
+                }
+            };
+            done.misreads.push(Misread {
+                unit,
+                key,
+                element: *element,
+                origin,
+            });
         }
         done.reads.add(Read {
             unit,
