@@ -95,6 +95,12 @@ impl Sets {
     }
 }
 
+/// Whether the argument of a `contains` names this element, or leaves the choice to the client.
+fn may_ask_for(argument: &Value, element: &Value) -> bool {
+    let fits = |it: &Value| it.is_nil() || it == element;
+    fits(argument) || argument.as_items().and_then(<[_]>::first).is_some_and(fits)
+}
+
 impl Vocabulary for Sets {
     type Op = SetOp;
     type Model = SetModel;
@@ -121,7 +127,10 @@ impl Vocabulary for Sets {
         match (call, op.value.as_items()) {
             // Take the element from the result. In the invocation, a list could be either the
             // element itself or an `[element result]` pair.
-            (SetOp::Contains(..), Some([element, Value::Bool(there)])) => {
+            (SetOp::Contains(asked, _), Some([element, Value::Bool(there)])) => {
+                if !may_ask_for(self.values.value(*asked), element) {
+                    return bad("an answer about the element of its invocation");
+                }
                 Ok(Some(SetOp::Contains(self.values.intern(element), *there)))
             }
             (SetOp::Contains(element, _), None) if matches!(op.value, Value::Bool(_)) => {
