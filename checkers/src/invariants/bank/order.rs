@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use super::Bank;
 use super::arguments::{Opened, Transfer};
-use crate::check::balances::{Account, Balances};
+use crate::check::balances::{Account, Balances, money};
 use crate::check::budget::Budget;
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError, Params};
@@ -19,6 +19,10 @@ use crate::{Op, OpType, Value};
 const BALANCES_UNKNOWN: &str = "cannot check the order of operations: the initial balances \
                                 were not read before the first transfer began";
 
+const NUMBERING_UNKNOWN: &str = "cannot check the order of operations: the reads list balances \
+                                 without their accounts, and a transfer names an account that is \
+                                 no position in that list, counted from 0";
+
 /// Checks both the balances of a bank and the order of its operations.
 pub struct OrderedBank {
     balances: Box<Bank>,
@@ -27,6 +31,10 @@ pub struct OrderedBank {
     opening: Opening,
     /// The micro-operations of each pending call, keyed by call number.
     asked: HashMap<usize, Value>,
+    /// The length of the longest read that lists balances without their accounts.
+    positions: Option<i64>,
+    /// The highest account that a transfer names. Names come after all numbers.
+    highest: Option<Account>,
 }
 
 enum Opening {
@@ -54,7 +62,25 @@ impl OrderedBank {
             claims: params.consistency.clone(),
             opening: Opening::Awaited(Vec::new()),
             asked: HashMap::new(),
+            positions: None,
+            highest: None,
         }
+    }
+
+    fn note_numbering(&mut self, op: &Op) -> Result<(), OpError> {
+        match (op.f.as_ref(), op.kind, &op.value) {
+            ("read", OpType::Ok, Value::List(rows))
+                if rows.iter().any(|it| money(it).is_some()) =>
+            {
+                self.positions = self.positions.max(Some(rows.len() as i64));
+            }
+            ("transfer", OpType::Invoke, _) => {
+                let Transfer { from, to, .. } = Transfer::of(op)?;
+                self.highest = self.highest.take().max(Some(from.max(to)));
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Inserts transaction 0, which funds the accounts, and replays the buffered calls.
@@ -118,6 +144,7 @@ fn as_transaction(op: &Op) -> Result<Value, OpError> {
 impl Checker for OrderedBank {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         self.balances.take(call, op)?;
+        self.note_numbering(op)?;
         let mut value = as_transaction(op)?;
         if op.kind == OpType::Invoke {
             self.asked.insert(call.number, value.clone());
@@ -162,6 +189,13 @@ impl Checker for OrderedBank {
         }
         if !matches!(self.opening, Opening::Known) {
             balances.doubt(BALANCES_UNKNOWN);
+            return balances;
+        }
+        if self
+            .positions
+            .is_some_and(|it| self.highest >= Some(Account::Number(it)))
+        {
+            balances.doubt(NUMBERING_UNKNOWN);
             return balances;
         }
         let order = self.order.finish(budget);
