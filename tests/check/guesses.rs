@@ -162,3 +162,53 @@ fn answers_that_no_checker_judges_are_named() {
     let object = format!(r#"{{"ops":[{array}],"watches":[{{"saw":2}}]}}"#);
     expect(&[], &object, 0, "ignored (watches)");
 }
+
+#[test]
+fn weak_models_notice_an_element_that_is_listed_twice() {
+    for [model, f] in [["set", "add"], ["log", "append"]] {
+        for claim in ["causal", "monotonic-reads", "prefix"] {
+            let options = ["--model", model, "--consistency", claim];
+            let read = |found| events(&[(0, f, "1", "1"), (1, "read", "null", found)]);
+            expect(&options, &read("[1]"), 0, "valid");
+            expect(&options, &read("[1,1]"), 1, "Duplicate element");
+        }
+    }
+}
+
+#[test]
+fn weak_models_name_the_offsets_that_they_do_not_judge() {
+    let history = events(&[(0, "append", "7", "[7,0]"), (1, "read", "null", "[7]")]);
+    let options = ["--model", "log", "--consistency", "causal"];
+    expect(&options, &history, 0, "offsets");
+}
+
+#[test]
+fn a_set_must_answer_about_the_element_that_it_was_asked_for() {
+    let asked = |answer| events(&[(0, "add", "1", "1"), (0, "contains", "[1,null]", answer)]);
+    expect(&[], &asked("[1,true]"), 0, "valid");
+    expect(&[], &asked("[2,false]"), 254, "the element of its");
+}
+
+#[test]
+fn a_list_of_balances_may_not_be_numbered_from_zero() {
+    let moved = |transfer, after| {
+        events(&[
+            (1, "read", "null", "[5,5]"),
+            (0, "transfer", transfer, transfer),
+            (1, "read", "null", after),
+        ])
+    };
+    let options = ["--consistency", "serializable"];
+    expect(&options, &moved("[0,1,3]", "[2,8]"), 0, "valid");
+    expect(&options, &moved("[0,1,3]", "[8,2]"), 1, "VIOLATION");
+    expect(&options, &moved("[1,2,3]", "[2,8]"), 2, "counted from 0");
+}
+
+#[test]
+fn a_stale_read_is_no_proof_if_the_final_reads_may_have_timed_out() {
+    let history = "0\t:invoke\t:add\t4\n0\t:ok\t:add\t4\n\
+                   1\t:invoke\t:read\tnil\n1\t:ok\t:read\t0\n\
+                   1\t:invoke\t:read\tnil\n1\t:info\t:read\tnil\n";
+    expect(&[], history, 2, "finals=last");
+    expect(&["--map", "finals=none"], history, 1, "Stale read");
+}

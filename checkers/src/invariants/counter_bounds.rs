@@ -4,8 +4,8 @@
 //! before the read began. The upper bound is the sum of the increments attempted before the read
 //! ended. Decrements count toward the lower bound once attempted, and toward the upper bound once
 //! acknowledged. Failed operations are ignored. The check is O(n). It is weaker than
-//! linearizability because each read is checked separately. If some reads are marked final, only
-//! those reads are checked. This suits eventually consistent counters.
+//! linearizability because each read is checked separately. If some reads are marked final, the
+//! others may miss acknowledged adds. This suits eventually consistent counters.
 
 use serde_json::{Value as Json, json};
 
@@ -104,12 +104,14 @@ impl Checker for CounterBounds {
             let [acknowledged, attempted] = &mut sums[call.key as usize];
             match (call.is_read, event.is_completion) {
                 (true, false) => call.acknowledged = *acknowledged,
-                (true, true) if is_ok && (call.is_final || !converges) => {
-                    reads += 1;
-                    let lower = call.acknowledged.plus + attempted.minus;
-                    let upper = attempted.plus + call.acknowledged.minus;
+                (true, true) if is_ok => {
+                    let may_lag = converges && !call.is_final;
+                    let owed = if may_lag { Sums::default() } else { call.acknowledged };
+                    let lower = owed.plus + attempted.minus;
+                    let upper = attempted.plus + owed.minus;
                     let value = i128::from(call.value);
                     let off = (lower - value).max(value - upper);
+                    reads += u64::from(!may_lag || off > 0);
                     if off <= 0 {
                         continue;
                     }
@@ -133,7 +135,10 @@ impl Checker for CounterBounds {
             report.add_violations([finding]);
         }
         if reads == 0 {
-            report.doubt("no read of the counter succeeded, so its value was never observed");
+            report.doubt(match converges {
+                true => "no final read of the counter succeeded, so no add could be missed",
+                false => "no read of the counter succeeded, so its value was never observed",
+            });
         }
         report
     }

@@ -16,6 +16,18 @@ pub enum Choice {
     Model(&'static str),
 }
 
+impl Choice {
+    /// Whether an undecided check with this option is reason enough to doubt a violation. Some
+    /// checkers cannot decide a key whose initial value is also written, and final reads may fail.
+    pub fn may_leave_open(&self) -> bool {
+        match self {
+            Choice::Init(_) => true,
+            Choice::Map(map) => map.finals().is_some(),
+            Choice::Independent(_) | Choice::NumbersInText(_) | Choice::Model(_) => false,
+        }
+    }
+}
+
 impl fmt::Display for Choice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -302,7 +302,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
             false => Detected::of("set"),
             true if seen.ops.iter().any(|op| op.is_final) => Detected::noted(
                 "counter-bounds",
-                "an eventually consistent counter, checking only the reads marked as final; use \
+                "an eventually consistent counter, whose reads may lag unless marked as final; use \
                  --model counter to check all reads for linearizability",
             ),
             true => Detected::of("counter"),

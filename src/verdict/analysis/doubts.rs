@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use faultbench_checkers::check::report::Validity;
-use faultbench_checkers::registry::{Alternative, Choice};
+use faultbench_checkers::registry::Alternative;
 
 use super::{Analysis, Request, Source, finish, reading};
 
@@ -22,8 +22,7 @@ pub(super) fn find(
         let (reading, fed) = reading::settle(source, request, choices).ok()?;
         let tried = finish(reading, fed.ok()?, (source, request), (start, false));
         let tried = tried.ok()?.report;
-        // Some checkers cannot decide a key whose initial value is also written.
-        let may_be_open = is_valid || matches!(rival.other, Choice::Init(_));
+        let may_be_open = is_valid || rival.other.may_leave_open();
         let result = match tried.validity {
             Validity::Unknown if may_be_open && !tried.shows_nothing => "undecided",
             Validity::Invalid if is_valid => "a violation",

@@ -51,6 +51,18 @@ fn failed_adds_are_ignored() {
     );
 }
 
+#[test]
+fn a_read_before_the_final_ones_may_lag_but_not_invent() {
+    for (found, validity) in [(0, Validity::Valid), (2, Validity::Invalid)] {
+        let mut recording = Recording::default();
+        recording.call(0, "add", 1);
+        recording.call(1, "read", found);
+        recording.invoke(1, "read", Value::Nil).is_final = true;
+        recording.ok(1, "read", 1);
+        assert_eq!(recording.check("counter-bounds").validity, validity);
+    }
+}
+
 proptest! {
     /// Each add and each read takes effect atomically.
     #[test]
