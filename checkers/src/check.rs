@@ -22,6 +22,7 @@ pub mod suite;
 pub(crate) mod sums;
 pub mod times;
 mod updates;
+pub(crate) mod versions;
 pub(crate) mod words;
 
 pub use crate::history::op::OpError;
@@ -116,11 +117,6 @@ impl Check {
 
     pub(crate) fn watch_for(&mut self, foresight: Foresight) {
         self.foresight = Some(foresight);
-    }
-
-    /// Gives no verdict if updates were tried and none took effect. By default, that is a warning.
-    pub fn require_an_update(&mut self) {
-        self.updates.is_required = true;
     }
 
     /// Adds the next event and returns the operation it belongs to.
@@ -339,7 +335,7 @@ impl Check {
             };
             report.withdraw(format!("{skipped} could change the verdict"));
         }
-        times::round_all(&mut report);
+        report.round_times();
         report
     }
 }

@@ -392,6 +392,8 @@ pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, An
         analysis.reading.advise(&mut analysis.report);
     } else if let Some(doubt) = doubts::find(&analysis, source, request, start) {
         analysis.report.withdraw(doubt);
+    } else if !request.is_recorded {
+        analysis.report.require_an_update();
     }
     Ok(analysis)
 }

@@ -164,7 +164,10 @@ fn a_whole_number_may_have_a_point_unless_that_tells_values_apart() {
 fn the_first_value_may_be_a_placeholder_or_zero() {
     let blank = table("op,value", &["get,N/A", "put,u", "get,u"]);
     expect(&[], &blank, 2, "valid with --map 'result:N/A=absent'");
-    let zero = table("op,value,status", &["write,0,fail", "read,0,ok"]);
+    let zero = table(
+        "op,value,status",
+        &["write,0,fail", "read,0,ok", "write,1,ok"],
+    );
     expect(&[], &zero, 2, "valid with --init 0");
     expect(&["--init", "unknown"], &zero, 0, "valid");
     let twice = "op,value,start,end\nput,u,1,9\nget,u,2,3\nput,v,4,5\nget,u,10,11\n";

@@ -19,14 +19,15 @@ fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
 }
 
 /// Whether our verdict may differ from the authors' verdict. A difference is allowed if no
-/// operation succeeded, if the verdict depends on the initial value, or if the authors
-/// distinguished `"1"` from `1` or ignored reads that found no key.
+/// operation or no update succeeded, if the verdict depends on the initial value, or if the
+/// authors distinguished `"1"` from `1` or ignored reads that found no key.
 fn may_differ(history: &Path, code: Option<i32>, document: &serde_json::Value) -> bool {
     let notes = document["notes"].as_array().into_iter().flatten();
     let mut notes = notes.filter_map(|note| note.as_str());
     let doubt = document["report"]["unknown"].as_str().unwrap_or_default();
     code == Some(4) && !has_success(history)
         || code == Some(2) && doubt.contains("--init 0")
+        || code == Some(2) && doubt.contains("no update succeeded")
         || notes.any(|note| {
             note.contains("--numbers-in-text") || code == Some(1) && note.contains("=absent")
         })

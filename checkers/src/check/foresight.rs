@@ -85,9 +85,6 @@ impl Foresight {
     }
 
     pub fn take(&mut self, call: CallId, op: &Op) {
-        if op.time.is_none() {
-            return;
-        }
         if op.kind == OpType::Invoke {
             return self.begin(call, op);
         }
@@ -224,16 +221,25 @@ impl Foresight {
     }
 
     /// Adds the first finding. One that a failed write explains spares the claims that allow dirty
-    /// reads, and any other breaks them all.
+    /// reads, and any other breaks them all. The order of a file without times breaks no claim that
+    /// ignores it, because people write examples of such models in any order.
     pub fn conclude(mut self, report: &mut Report) {
         for call in std::mem::take(&mut self.open).into_values() {
             self.end(&call, OpType::Info);
         }
         let doubts = self.doubts.into_values().flatten();
         let proven = doubts.filter_map(|it| Some((it.finding(self.starts_empty)?, it)));
-        let Some((finding, doubt)) = proven.min_by_key(|(_, it)| (it.is_dirty, it.rank())) else {
+        let Some((finding, doubt)) =
+            proven.min_by_key(|(_, it)| (it.rests_on_order(), it.is_dirty, it.rank()))
+        else {
             return;
         };
+        if doubt.rests_on_order() && !report.claims.is_empty() {
+            let warning = format!("the file has no times to prove it, but {}", finding.summary);
+            return report
+                .warnings
+                .extend((report.validity == Validity::Valid).then_some(warning));
+        }
         convict(report, finding, |claim| {
             !doubt.is_dirty || !allows_dirty_reads(claim)
         });

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::budget::Exhausted;
 use crate::check::name::{self, Name};
+use crate::check::times;
 use crate::check::words::{Moment, paragraph};
 use crate::consistency::Model;
 use crate::history::Warnings;
@@ -15,6 +16,8 @@ pub(crate) const NOTHING_TESTED: &str = "no operation succeeded: nothing was tes
 /// The reason given for an `unknown` verdict when no successful operation observed the store.
 pub(crate) const NO_SUCCESSFUL_READS: &str = "no read succeeded, so the store's contents were \
                                               never observed: nothing was tested";
+/// The warning for a valid history whose updates have all failed, or have left no trace.
+pub(crate) const NO_UPDATE: &str = "no update succeeded, so there was nothing to lose";
 /// The warning for a valid history that has no reads.
 pub(crate) const NO_READS: &str =
     "the history has no reads, so nothing could contradict the writes";
@@ -339,6 +342,30 @@ impl Report {
         let mut report = reports.reduce(join)?;
         report.findings.truncate(Report::FINDINGS_MAX);
         Some(report)
+    }
+
+    /// Gives each finding's times the digits that tell them apart.
+    pub(crate) fn round_times(&mut self) {
+        for finding in &mut self.findings {
+            let mut texts = vec![&mut finding.summary];
+            times::strings(&mut finding.details, &mut texts);
+            times::round(texts);
+        }
+        let mut others = Vec::from_iter(self.unknown.iter_mut().chain(&mut self.warnings));
+        self.figures
+            .values_mut()
+            .for_each(|it| times::strings(it, &mut others));
+        others.into_iter().for_each(|it| times::round(vec![it]));
+    }
+
+    /// Gives no verdict on a valid history in which updates were tried and none took effect. By
+    /// default that is only a warning, since a run has its own rules of coverage.
+    pub fn require_an_update(&mut self) {
+        let warning = self.warnings.iter().position(|it| it == NO_UPDATE);
+        if let Some(at) = warning.filter(|_| self.validity == Validity::Valid) {
+            self.warnings.remove(at);
+            self.withdraw(format!("{NO_UPDATE}: nothing was tested"));
+        }
     }
 
     pub fn figure(&mut self, name: &str, value: impl Into<serde_json::Value>) {

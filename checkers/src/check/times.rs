@@ -7,15 +7,13 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::report::Report;
-
 /// A narrow space, and the unit.
 const MARK: &str = "\u{202f}s";
 const DIGITS_MIN: usize = 3;
 const DIGITS_MAX: usize = 9;
 const NS_PER_S: i128 = 1_000_000_000;
 
-/// Formats nanoseconds as seconds, to be [rounded](round_all) later.
+/// Formats nanoseconds as seconds, to be [rounded](round) later.
 pub(crate) fn seconds(nanoseconds: i64) -> String {
     format!("{}{MARK}", with_digits(nanoseconds, DIGITS_MAX))
 }
@@ -48,7 +46,7 @@ fn split_time(text: &str) -> Option<(&str, i64)> {
 }
 
 /// Rounds all times in these texts alike.
-fn round(texts: Vec<&mut String>) {
+pub(super) fn round(texts: Vec<&mut String>) {
     let parts = texts.iter().flat_map(|it| it.split_inclusive(MARK));
     let times = parts.filter_map(|it| split_time(it.strip_suffix(MARK)?));
     let digits = digits_for(times.map(|(_, time)| time));
@@ -61,27 +59,14 @@ fn round(texts: Vec<&mut String>) {
     }
 }
 
-fn strings<'a>(json: &'a mut Json, all: &mut Vec<&'a mut String>) {
+/// Collects the strings in `json`.
+pub(super) fn strings<'a>(json: &'a mut Json, all: &mut Vec<&'a mut String>) {
     match json {
         Json::String(text) => all.push(text),
         Json::Array(items) => items.iter_mut().for_each(|it| strings(it, all)),
         Json::Object(fields) => fields.values_mut().for_each(|it| strings(it, all)),
         _ => {}
     }
-}
-
-pub(super) fn round_all(report: &mut Report) {
-    for finding in &mut report.findings {
-        let mut texts = vec![&mut finding.summary];
-        strings(&mut finding.details, &mut texts);
-        round(texts);
-    }
-    let mut others = Vec::from_iter(report.unknown.iter_mut().chain(&mut report.warnings));
-    report
-        .figures
-        .values_mut()
-        .for_each(|it| strings(it, &mut others));
-    others.into_iter().for_each(|it| round(vec![it]));
 }
 
 #[cfg(test)]

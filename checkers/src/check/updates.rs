@@ -1,19 +1,15 @@
 //! Notices a history in which no update succeeded. Its reads can hardly be wrong.
 
-use super::report::{Report, Validity};
+use super::report::{NO_UPDATE, Report, Validity};
 use crate::statistics::observations::{Observer, shows_data};
 use crate::{Op, OpType, Value};
 
-const NONE_SUCCEEDED: &str =
-    "no update succeeded, so there was nothing to lose: nothing was tested";
-const NONE_ACKNOWLEDGED: &str = "no update was acknowledged, so there was nothing to lose";
+const NONE_ACKNOWLEDGED: &str = "no update was acknowledged, so none could be missed";
 const NONE_TRIED: &str = "the history has no updates, so there was nothing to lose";
 
 #[derive(Debug, Default)]
 pub(super) struct Updates {
     pub has_succeeded: bool,
-    /// Whether a history without one gets no verdict. Otherwise it gets a warning.
-    pub is_required: bool,
     tried: u64,
     failed: u64,
     is_data_shown: bool,
@@ -52,12 +48,11 @@ impl Updates {
             return;
         }
         let may_have_shown = self.tried > self.failed && self.is_data_shown;
-        if self.tried + self.failed == 0 {
-            report.warnings.push(NONE_TRIED.to_owned());
-        } else if may_have_shown || !self.is_required {
-            report.warnings.push(NONE_ACKNOWLEDGED.to_owned());
-        } else {
-            report.withdraw(NONE_SUCCEEDED);
-        }
+        let warning = match self.tried + self.failed {
+            0 => NONE_TRIED,
+            _ if may_have_shown => NONE_ACKNOWLEDGED,
+            _ => NO_UPDATE,
+        };
+        report.warnings.push(warning.to_owned());
     }
 }

@@ -2,7 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::linearizable::models::versioned::{is_mismatch, version_and_value};
+use crate::check::versions::version_and_value;
+use crate::linearizable::models::versioned::is_mismatch;
 use crate::{Op, OpType, Value};
 
 const INCREASING: (&str, &str) = (

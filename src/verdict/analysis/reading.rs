@@ -338,9 +338,6 @@ fn feed<'a>(
     if model.may_overlook_foresight(&params) && !request.is_init_unknown {
         model.forbid_foresight(&mut check, params.init.clone());
     }
-    if !request.is_recorded {
-        check.require_an_update();
-    }
     if understood.has_begins_alone {
         // Some clients log a second invocation in place of the completion. Drop the duplicate.
         let mut seen = HashSet::new();

@@ -1,7 +1,7 @@
 //! The values that a call writes, and those that its answer shows.
 
+use crate::check::versions::version_and_value;
 use crate::history::value::MicroValue;
-use crate::linearizable::models::versioned::version_and_value;
 use crate::{Op, OpType, Value};
 
 /// What a read returns.

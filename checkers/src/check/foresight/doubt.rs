@@ -55,7 +55,11 @@ impl Doubt {
     /// Takes a write that has ended. Returns false if the read is now explained.
     pub fn remains_after(&mut self, part: &Part, began: Event, has_failed: bool) -> bool {
         let share = self.lack.share_of(part, &self.value);
-        if began.at.time <= self.read.at.time {
+        let is_in_time = match began.at.time.zip(self.read.at.time) {
+            Some((write, read)) => write <= read,
+            None => began.at.index < self.read.at.index,
+        };
+        if is_in_time {
             self.lack.amount = self
                 .lack
                 .amount
@@ -68,6 +72,12 @@ impl Doubt {
             self.first_late = if is_first { Some(began) } else { self.first_late };
         }
         self.lack.amount > 0
+    }
+
+    /// Whether only the order of the events says that its writes began too late.
+    pub fn rests_on_order(&self) -> bool {
+        let write = self.first_late.filter(|_| self.late >= self.lack.amount);
+        write.is_some_and(|it| it.at.time.and(self.read.at.time).is_none())
     }
 
     /// Puts doubts in the order of their reads, whatever the order in which they are stored.

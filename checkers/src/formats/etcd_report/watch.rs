@@ -2,7 +2,7 @@
 //!
 //! | event | other entries |
 //! |---|---|
-//! | the watch begins | `key`, `prefix` (whether the key is one), `from` (a revision, or 0 for now) |
+//! | the watch begins | `key`, `prefix` (whether it is one), `from` (a revision, 0 for now) |
 //! | a response | `events`, each `[revision action created? [value revision version]]` |
 //! | a progress notice | `progress`, a revision |
 //!

@@ -55,11 +55,17 @@ impl Drains {
         let ends = held.iter().filter(|it| it.op.kind != OpType::Invoke);
         let ends = FxHashMap::from_iter(ends.map(|it| (it.call.number, &it.op)));
         let mut open = FxHashMap::<usize, Vec<CallId>>::default();
+        let earlier = self.calls;
         let mut is_order_lost = false;
         let mut events = held.iter().peekable();
         while let Some(Held { call, op }) = events.next() {
             let end = ends.get(&call.number).copied();
-            if op.kind != OpType::Invoke {
+            let has_begun = call.number < earlier || open.contains_key(&call.number);
+            if op.kind != OpType::Invoke && !has_begun {
+                for part in self.parts(op, end) {
+                    self.begin(call.process, &part)?;
+                }
+            } else if op.kind != OpType::Invoke {
                 // A call that began before the first drain has kept its number.
                 let calls = open.remove(&call.number).unwrap_or(vec![*call]);
                 for (call, op) in calls.into_iter().zip(self.parts(op, end)) {
@@ -134,6 +140,10 @@ impl Checker for Drains {
             op: op.clone(),
         });
         Ok(())
+    }
+
+    fn takes_ends_alone(&self) -> bool {
+        self.queue.takes_ends_alone()
     }
 
     fn event(&mut self, op: &Op) {

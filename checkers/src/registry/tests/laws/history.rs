@@ -113,14 +113,15 @@ pub fn judge(kind: &ModelKind, claim: Option<Model>, history: &Recording) -> Opt
     if kind.may_overlook_foresight(&params) {
         kind.forbid_foresight(&mut check, None);
     }
-    check.require_an_update();
     history
         .ops
         .iter()
         .try_for_each(|op| check.push(op).map(drop))
         .ok()?;
-    Some(check.finish(&Budget {
+    let mut report = check.finish(&Budget {
         workers: &NoShrinking,
         ..Budget::unlimited()
-    }))
+    });
+    report.require_an_update();
+    Some(report)
 }
