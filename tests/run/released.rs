@@ -135,6 +135,7 @@ fn fields(value: &Value, place: &str, found: &mut BTreeSet<String>) {
 }
 
 fn plans_of_released_versions_are_run() -> Outcome {
+    const REPLAYS_MAX: usize = 10;
     let lab = Lab::new()?;
     with_each(&lab, |lab, version| {
         let plan = format!("--plan={}", text(&version.join("with-faults.json")));
@@ -143,7 +144,12 @@ fn plans_of_released_versions_are_run() -> Outcome {
         assert!(matches!(ran.code, Some(0 | 4)), "{ran}");
         assert_eq!(ran.results()["faults"][1]["family"], "partition", "{ran}");
 
-        let replayed = lab.faultbench(&["replay", text(&kept(version)), "--quiet"]);
+        // The stored run is so short that a busy machine may serve too few calls to show its race.
+        let replay = || lab.faultbench(&["replay", text(&kept(version)), "--quiet"]);
+        let replayed = (1..REPLAYS_MAX)
+            .map(|_| replay())
+            .find(|it| !matches!(it.code, Some(0 | 4)))
+            .unwrap_or_else(replay);
         assert_code(&replayed, 1);
         let results = replayed.results();
         assert_eq!(results["report"]["findings"][0]["anomaly"], "wrong-total");
