@@ -11,7 +11,8 @@
 mod value;
 mod watch;
 
-use crate::history::Op;
+use crate::history::events::{HISTORY, RECORDS_COMPACTIONS};
+use crate::history::{Op, OpType, Process};
 
 use super::error::{ParseError, Parsed};
 use super::fields::Context;
@@ -33,14 +34,26 @@ pub(super) static ETCD_REPORT: Format = Format {
 
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
+/// One of these follows the `Type` of a request, even if its null fields are left out.
+const MARKS: [&str; 8] = [
+    r#""LeaseGrant":"#,
+    r#""LeaseRevoke":"#,
+    r#""Txn":{"Conditions":"#,
+    r#""Txn":{"OperationsOn"#,
+    r#""Range":{"Start":"#,
+    r#""Range":{"End":"#,
+    r#""Compact":{"#,
+    r#""defragment""#,
+];
+
 fn detect(text: &str) -> bool {
     /// The number of characters to inspect when detecting the format. Whitespace is not counted,
     /// since newer reports are pretty-printed.
     const BEGINNING_CHARS: usize = 100;
     let non_blank = text.chars().filter(|c| !c.is_ascii_whitespace());
     let beginning: String = non_blank.take(BEGINNING_CHARS).collect();
-    let is_request =
-        beginning.contains("\"Input\":{\"Type\":") && beginning.contains("\"LeaseGrant\":");
+    let request = beginning.split_once("\"Input\":{\"Type\":");
+    let is_request = request.is_some_and(|(_, it)| MARKS.iter().any(|mark| it.contains(mark)));
     beginning.starts_with("{\"ClientId\":") && is_request
         || beginning.starts_with("{\"Request\":{\"Key\":")
 }
@@ -52,6 +65,8 @@ struct Report {
     /// Once the files have been read, the latest comes first.
     notices: Vec<Notice>,
     is_read: bool,
+    /// Whether the last event has yet to say that the report records compactions.
+    knows_compactions: bool,
     next_of_calls: Option<Op>,
     scratch: Scratch,
 }
@@ -70,9 +85,19 @@ impl Report {
         let call = self.next_of_calls.as_ref();
         let is_due = |it: &mut Notice| call.is_none_or(|call| Some(it.due()) < call.time);
         let notice = self.notices.pop_if(is_due).map(Notice::into_op);
+        let next = notice.or_else(|| self.next_of_calls.take());
         Some(Op {
             index: context.position,
-            ..notice.or_else(|| self.next_of_calls.take())?
+            ..next.or_else(|| self.last_event())?
+        })
+    }
+
+    fn last_event(&mut self) -> Option<Op> {
+        std::mem::take(&mut self.knows_compactions).then(|| Op {
+            kind: OpType::Info,
+            process: Process::Named(HISTORY.into()),
+            f: RECORDS_COMPACTIONS.into(),
+            ..Op::default()
         })
     }
 }
@@ -94,7 +119,12 @@ impl Grammar for Report {
         json.members(|key, json| {
             match key {
                 "ClientId" => call.client = value::int(json)?,
-                "Input" => (call.f, call.argument) = value::request(json)?,
+                "Input" => {
+                    let asked = value::request(json)?;
+                    call.f = asked.f;
+                    call.argument = asked.argument;
+                    self.knows_compactions |= asked.knows_compactions;
+                }
                 "Call" => call.begin = (value::int(json)?, 0),
                 "Output" => end = Some(value::response(json)?),
                 "Return" => returned = value::int(json)?,

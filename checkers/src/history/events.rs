@@ -38,6 +38,8 @@ pub use timeline::Timeline;
 /// The process that records metadata about the file.
 pub(crate) const HISTORY: &str = "history";
 const SESSIONS_ONLY: &str = "sessions-only";
+/// The `f` of the event which says that an etcd report has a request for each compaction.
+pub(crate) const RECORDS_COMPACTIONS: &str = "records-compactions";
 
 /// Creates the event that marks a history as having no times.
 pub fn sessions_only() -> Op {

@@ -7,18 +7,24 @@
 //! - every answer matches the answer of a single server at that revision;
 //! - every watched change comes from a request with that revision, or from an unanswered request;
 //! - each [watch](watches) gets all changes of its keys, once and in order;
+//! - no answer or watch contradicts the [compactions] or the [leases];
 //! - each answer's revision is at least as new as any that a client saw before the request began.
 //!
 //! The check takes O(n log n) for n requests and changes. Reads at a past revision are exempt from
-//! the last rule, because a lagging server may answer them locally.
+//! the last rule, because their answers show older keys. If nothing shows the changes of some
+//! revision, the replay ends there, and later values are only traced to their [sources].
 
+mod compactions;
+mod leases;
 mod replay;
 mod request;
+mod sources;
+mod store;
 #[cfg(test)]
 mod tests;
 mod watches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
@@ -28,11 +34,13 @@ use crate::check::report::{Finding, Report};
 use crate::check::words::Moment;
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
+use crate::history::events::RECORDS_COMPACTIONS;
 use crate::history::intern::Interner;
 use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
-use replay::Replay;
-use request::{Answer, Change, Request};
+use compactions::{Loss, is_compacted};
+use replay::{EMPTY, Replay};
+use request::{Action, Answer, Change, Request};
 use watches::{Facts, Watches};
 
 pub const FUNCTIONS: &[&str] = &[
@@ -46,8 +54,14 @@ pub const FUNCTIONS: &[&str] = &[
 
 const MERGED: &str = "the order and the gaps of the watches were not judged, because this file has \
                       merged them; check the report's own directory";
+const OTHER_REVISIONS: &str = "the revisions in the answers to lease grants, compactions and \
+                               defragmentations were not judged";
+const PARTIAL: &str = ". There are more revisions than updates, so check a directory with the \
+                       files of all clients";
 const OLD_REVISION: &str = "old-revision";
 const WATCHES_DISAGREE: &str = "watches-disagree";
+
+type Found = Kept<&'static str, Finding>;
 
 /// Checks reports from etcd's robustness tests, in the `etcd-report` format.
 #[derive(Default)]
@@ -60,7 +74,11 @@ pub struct Etcd {
     watches: Watches,
     /// Earlier versions converted a report's watches to bare lists of their new events.
     has_merged_watches: bool,
-    found: Kept<&'static str, Finding>,
+    /// Older reports lack the compactions that their faults made.
+    records_compactions: bool,
+    /// The requests that were refused because of a compaction.
+    losses: Vec<Loss>,
+    found: Found,
     events: u32,
 }
 
@@ -76,6 +94,8 @@ struct Call {
     process: i64,
     request: Request,
     answer: Option<Answer>,
+    /// Whether it certainly had no effect.
+    has_failed: bool,
     /// `begin` and `end` appear in findings. `began` and `ended` are positions in the event order.
     begin: Moment,
     end: Moment,
@@ -84,6 +104,24 @@ struct Call {
 }
 
 impl Call {
+    /// The answer, unless only its revision is known.
+    fn whole_answer(&self) -> Option<&Answer> {
+        self.answer.as_ref().filter(|it| it.shown.is_some())
+    }
+
+    /// The actions that have run, or that may have.
+    fn actions(&self) -> impl Iterator<Item = &Action> {
+        let taken = self.whole_answer().map(|it| usize::from(it.failed));
+        let branches: [&[Action]; 2] = match (&self.request, taken) {
+            _ if self.has_failed => [&[], &[]],
+            (Request::Transaction { branches, .. }, Some(taken)) => [&branches[taken], &[]],
+            (Request::Transaction { branches, .. }, None) => [&branches[0], &branches[1]],
+            (Request::Range { actions, .. }, _) => [actions, &[]],
+            _ => [&[], &[]],
+        };
+        branches.into_iter().flatten()
+    }
+
     /// The request's place in revision order, as `(revision, is_read)`. Writes sort before reads.
     fn rank(&self) -> Option<(i64, bool)> {
         let answer = self.answer.as_ref()?;
@@ -102,6 +140,7 @@ impl Checker for Etcd {
                 process: call.process,
                 request,
                 answer: None,
+                has_failed: false,
                 begin: Moment::of(op),
                 end: Moment::of(op),
                 began: self.events,
@@ -119,12 +158,27 @@ impl Checker for Etcd {
         if op.kind == OpType::Ok {
             call.ended = self.events;
         }
+        call.has_failed = op.kind == OpType::Fail;
+        if let Some(revision) = call.request.needs().filter(|_| is_compacted(op)) {
+            call.has_failed = true;
+            self.losses.push(Loss {
+                what: format!(
+                    "the {} by process {} was told that its revision had been compacted",
+                    call.request.name(),
+                    call.process
+                ),
+                revision,
+                at: call.end,
+                position: self.events,
+            });
+        }
         Ok(())
     }
 
     fn event(&mut self, op: &Op) {
         self.events += 1;
-        self.watches.take(op, &mut self.values);
+        self.records_compactions |= op.f == RECORDS_COMPACTIONS;
+        self.watches.take(op, self.events, &mut self.values);
         let response = op.value.get("events");
         for event in response.unwrap_or(&op.value).as_items().unwrap_or_default() {
             if let Some([Value::Int(revision), done, ..]) = event.as_items()
@@ -153,26 +207,72 @@ impl Checker for Etcd {
         }
         self.find_old_revisions();
         let mut found = std::mem::take(&mut self.found);
+        let mut losses = std::mem::take(&mut self.losses);
         let replayed = Replay::new(&self).run(&mut found);
+        let last = self.last_possible();
         let facts = Facts {
+            calls: &self.calls,
+            last: last.unwrap_or(i64::MAX),
             watched: &self.watched,
             made: &replayed.made,
             values: &self.values,
         };
-        self.watches.judge(&facts, &mut found);
+        losses.extend(self.watches.judge(&facts, &mut found));
+        self.find_forgotten(&mut found);
+        if last.is_some() {
+            report
+                .warnings
+                .extend(self.find_unasked(losses, &mut found));
+            leases::judge(&self.calls, &mut found);
+        }
+        if let Some(gap) = replayed.gap {
+            sources::judge(&self, gap, last.is_some(), &mut found);
+        }
         report.figure("watches", self.watches.count());
         report.add_violations(found.into_first());
         report
             .warnings
             .extend(self.has_merged_watches.then(|| MERGED.to_owned()));
-        if let Some(doubt) = replayed.doubt {
-            report.doubt(doubt);
+        let others = self.calls.iter().filter(|it| !it.request.has_keys());
+        if others.flat_map(|it| &it.answer).any(|it| it.revision > 0) {
+            report.warnings.push(OTHER_REVISIONS.to_owned());
+        }
+        if let Some(gap) = replayed.gap {
+            let advice = if last.is_none() { PARTIAL } else { "" };
+            report.doubt(format!(
+                "cannot check responses from revision {gap} on, because neither a response nor a \
+                 watch shows what changed in that revision{advice}"
+            ));
         }
         report
     }
 }
 
 impl Etcd {
+    /// The highest revision that the store can have reached. `None` if it has more revisions than
+    /// the requests can have made, so that the report lacks some client.
+    ///
+    /// Each update may make one revision, and so may the expiry of each lease.
+    fn last_possible(&self) -> Option<i64> {
+        let answered = self
+            .calls
+            .iter()
+            .flat_map(|it| &it.answer)
+            .map(|it| it.revision);
+        let known = answered
+            .chain(self.watched.keys().copied())
+            .fold(EMPTY, i64::max);
+        let may_change = |call: &&Call| match (call.whole_answer(), &call.request) {
+            (_, Request::Revoke(_)) => !call.has_failed,
+            (Some(answer), request) => request.changes(answer),
+            (None, _) => call.actions().any(|it| matches!(it, Action::Change(..))),
+        };
+        let updates = self.calls.iter().filter(may_change).count();
+        let actions = self.calls.iter().flat_map(Call::actions);
+        let leases = BTreeSet::from_iter(actions.filter_map(Action::lease));
+        Some(EMPTY + (updates + leases.len()) as i64).filter(|last| *last >= known)
+    }
+
     /// Records a watched change. A key changes at most once per revision.
     fn watch(&mut self, revision: i64, change: Change, op: &Op) {
         let known = self.watched.entry(revision).or_default();

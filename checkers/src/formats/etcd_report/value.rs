@@ -8,7 +8,8 @@
 //!
 //! A guard is `[key revision version]`. An action is `[:put key value lease]`, `[:delete key]` or
 //! `[:range begin end limit]`. A range action may have `:keys-only` as an extra element. A result
-//! is either `[count [key value revision] …]` or the number of deleted keys.
+//! is either `[count [key value revision version] …]` or the number of deleted keys. Older reports
+//! have no versions.
 
 use std::borrow::Cow;
 
@@ -68,10 +69,19 @@ pub(super) fn stored(json: &mut Json<'_>) -> Parsed<Value> {
     })
 }
 
-/// Parses a request into a function and its arguments.
-pub(super) fn request(json: &mut Json<'_>) -> Parsed<(Cow<'static, str>, Value)> {
-    let (mut kind, mut argument) = (Value::Nil, Value::Nil);
+pub(super) struct Request {
+    pub f: Cow<'static, str>,
+    pub argument: Value,
+    /// Whether it has a field for compactions, if only an empty one.
+    pub knows_compactions: bool,
+}
+
+pub(super) fn request(json: &mut Json<'_>) -> Parsed<Request> {
+    let mut kind = Value::Nil;
+    let mut argument = Value::Nil;
+    let mut knows_compactions = false;
     json.members(|key, json| {
+        knows_compactions |= key == "Compact";
         let is_asked = json.cursor.peek() == Some(b'{');
         match key {
             "Type" => kind = json.value()?,
@@ -98,7 +108,11 @@ pub(super) fn request(json: &mut Json<'_>) -> Parsed<(Cow<'static, str>, Value)>
             return Err(ParseError::bad(0, KINDS));
         }
     };
-    Ok((Cow::Borrowed(f), argument))
+    Ok(Request {
+        f: Cow::Borrowed(f),
+        argument,
+        knows_compactions,
+    })
 }
 
 fn range_at(json: &mut Json<'_>) -> Parsed<Value> {
@@ -253,8 +267,9 @@ fn result(json: &mut Json<'_>) -> Parsed<Value> {
     json.members(|key, json| {
         match key {
             "KVs" => json.items(|json| {
-                let row = values(json, ["Key", "Value", "ModRevision"])?;
-                shown.push(Value::List(row.into()));
+                let mut row = Vec::from(values(json, ["Key", "Value", "ModRevision", "Version"])?);
+                row.pop_if(|version| version.is_nil());
+                shown.push(list(row));
                 Ok(())
             })?,
             "Count" => count = json.value()?,

@@ -2,9 +2,10 @@
 //!
 //! | event | other entries |
 //! |---|---|
-//! | the watch begins | `key`, `prefix` (whether it is one), `from` (a revision, 0 for now) |
-//! | a response | `events`, each `[revision action created? [value revision version]]` |
+//! | the watch begins | `key`, `prefix`, `from` (0 for now), `previous` (`WithPrevKV`) |
+//! | a response | `revision`; `events` of `[revision action created? [value revision version]]` |
 //! | a progress notice | `progress`, a revision |
+//! | an error | none; the event has the error |
 //!
 //! An action is `[:put key value]` or `[:delete key]`. The last two items of an event are nil where
 //! the report lacks them.
@@ -22,6 +23,7 @@ pub(super) struct Notice {
     /// `None` if the report lacks it.
     pub time: Option<i64>,
     entries: Vec<(Value, Value)>,
+    error: Option<Value>,
 }
 
 impl Notice {
@@ -30,6 +32,7 @@ impl Notice {
         Notice {
             time,
             entries: entries.into_iter().map(entry).collect(),
+            error: None,
         }
     }
 
@@ -45,16 +48,23 @@ impl Notice {
             f: WATCH,
             time: self.time,
             value: Value::Map(self.entries),
+            error: self.error,
             ..Op::default()
         }
     }
 }
 
 pub(super) fn request(json: &mut Json<'_>) -> Parsed<Notice> {
-    let [key, prefix, from] = values(json, ["Key", "WithPrefix", "Revision"])?;
+    let [key, prefix, from, previous] =
+        values(json, ["Key", "WithPrefix", "Revision", "WithPrevKV"])?;
     Ok(Notice::new(
         None,
-        [("key", key), ("prefix", prefix), ("from", from)],
+        [
+            ("key", key),
+            ("prefix", prefix),
+            ("from", from),
+            ("previous", previous),
+        ],
     ))
 }
 
@@ -65,18 +75,29 @@ pub(super) fn responses(json: &mut Json<'_>) -> Parsed<Vec<Notice>> {
         let mut is_progress = false;
         let mut revision = Value::Nil;
         let mut time = None;
+        let mut error = Value::Nil;
         json.members(|key, json| {
             match key {
                 "Events" => json.items(|json| event(json).map(|it| events.push(it)))?,
                 "IsProgressNotify" => is_progress = json.value()? == Value::Bool(true),
                 "Revision" => revision = json.value()?,
+                "Error" => error = json.value()?,
                 "Time" => time = json.value()?.as_int().filter(|it| *it > 0),
                 _ => return Ok(false),
             }
             Ok(true)
         })?;
-        notices.extend((!events.is_empty()).then(|| Notice::new(time, [("events", list(events))])));
+        if !events.is_empty() {
+            let entries = [("events", list(events)), ("revision", revision.clone())];
+            notices.push(Notice::new(time, entries));
+        }
         notices.extend(is_progress.then(|| Notice::new(time, [("progress", revision)])));
+        if error.as_name().is_some_and(|it| !it.is_empty()) {
+            notices.push(Notice {
+                error: Some(error),
+                ..Notice::new(time, [])
+            });
+        }
         Ok(())
     })?;
     Ok(notices)

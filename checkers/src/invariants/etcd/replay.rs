@@ -1,35 +1,25 @@
 //! Replays requests in revision order on a model of a single server.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use super::request::{Action, ActionResult, Answer, Change, Lease, Range, Request};
-use super::{Call, Etcd, Sighting};
-use crate::check::kept::Kept;
+use super::request::{Action, ActionResult, Answer, Change, Request, Row};
+use super::store::{Effects, Store, StoredKey};
+use super::{Call, Etcd, Found, Sighting};
 use crate::check::report::Finding;
-use crate::history::intern::{Interner, ValueId};
+use crate::history::intern::Interner;
 use crate::history::plural::counted;
 use crate::history::value::Text;
 
 const TWO_CHANGES: &str = "two-changes";
-const WRONG_ANSWER: &str = "wrong-answer";
+pub(super) const WRONG_ANSWER: &str = "wrong-answer";
 const FUTURE: &str = "future-read";
 const UNASKED: &str = "unasked-change";
 
 /// The revision of a store in which nothing was ever written.
-const EMPTY: i64 = 1;
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct StoredKey {
-    pub value: ValueId,
-    pub revision: i64,
-    /// The number of puts since the key was created.
-    pub version: i64,
-    lease: Lease,
-}
+pub(super) const EMPTY: i64 = 1;
 
 /// What the replay has done in one revision.
 #[derive(Debug)]
@@ -42,119 +32,8 @@ pub(super) struct Made {
 
 pub(super) struct Replayed {
     pub made: BTreeMap<i64, Made>,
-    /// Why it had to stop early.
-    pub doubt: Option<String>,
-}
-
-#[derive(Debug, Default)]
-struct Store {
-    keys: BTreeMap<Text, StoredKey>,
-    /// The undo log of the last request.
-    before: Vec<(Text, Option<StoredKey>)>,
-}
-
-/// The results and changes of a request.
-#[derive(Debug, Default, PartialEq)]
-struct Effects {
-    failed: bool,
-    shown: Vec<ActionResult>,
-    changes: Vec<Change>,
-}
-
-impl Store {
-    /// Runs a request and assigns `revision` to its changes.
-    fn apply(&mut self, request: &Request, revision: i64) -> Effects {
-        self.before.clear();
-        let mut outcome = Effects::default();
-        match request {
-            Request::Transaction { guards, branches } => {
-                outcome.failed = guards.iter().any(|guard| {
-                    let held = self.keys.get(&guard.key);
-                    match guard.version {
-                        0 => held.map_or(0, |held| held.revision) != guard.revision,
-                        version => held.map_or(0, |held| held.version) != version,
-                    }
-                });
-                for action in &branches[usize::from(outcome.failed)] {
-                    self.act(action, revision, &mut outcome);
-                }
-            }
-            Request::Range { actions, .. } => self.act(&actions[0], revision, &mut outcome),
-            Request::Revoke(lease) => {
-                let keys = self.keys.iter().filter(|(_, held)| held.lease == *lease);
-                let keys: Vec<Text> = keys.map(|(key, _)| key.clone()).collect();
-                for key in keys.into_iter().filter(|_| *lease != 0) {
-                    self.change(Change { key, value: None }, 0, revision, &mut outcome);
-                }
-            }
-            Request::Other(_) => {}
-        }
-        outcome.changes.sort_unstable();
-        outcome
-    }
-
-    fn act(&mut self, action: &Action, revision: i64, outcome: &mut Effects) {
-        let (mut count, mut rows) = (0, Vec::new());
-        match action {
-            Action::Range(range) => {
-                rows = self.range(range);
-                count = rows.len() as i64;
-                if let Ok(limit @ 1..) = usize::try_from(range.limit) {
-                    rows.truncate(limit);
-                }
-            }
-            Action::Change(change, lease) => {
-                let is_there = self.keys.contains_key(&change.key);
-                if change.value.is_some() || is_there {
-                    count = i64::from(change.value.is_none());
-                    self.change(change.clone(), *lease, revision, outcome);
-                }
-            }
-        }
-        outcome.shown.push(ActionResult { count, rows });
-    }
-
-    fn range(&self, range: &Range) -> Vec<(Text, ValueId, i64)> {
-        let begin = Bound::Included(&*range.begin);
-        let end = match &*range.end {
-            "" => Bound::Included(&*range.begin),
-            "\0" => Bound::Unbounded,
-            end => Bound::Excluded(end),
-        };
-        // A range that ends before it starts is empty.
-        let is_empty = !matches!(&*range.end, "" | "\0") && range.end <= range.begin;
-        let keys = (!is_empty).then(|| self.keys.range::<str, _>((begin, end)));
-        let value = |held: &StoredKey| range.hidden.unwrap_or(held.value);
-        let row = |(key, held): (&Text, &StoredKey)| (key.clone(), value(held), held.revision);
-        keys.into_iter().flatten().map(row).collect()
-    }
-
-    fn change(&mut self, change: Change, lease: Lease, revision: i64, outcome: &mut Effects) {
-        let version = self.keys.get(&change.key).map_or(0, |held| held.version);
-        let held = change.value.map(|value| StoredKey {
-            value,
-            revision,
-            version: version + 1,
-            lease,
-        });
-        let before = self.put(change.key.clone(), held);
-        self.before.push((change.key.clone(), before));
-        outcome.changes.push(change);
-    }
-
-    /// Sets or removes a key, and returns its previous entry.
-    fn put(&mut self, key: Text, held: Option<StoredKey>) -> Option<StoredKey> {
-        match held {
-            Some(held) => self.keys.insert(key, held),
-            None => self.keys.remove(&key),
-        }
-    }
-
-    fn undo(&mut self) {
-        while let Some((key, before)) = self.before.pop() {
-            self.put(key, before);
-        }
-    }
+    /// The revision whose changes nothing shows, if the replay had to stop at one.
+    pub gap: Option<i64>,
 }
 
 #[derive(Debug, Default)]
@@ -194,7 +73,7 @@ impl<'a> Replay<'a> {
             revocations: Vec::new(),
             first_known: Vec::new(),
         };
-        for (call, number) in calls.iter().zip(0u32..) {
+        for (call, number) in calls.iter().zip(0u32..).filter(|(it, _)| !it.has_failed) {
             replay.place(call, number);
             let rank = call.rank().map(|(revision, _)| (revision, call.ended));
             replay.first_known.extend(rank);
@@ -212,8 +91,7 @@ impl<'a> Replay<'a> {
         if let Request::Revoke(_) = call.request {
             self.revocations.push(number);
         }
-        let whole = call.answer.as_ref().filter(|answer| answer.shown.is_some());
-        match (whole, &call.request) {
+        match (call.whole_answer(), &call.request) {
             (Some(answer), request) if request.changes(answer) => {
                 self.at
                     .entry(answer.revision)
@@ -221,15 +99,9 @@ impl<'a> Replay<'a> {
                     .writers
                     .push(number);
             }
-            (_, Request::Other(_)) => {}
+            (_, request) if !request.has_keys() => {}
             (Some(answer), request) => {
-                let revision = match request {
-                    Request::Range {
-                        revision: asked @ 1..,
-                        ..
-                    } => *asked,
-                    _ => answer.revision,
-                };
+                let revision = request.reads_at(answer);
                 self.at.entry(revision).or_default().readers.push(number);
             }
             (None, Request::Transaction { branches, .. }) => {
@@ -244,23 +116,20 @@ impl<'a> Replay<'a> {
         }
     }
 
-    pub fn run(mut self, found: &mut Kept<&'static str, Finding>) -> Replayed {
+    pub fn run(mut self, found: &mut Found) -> Replayed {
         let mut made = BTreeMap::new();
         let mut revisions: Vec<i64> = self.at.keys().chain(self.watched.keys()).copied().collect();
         revisions.sort_unstable();
         revisions.dedup();
         let mut last = EMPTY;
+        let mut gap = None;
         for revision in revisions {
             let at = self.at.remove(&revision).unwrap_or_default();
             let seen = self.watched.get(&revision);
             let is_made = !at.writers.is_empty() || seen.is_some();
             if revision > last + 1 || (revision > last && !is_made) {
-                let doubt = Some(format!(
-                    "cannot check responses from revision {} on, because neither a response nor \
-                     a watch shows what changed in that revision",
-                    last + 1
-                ));
-                return Replayed { made, doubt };
+                gap = Some(last + 1);
+                break;
             }
             if is_made {
                 let answered = self.make(revision, &at, seen, found);
@@ -272,7 +141,7 @@ impl<'a> Replay<'a> {
                 self.judge(*number, revision, found);
             }
         }
-        Replayed { made, doubt: None }
+        Replayed { made, gap }
     }
 
     /// Runs the request that created a revision. Returns its changes, if it was answered.
@@ -281,7 +150,7 @@ impl<'a> Replay<'a> {
         revision: i64,
         at: &Revision,
         seen: Option<&Vec<Change>>,
-        found: &mut Kept<&'static str, Finding>,
+        found: &mut Found,
     ) -> Vec<Change> {
         for pair in at.writers.windows(2) {
             let [one, other] = [pair[0], pair[1]].map(|number| &self.calls[number as usize]);
@@ -300,7 +169,7 @@ impl<'a> Replay<'a> {
         if let Some(number) = at.writers.first() {
             let changes = self.judge(*number, revision, found);
             if let Some(seen) = seen.filter(|seen| !seen.iter().all(|one| changes.contains(one))) {
-                self.unasked(revision, &seen[0], found);
+                unasked(revision, &seen[0], self.values, found);
             }
             self.judge_time(&self.calls[*number as usize], revision, found);
             return changes;
@@ -315,7 +184,7 @@ impl<'a> Replay<'a> {
             change.value.is_none() && held.is_some_and(|held| held.lease != 0)
         });
         if let Some(change) = seen.first().filter(|_| !is_expiry) {
-            self.unasked(revision, change, found);
+            unasked(revision, change, self.values, found);
         }
         let mut outcome = Effects::default();
         self.store.before.clear();
@@ -326,7 +195,7 @@ impl<'a> Replay<'a> {
     }
 
     /// No watch can get a change before its request has begun.
-    fn judge_time(&self, call: &Call, revision: i64, found: &mut Kept<&'static str, Finding>) {
+    fn judge_time(&self, call: &Call, revision: i64, found: &mut Found) {
         let first = self.first_watched.get(&revision);
         if let Some(first) = first.filter(|it| it.position < call.began) {
             found.add(FUTURE, || {
@@ -384,25 +253,8 @@ impl<'a> Replay<'a> {
             .map_or(u32::MAX, |(_, event)| *event)
     }
 
-    fn unasked(&self, revision: i64, change: &Change, found: &mut Kept<&'static str, Finding>) {
-        found.add(UNASKED, || {
-            let change = change.describe(self.values);
-            let summary = format!(
-                "a watch reported {change} at revision {revision}, but no pending request could \
-                 have made that change"
-            );
-            Finding::new(UNASKED, summary, &[], json!({ "revision": revision }))
-                .with_title("Unrequested change")
-        });
-    }
-
     /// Runs a request, checks its answer and returns its changes.
-    fn judge(
-        &mut self,
-        number: u32,
-        revision: i64,
-        found: &mut Kept<&'static str, Finding>,
-    ) -> Vec<Change> {
+    fn judge(&mut self, number: u32, revision: i64, found: &mut Found) -> Vec<Change> {
         let call = &self.calls[number as usize];
         let outcome = self.store.apply(&call.request, revision);
         let Some(Answer {
@@ -413,8 +265,10 @@ impl<'a> Replay<'a> {
         else {
             return outcome.changes;
         };
-        let is_silent = matches!(call.request, Request::Revoke(_) | Request::Other(_));
-        if !is_silent && (*failed != outcome.failed || *shown != outcome.shown) {
+        let mut pairs = shown.iter().zip(&outcome.shown);
+        let is_right = (*failed, shown.len()) == (outcome.failed, outcome.shown.len())
+            && pairs.all(|(one, other)| one.agrees_with(other));
+        if !is_right && !matches!(call.request, Request::Revoke(_)) {
             found.add(WRONG_ANSWER, || {
                 let summary = format!(
                     "the {} by process {} returned {} at revision {revision}, but a single server \
@@ -435,7 +289,8 @@ impl<'a> Replay<'a> {
     /// Describes the first result in `shown` that differs from `other`.
     fn describe(&self, failed: bool, shown: &[ActionResult], other: &[ActionResult]) -> String {
         let differs = shown.iter().enumerate();
-        let mut differs = differs.filter(|(at, shown)| other.get(*at) != Some(shown));
+        let mut differs =
+            differs.filter(|(at, shown)| !other.get(*at).is_some_and(|it| it.agrees_with(shown)));
         let Some((at, shown)) = differs.next() else {
             return format!(
                 "a {} comparison",
@@ -443,12 +298,29 @@ impl<'a> Replay<'a> {
             );
         };
         let others = other.get(at).map_or(&[][..], |other| &other.rows);
-        match shown.rows.iter().find(|row| !others.contains(row)) {
-            Some((key, value, revision)) => {
-                let value = self.values.value(*value);
-                format!("{key} = {value} (written at revision {revision})")
+        let is_among_others = |row: &Row| others.iter().any(|it| it.agrees_with(row));
+        match shown.rows.iter().find(|row| !is_among_others(row)) {
+            Some(row) => {
+                let rest = Row {
+                    version: 0,
+                    ..row.clone()
+                };
+                row.describe(self.values, is_among_others(&rest))
             }
             None => counted(shown.count, "key"),
         }
     }
+}
+
+/// Reports a watched change that no request explains.
+pub(super) fn unasked(revision: i64, change: &Change, values: &Interner, found: &mut Found) {
+    found.add(UNASKED, || {
+        let change = change.describe(values);
+        let summary = format!(
+            "a watch reported {change} at revision {revision}, but no pending request could have \
+             made that change"
+        );
+        Finding::new(UNASKED, summary, &[], json!({ "revision": revision }))
+            .with_title("Unrequested change")
+    });
 }

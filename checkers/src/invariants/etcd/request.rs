@@ -5,7 +5,7 @@ use crate::history::intern::{Interner, ValueId};
 use crate::history::value::Text;
 use crate::{Op, Value};
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Change {
     pub key: Text,
     /// `None` if the key was deleted.
@@ -52,6 +52,16 @@ pub(super) enum Action {
     Range(Range),
 }
 
+impl Action {
+    /// The lease to which a put attaches its key.
+    pub fn lease(&self) -> Option<Lease> {
+        match self {
+            Action::Change(_, lease) if *lease != 0 => Some(*lease),
+            _ => None,
+        }
+    }
+}
+
 /// The id of a lease, or 0 for no lease.
 pub(super) type Lease = i64;
 
@@ -77,19 +87,55 @@ pub(super) enum Request {
         revision: i64,
     },
     Revoke(Lease),
-    /// A request that neither reads nor changes keys.
-    Other(&'static str),
+    Grant(Lease),
+    Compact(i64),
+    Defragment,
 }
 
-/// A row of a range: key, value and the revision that wrote it.
-pub(super) type Row = (Text, ValueId, i64);
+/// A key with its value.
+#[derive(Debug, Clone)]
+pub(super) struct Row {
+    pub key: Text,
+    pub value: ValueId,
+    /// The revision that wrote it.
+    pub revision: i64,
+    /// The number of puts since the key was created, or 0 if the report lacks it.
+    pub version: i64,
+}
+
+impl Row {
+    /// Whether both say the same, as far as both say it.
+    pub fn agrees_with(&self, other: &Row) -> bool {
+        (&self.key, self.value, self.revision) == (&other.key, other.value, other.revision)
+            && (self.version == other.version || self.version == 0 || other.version == 0)
+    }
+
+    pub fn describe(&self, values: &Interner, with_version: bool) -> String {
+        let version = with_version.then(|| format!("version {}, ", self.version));
+        format!(
+            "{} = {} ({}written at revision {})",
+            self.key,
+            values.value(self.value),
+            version.unwrap_or_default(),
+            self.revision
+        )
+    }
+}
 
 /// The result of one action.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct ActionResult {
     /// The number of keys in the range, or the number deleted.
     pub count: i64,
     pub rows: Vec<Row>,
+}
+
+impl ActionResult {
+    pub fn agrees_with(&self, other: &ActionResult) -> bool {
+        let mut pairs = self.rows.iter().zip(&other.rows);
+        (self.count, self.rows.len()) == (other.count, other.rows.len())
+            && pairs.all(|(one, other)| one.agrees_with(other))
+    }
 }
 
 #[derive(Debug)]
@@ -155,9 +201,9 @@ impl Request {
             },
             ("etcd/txn" | "etcd/range", _) => return Err(wrong()),
             ("etcd/lease-revoke", _) => Request::Revoke(int(Some(&op.value))),
-            ("etcd/lease-grant", _) => Request::Other("lease grant"),
-            ("etcd/compact", _) => Request::Other("compaction"),
-            _ => Request::Other("defragmentation"),
+            ("etcd/lease-grant", _) => Request::Grant(int(Some(&op.value))),
+            ("etcd/compact", _) => Request::Compact(int(Some(&op.value))),
+            _ => Request::Defragment,
         };
         Ok(request)
     }
@@ -167,17 +213,35 @@ impl Request {
             Request::Transaction { .. } => "transaction",
             Request::Range { .. } => "range",
             Request::Revoke(_) => "lease revocation",
-            Request::Other(name) => name,
+            Request::Grant(_) => "lease grant",
+            Request::Compact(_) => "compaction",
+            Request::Defragment => "defragmentation",
+        }
+    }
+
+    /// Whether the request reads or changes keys.
+    pub fn has_keys(&self) -> bool {
+        !matches!(
+            self,
+            Request::Grant(_) | Request::Compact(_) | Request::Defragment
+        )
+    }
+
+    /// The revision whose keys `answer` shows.
+    pub fn reads_at(&self, answer: &Answer) -> i64 {
+        match self {
+            Request::Range {
+                revision: asked @ 1..,
+                ..
+            } => *asked,
+            _ => answer.revision,
         }
     }
 
     /// Whether the answer must have the latest revision. Historical reads and server-local requests
     /// such as defragmentation are exempt.
     pub fn is_ordered(&self) -> bool {
-        !matches!(
-            self,
-            Request::Range { revision: 1.., .. } | Request::Other(_)
-        )
+        self.has_keys() && !matches!(self, Request::Range { revision: 1.., .. })
     }
 
     /// Whether the request created `answer.revision`. Always false for a lease revocation, because
@@ -204,9 +268,11 @@ impl Answer {
             },
             Some(items) => {
                 let rows = items.iter().skip(1).filter_map(Value::as_items);
-                let row = |row: &[Value]| {
-                    let value = values.intern(row.get(1).unwrap_or(&Value::Nil));
-                    (text(row.first()), value, int(row.get(2)))
+                let row = |row: &[Value]| Row {
+                    key: text(row.first()),
+                    value: values.intern(row.get(1).unwrap_or(&Value::Nil)),
+                    revision: int(row.get(2)),
+                    version: int(row.get(3)),
                 };
                 ActionResult {
                     count: int(items.first()),

@@ -1,5 +1,6 @@
 //! Correct and faulty etcd histories.
 
+mod reports;
 mod watches;
 
 use super::{OLD_REVISION, WATCHES_DISAGREE};

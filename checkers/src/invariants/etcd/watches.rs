@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::replay::{Made, StoredKey};
+use super::compactions::{Loss, is_compacted};
+use super::replay::Made;
 use super::request::Change;
-use crate::check::kept::Kept;
+use super::store::StoredKey;
+use super::{Call, Found};
 use crate::check::report::Finding;
 use crate::check::words::Moment;
 use crate::history::intern::{Interner, ValueId};
 use crate::history::value::Text;
 use crate::{Op, Value};
-
-type Found = Kept<&'static str, Finding>;
 
 #[derive(Default)]
 pub(super) struct Watches {
@@ -27,6 +27,8 @@ pub(super) struct Watches {
 struct Watch {
     request: Option<Request>,
     notices: Vec<Notice>,
+    /// The response which said that its revisions had been compacted.
+    cancellation: Option<Notice>,
 }
 
 struct Request {
@@ -34,11 +36,16 @@ struct Request {
     is_prefix: bool,
     /// 0 for whatever comes next.
     from: i64,
+    wants_previous: bool,
 }
 
 struct Notice {
     at: Moment,
+    /// In the event order.
+    position: u32,
     revision: i64,
+    /// The store's revision according to the response, if the report has it.
+    current: Option<i64>,
     /// `None` for a progress notice.
     event: Option<Event>,
 }
@@ -59,6 +66,9 @@ struct Previous {
 
 /// What the store has certainly done.
 pub(super) struct Facts<'a> {
+    pub calls: &'a [Call],
+    /// No later revision exists.
+    pub last: i64,
     pub watched: &'a BTreeMap<i64, Vec<Change>>,
     pub made: &'a BTreeMap<i64, Made>,
     pub values: &'a Interner,
@@ -94,18 +104,28 @@ impl Previous {
 
 impl Watches {
     /// Takes an event of the process `watch`.
-    pub fn take(&mut self, op: &Op, values: &mut Interner) {
+    pub fn take(&mut self, op: &Op, position: u32, values: &mut Interner) {
         let int = |name| op.value.get(name).and_then(Value::as_int);
         let Some(number) = int("watch") else {
             return;
         };
         let watch = self.all.entry(number).or_default();
-        let at = Moment::of(op);
+        let notice = |revision, event| Notice {
+            at: Moment::of(op),
+            position,
+            revision,
+            current: int("revision").or(int("progress")).filter(|it| *it > 0),
+            event,
+        };
+        if is_compacted(op) {
+            watch.cancellation = Some(notice(0, None));
+        }
         if let Some(key) = op.value.get("key") {
             watch.request = Some(Request {
                 key: key.as_name().unwrap_or_default().into(),
                 is_prefix: op.value.get("prefix") == Some(&Value::Bool(true)),
                 from: int("from").unwrap_or(0),
+                wants_previous: op.value.get("previous") == Some(&Value::Bool(true)),
             });
         }
         let events = op.value.get("events").and_then(Value::as_items);
@@ -119,27 +139,26 @@ impl Watches {
                     is_creation: *created == Value::Bool(true),
                     previous: Previous::of(previous, values),
                 });
-                let revision = *revision;
-                watch.notices.push(Notice {
-                    at,
-                    revision,
-                    event,
-                });
+                watch.notices.push(notice(*revision, event));
             }
         }
-        let event = None;
-        watch.notices.extend(int("progress").map(|revision| Notice {
-            at,
-            revision,
-            event,
-        }));
+        watch
+            .notices
+            .extend(int("progress").map(|it| notice(it, None)));
     }
 
     pub fn count(&self) -> usize {
         self.all.len()
     }
 
-    pub fn judge(&self, facts: &Facts<'_>, found: &mut Found) {
+    /// Returns what only a compaction can explain.
+    pub fn judge(&self, facts: &Facts<'_>, found: &mut Found) -> Vec<Loss> {
+        let writers = facts.calls.iter().filter_map(|call| match call.rank()? {
+            (revision, false) => Some((revision, call)),
+            _ => None,
+        });
+        let writers = BTreeMap::from_iter(writers);
+        let mut losses = Vec::new();
         for (&number, watch) in &self.all {
             let mut judge = Judge {
                 number,
@@ -150,7 +169,10 @@ impl Watches {
             judge.order();
             judge.contents(self.tell_creations);
             judge.gaps();
+            judge.revisions(&writers);
+            losses.extend(judge.losses());
         }
+        losses
     }
 }
 
@@ -173,19 +195,19 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn add(&mut self, anomaly: &'static str, title: &str, notices: &[&Notice], why: &str) {
-        let own = notices[notices.len() - 1];
+    fn name(&self) -> String {
         let asked = self.watch.request.as_ref().map(|it| {
             let prefix = if it.is_prefix { "the prefix " } else { "" };
             let from =
                 if it.from > 0 { format!(" from revision {}", it.from) } else { String::new() };
             format!(" of {prefix}{:?}{from}", &*it.key)
         });
-        let summary = format!(
-            "a watch{} got {}{why}",
-            asked.unwrap_or_default(),
-            self.describe(own)
-        );
+        format!("a watch{}", asked.unwrap_or_default())
+    }
+
+    fn add(&mut self, anomaly: &'static str, title: &str, notices: &[&Notice], why: &str) {
+        let own = notices[notices.len() - 1];
+        let summary = format!("{} got {}{why}", self.name(), self.describe(own));
         let mut moments = Vec::from_iter(notices.iter().map(|it| it.at));
         moments.dedup();
         let details = json!({ "watch": self.number, "revision": own.revision });
@@ -265,6 +287,61 @@ impl<'a> Judge<'a> {
             };
             self.add("conflicting-event", "Conflicting events", &[notice], why);
         }
+    }
+
+    /// A response names a revision that includes its events, and that the store has reached.
+    /// `writers` are the requests that made revisions, according to their answers.
+    fn revisions(&mut self, writers: &BTreeMap<i64, &Call>) {
+        for response in self.watch.notices.chunk_by(|a, b| a.position == b.position) {
+            let notice = &response[response.len() - 1];
+            let Some(current) = notice.current else {
+                continue;
+            };
+            let place = match notice.event {
+                Some(_) => format!(" in a response for revision {current}"),
+                None => String::new(),
+            };
+            // The replay reports an event that precedes its own request.
+            let is_news = |made: &i64| notice.event.is_none() || *made > notice.revision;
+            let writer = writers
+                .range(..=current)
+                .next_back()
+                .filter(|it| is_news(it.0));
+            if current < notice.revision {
+                self.add("old-revision", "Stale revision", &[notice], &place);
+            } else if current > self.facts.last
+                || writer.is_some_and(|(_, call)| call.began > notice.position)
+            {
+                let why = format!("{place}, which the store cannot have reached by then");
+                self.add("future-read", "Read from the future", &[notice], &why);
+            }
+        }
+    }
+
+    fn losses(&self) -> Vec<Loss> {
+        let Some(request) = &self.watch.request else {
+            return Vec::new();
+        };
+        let loss = |notice: &Notice, revision, what: String| Loss {
+            what: format!("{} {what}", self.name()),
+            revision,
+            at: notice.at,
+            position: notice.position,
+        };
+        let lacks_previous = |(notice, event): &(&Notice, &Event)| {
+            let made = self.facts.made.get(&notice.revision);
+            let before = made.and_then(|it| it.before.get(&event.change.key));
+            request.wants_previous && event.previous.is_none() && matches!(before, Some(Some(_)))
+        };
+        let bare = self.events().filter(lacks_previous).map(|(it, _)| {
+            let what = format!("got {} without the previous value", self.describe(it));
+            loss(it, it.revision - 1, what)
+        });
+        let cancelled = self.watch.cancellation.iter().map(|it| {
+            let what = "was told that its revision had been compacted";
+            loss(it, request.from, what.to_owned())
+        });
+        bare.chain(cancelled).collect()
     }
 
     /// A watch may end at any time, so it is owed only what lies before its last notice.

@@ -18,8 +18,6 @@ pub struct Case<'a> {
     pub kind: &'a ModelKind,
     pub claim: Option<Model>,
     pub origin: Origin,
-    /// Whether some write of the value is.
-    pub is_acknowledged: bool,
 }
 
 impl Case<'_> {
@@ -42,9 +40,8 @@ impl Case<'_> {
             ("kafka", Origin::Nobody) => true,
             // The model refuses a history in which an amount is paid twice.
             ("payments", Origin::Retried) => true,
-            // A lease can end at any time. So the verdict is unknown for a revision that neither a
-            // watch nor the answer to a write shows.
-            ("etcd", _) => !self.is_acknowledged,
+            // More revisions than updates mean that this is the file of one client among several.
+            ("etcd", Origin::Nobody | Origin::Failed) => true,
             _ => self.origin == Origin::Failed && self.allows_dirty_reads(),
         }
     }
