@@ -158,48 +158,68 @@ impl Echoes {
         }
     }
 
-    /// Names the answers that the model ignores. `map` is what the user has settled.
-    pub fn conclude(&self, understood: &mut Understood, map: &Map) {
+    /// The functions whose answers the model ignores. `map` is what the user has settled.
+    fn ignored(&self, understood: &Understood, map: &Map) -> Vec<&Habit> {
         let is_open = |habit: &&Habit| !map.is_void(&habit.f) && !map.answers_current(&habit.f);
-        for habit in self.habits.iter().filter(is_open) {
+        let is_ignored = |habit: &&Habit| {
             let ours = understood.words.function(&habit.f);
-            if !ignores_answers(understood.model, ours) || understood.has_ends_alone {
-                continue;
-            }
-            let void = Choice::Map(Map::of_void(&habit.f));
+            ignores_answers(understood.model, ours) && !understood.has_ends_alone
+        };
+        self.habits
+            .iter()
+            .filter(is_open)
+            .filter(is_ignored)
+            .collect()
+    }
+
+    /// Names the answers that the model ignores, unless they raise a [doubt](Echoes::doubt).
+    pub fn conclude(&self, understood: &mut Understood, map: &Map) {
+        for habit in self.ignored(understood, map) {
             if habit.may_show_value {
-                habit.offer_current(understood, &void);
+                habit.offer_current(understood);
             }
-            let Some(Op {
-                index,
-                value,
-                f,
-                key,
-                ..
-            }) = &habit.first
-            else {
-                continue;
-            };
-            let answer = value.to_string();
-            let ignored = format!("`{f}` calls whose answers are ignored");
-            let swapped = result_of(value, understood.is_keyed && key.is_none()).as_items();
-            let is_other_pair = ours == "cas"
-                && matches!(swapped, Some([old, new]) if discriminant(old) == discriminant(new));
-            if is_other_pair || habit.echoes > 0 && habit.echoes >= habit.news {
-                understood.doubts.push(format!(
-                    "the `{f}` of operation {index} answered {answer:.60}, instead of repeating \
-                     its argument; pass {void} if its answers mean nothing"
-                ));
-            } else if !understood.notes.iter().any(|it| it.starts_with(&ignored)) {
+            let ignored = format!("`{}` calls whose answers are ignored", habit.f);
+            if let Some(Op { index, value, .. }) = &habit.first
+                && habit.breach(understood).is_none()
+                && !understood.notes.iter().any(|it| it.starts_with(&ignored))
+            {
+                let answer = value.to_string();
                 let note = format!("{ignored}, such as {answer:.60} in operation {index}");
                 understood.notes.push(note);
             }
         }
     }
+
+    /// Names an answer that breaks the habit of its function.
+    pub fn doubt(&self, understood: &Understood, map: &Map) -> Option<String> {
+        let mut habits = self.ignored(understood, map).into_iter();
+        let Op {
+            index, value, f, ..
+        } = habits.find_map(|it| it.breach(understood))?;
+        let answer = value.to_string();
+        Some(format!(
+            "the `{f}` of operation {index} answered {answer:.60}, instead of repeating its \
+             argument; pass {} if its answers mean nothing",
+            Map::of_void(f).option()
+        ))
+    }
 }
 
 impl Habit {
-    fn offer_current(&self, understood: &mut Understood, void: &Choice) {
+    /// The first answer that should have repeated its argument.
+    fn breach(&self, understood: &Understood) -> Option<&Op> {
+        let first = self.first.as_ref()?;
+        let swapped = result_of(&first.value, understood.is_keyed && first.key.is_none());
+        let is_other_pair = match swapped.as_items() {
+            Some([old, new]) if understood.words.function(&self.f) == "cas" => {
+                discriminant(old) == discriminant(new)
+            }
+            _ => false,
+        };
+        (is_other_pair || self.echoes > 0 && self.echoes >= self.news).then_some(first)
+    }
+
+    fn offer_current(&self, understood: &mut Understood) {
         let f = &self.f;
         let current = Choice::Map(Map::of_current(f));
         understood.notes.push(format!(
@@ -207,7 +227,7 @@ impl Habit {
              value that it found"
         ));
         let question = format!("whether a refused `{f}` answers the value that it found");
-        let milder = Alternative::milder(question, void.clone(), current);
+        let milder = Alternative::milder(question, Choice::Map(Map::of_void(f)), current);
         let stricter = Alternative {
             is_stricter: true,
             ..milder.clone()

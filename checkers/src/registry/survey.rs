@@ -255,6 +255,11 @@ impl Survey {
         understood.notes.extend(bystanders);
         Ok(understood)
     }
+
+    /// Why the history cannot be called valid in this reading, although no checker objects.
+    pub fn doubt(&self, understood: &Understood, map: &Map) -> Option<String> {
+        self.echoes.doubt(understood, map)
+    }
 }
 
 #[inline(never)]

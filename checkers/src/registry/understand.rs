@@ -48,8 +48,6 @@ pub struct Understood {
     pub notes: Vec<String>,
     /// Other readings that the history does not rule out.
     pub alternatives: Vec<Alternative>,
-    /// Reasons why the history cannot be called valid, although no checker objects to it.
-    pub doubts: Vec<String>,
 }
 
 impl Understood {
@@ -168,7 +166,6 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         sessions_only: ops.iter().any(says_sessions_only),
         init,
         notes,
-        doubts: Vec::new(),
     })
 }
 
@@ -233,7 +230,6 @@ fn as_written(model: &'static ModelKind, ops: &[Op], asked: Asked) -> Understood
         sessions_only: false,
         init: None,
         alternatives: Vec::new(),
-        doubts: Vec::new(),
         notes: guessed.into_iter().collect(),
     }
 }

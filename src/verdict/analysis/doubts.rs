@@ -43,5 +43,5 @@ pub(super) fn find(
     let reversed = alternatives
         .filter(|it| it.is_stricter == is_valid)
         .find_map(doubt);
-    reversed.or_else(|| understood.doubts.first().filter(|_| is_valid).cloned())
+    reversed.or_else(|| analysis.reading.doubt.clone().filter(|_| is_valid))
 }

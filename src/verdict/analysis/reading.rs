@@ -35,6 +35,8 @@ pub struct Reading {
     pub understood: Understood,
     /// The map that repeats the guesses about the file's layout, unless that is the standard one.
     pub layout: Option<Map>,
+    /// Why the history cannot be called valid, although no checker objects to it.
+    pub(super) doubt: Option<String>,
 }
 
 /// A checker that has received a whole history.
@@ -169,6 +171,7 @@ pub(super) fn settle<'a>(
             .extend(rivals.into_iter().map(Alternative::from));
         let layout = reader.layout().cloned();
         let reading = Reading {
+            doubt: survey.doubt(&understood, &choices.map),
             choices,
             understood,
             layout,
@@ -261,6 +264,7 @@ pub(super) fn as_recorded<'a>(
             choices,
             understood,
             layout,
+            doubt: None,
         },
         fed,
     ))
