@@ -84,6 +84,8 @@ pub(crate) struct Balances {
     pub by_account: BTreeMap<Account, Option<i64>>,
     /// The fields of rows that hold neither the account nor its balance.
     pub other_fields: BTreeSet<String>,
+    /// The accounts that the read lists more than once. `by_account` has their first balances.
+    pub repeated: BTreeSet<Account>,
 }
 
 impl Balances {
@@ -110,7 +112,10 @@ impl Balances {
                     self.note_others(entries, &[at]);
                     return self.add_all(&entries[at].1);
                 }
-                let mut entries = entries.iter();
+                let is_status = |(name, held): &&(Value, Value)| {
+                    *held == Value::Bool(true) && name.as_name().is_some_and(|it| plain(it) == "ok")
+                };
+                let mut entries = entries.iter().filter(|it| !is_status(it));
                 entries.try_for_each(|(account, held)| self.add(account, held))
             }
             Value::List(rows) | Value::Set(rows) => {
@@ -158,9 +163,10 @@ impl Balances {
             return Err(format!("account {account} holds {held}"));
         }
         if self.by_account.contains_key(&account) {
-            return Err(format!("account {account} appears twice in one read"));
+            self.repeated.insert(account);
+        } else {
+            self.by_account.insert(account, number);
         }
-        self.by_account.insert(account, number);
         Ok(())
     }
 

@@ -97,11 +97,12 @@ const WRONG_TOTAL: &str = "wrong-total";
 const NEGATIVE: &str = "negative-balance";
 const MISSING: &str = "missing-account";
 const UNEXPECTED: &str = "unexpected-account";
+const REPEATED: &str = "duplicate-account";
 
 const FIELDS_LISTED_MAX: usize = 16;
 
 /// Most important first.
-const ANOMALIES: [&str; 4] = [WRONG_TOTAL, NEGATIVE, MISSING, UNEXPECTED];
+const ANOMALIES: [&str; 5] = [WRONG_TOTAL, NEGATIVE, MISSING, UNEXPECTED, REPEATED];
 
 impl Bank {
     pub fn new(params: &Params) -> Bank {
@@ -207,8 +208,9 @@ impl Bank {
             .filter(|(_, balance)| balance.is_some_and(|b| b < 0))
             .map(|(account, _)| account.clone())
             .collect();
-        // If accounts are missing or unexpected, report those accounts and do not check the total.
-        let is_whole = missing.is_empty() && unexpected.is_empty();
+        let repeated = Vec::from_iter(balances.repeated.iter().cloned());
+        // If the accounts are not the right ones, report them and do not check the total.
+        let is_whole = missing.is_empty() && unexpected.is_empty() && repeated.is_empty();
         if is_whole {
             self.judge_total(op, call, balances);
         }
@@ -217,6 +219,7 @@ impl Bank {
             (NEGATIVE, "saw a negative balance in", negative, ""),
             (MISSING, "did not see", missing, ""),
             (UNEXPECTED, "saw", unexpected, ", which no client opened"),
+            (REPEATED, "saw", repeated, " more than once"),
         ];
         for (anomaly, verb, accounts, rest) in odd {
             if !accounts.is_empty() {
@@ -265,6 +268,7 @@ impl Bank {
                 WRONG_TOTAL => "Wrong total",
                 NEGATIVE => "Negative balance",
                 MISSING => "Missing account",
+                REPEATED => "Duplicate account",
                 _ => "Unexpected account",
             };
             let begin = Moment {

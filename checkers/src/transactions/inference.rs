@@ -35,7 +35,7 @@ impl Case {
         let mut details = self.details.clone();
         details["transactions"] = self.txns.iter().map(|txn| history.txn_json(*txn)).collect();
         details["count"] = count.into();
-        let title = match anomaly {
+        let usual = match anomaly {
             Anomaly::G1a | Anomaly::G1b => "Dirty read",
             Anomaly::LostUpdate => "Lost update",
             Anomaly::Internal => "Inconsistent transaction",
@@ -52,7 +52,7 @@ impl Case {
         };
         let finding = history
             .finding(anomaly, self.summary.clone(), &self.txns, details)
-            .with_title(title);
+            .with_title(self.details["title"].as_str().unwrap_or(usual));
         let all = history.completions(&self.txns);
         match anomaly {
             Anomaly::LostUpdate => finding.with_labels(all.clone()).with_wrong(all),

@@ -1,5 +1,7 @@
 //! Parses the arguments of `transfer` and `open`.
 
+use std::collections::BTreeSet;
+
 use crate::check::OpError;
 use crate::check::balances::{Account, field, money};
 use crate::formats::lexicon::bank::{AMOUNT, FROM, TO};
@@ -56,7 +58,7 @@ impl Opened {
             Value::Int(count @ 0..=ACCOUNTS_MAX) => (0..*count).map(Account::from).collect(),
             named => {
                 let accounts = named.as_items()?.iter().map(Account::of);
-                accounts.collect::<Option<_>>()?
+                Vec::from_iter(accounts.collect::<Option<BTreeSet<_>>>()?)
             }
         };
         let balance = money(arguments.get("balance")?)?;

@@ -32,7 +32,7 @@ enum Own {
     Cleared,
 }
 
-/// A result that contradicts an earlier step of the same transaction.
+/// A result that contradicts its own step, or an earlier one of the same transaction.
 pub(super) struct Misread {
     pub anomaly: Anomaly,
     txn: TxnId,
@@ -49,6 +49,10 @@ impl Misread {
             value => format!("key {key} = {}", text(value)),
         };
         let before = match self.before {
+            None if self.anomaly == Anomaly::GarbageRead => {
+                " in a scan whose range does not have that key. A range excludes its upper bound"
+                    .to_owned()
+            }
             None => " twice in one scan".to_owned(),
             Some(Own::Missed(Reads::All)) => {
                 ", which an earlier scan of the same transaction had not returned".to_owned()
@@ -63,10 +67,14 @@ impl Misread {
                 format!(", though the same transaction had {did}")
             }
         };
+        let mut details = json!({ "key": key, "read": text(self.found) });
+        if self.anomaly == Anomaly::GarbageRead {
+            details["title"] = "Row outside its scan".into();
+        }
         Case {
             summary: format!("{} found {found}{before}", history.who(self.txn)),
             txns: vec![self.txn],
-            details: json!({ "key": key, "read": text(self.found) }),
+            details,
         }
     }
 }
@@ -283,8 +291,18 @@ impl Walk<'_> {
                 self.misread(Anomaly::DuplicateElements, key, value, None);
             }
         }
-        for key in keys.filter(|key| rows.binary_search_by_key(key, |row| row.0).is_err()) {
-            self.missed(key, Reads::All);
+        let mut is_asked = vec![false; rows.len()];
+        for key in keys {
+            let first = rows.partition_point(|row| row.0 < key);
+            let count = rows[first..].iter().take_while(|row| row.0 == key).count();
+            is_asked[first..first + count].fill(true);
+            if count == 0 {
+                self.missed(key, Reads::All);
+            }
+        }
+        if let Some(at) = is_asked.iter().position(|it| !it) {
+            let (key, value) = rows[at];
+            self.misread(Anomaly::GarbageRead, key, value, None);
         }
     }
 

@@ -151,8 +151,8 @@ impl Steps {
                 None if key.is_nil() => Range(None, None),
                 _ => return Err(EXPECTED.to_owned()),
             };
-            let rows = has_result.then(|| self.rows(&range, value, history));
-            return Ok(Step::Scan(Box::new(range.clone()), rows.transpose()?));
+            let rows = has_result.then(|| self.rows(value, history));
+            return Ok(Step::Scan(Box::new(range), rows.transpose()?));
         }
         let key = self.bound(key)?.ok_or(ONE_KIND)?;
         let key = self.number(key, history);
@@ -189,7 +189,6 @@ impl Steps {
 
     fn rows(
         &mut self,
-        range: &Range,
         found: &Value,
         history: &mut History<Register>,
     ) -> Result<Vec<(u32, Code)>, String> {
@@ -210,12 +209,6 @@ impl Steps {
                 .and_then(|key| key.parse().ok());
             let key = self.bound(number.map(Value::Int).as_ref().unwrap_or(key))?;
             let key = key.filter(|_| !value.is_nil()).ok_or(EXPECTED)?;
-            if !range.contains(&key) {
-                return Err(format!(
-                    "only keys with from <= key < to, but {key} is outside {range}; if your scans \
-                     include their upper bound, record the next key as `to`"
-                ));
-            }
             rows.push((self.number(key, history), history.codes.code(value)));
         }
         rows.sort_unstable();

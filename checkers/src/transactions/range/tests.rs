@@ -155,13 +155,19 @@ fn a_row_that_a_scan_returns_twice_is_a_violation() {
 }
 
 #[test]
+fn a_row_outside_its_scan_breaks_every_model() {
+    for range in ["[0 5]", "[6 nil]"] {
+        let history = in_turn(&["[[:w 5 10]]", &format!("[[:scan {range} [[5 10]]]]")]);
+        for model in [Model::ReadUncommitted, Model::StrictSerializable] {
+            let report = check(&history, model);
+            assert_eq!(report.findings[0].title(), Some("Row outside its scan"));
+        }
+    }
+}
+
+#[test]
 fn steps_that_are_not_understood_are_refused() {
     for (asked, answered, advice) in [
-        (
-            "[:scan [0 5] nil]",
-            "[:scan [0 5] {5 1}]",
-            "5 is outside [0 5]",
-        ),
         (
             "[:scan [0 5] nil]",
             "[:scan [0 5] {}] [:w 1 1]",
