@@ -15,6 +15,7 @@ pub(crate) mod kept;
 pub(crate) mod keys;
 pub mod name;
 pub(crate) mod per_key;
+pub(crate) mod queues;
 pub mod report;
 mod requests;
 pub mod shrink;
@@ -93,7 +94,7 @@ impl Check {
             observer: Observer::of(functions),
             is_asked: false,
             has_observation: false,
-            updates: Updates::default(),
+            updates: Updates::new(params.init.is_some()),
             left_out: 0,
             durability: None,
             commands: CommandChecks::default(),
@@ -113,6 +114,11 @@ impl Check {
             reads,
             blanks.filter(|_| !are_collections).collect(),
         ));
+    }
+
+    /// Says that updates are amounts, so that one of 0 changes nothing.
+    pub(crate) fn expect_amounts(&mut self) {
+        self.updates.are_amounts = true;
     }
 
     pub(crate) fn watch_for(&mut self, foresight: Foresight) {
@@ -266,7 +272,7 @@ impl Check {
             durability.take(call, op);
         }
         if !self.updates.has_succeeded {
-            self.updates.take(self.observer, op);
+            self.updates.take(self.observer, call, op);
         }
         self.is_asked = self.is_asked || self.observer.asks(op);
         self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;

@@ -212,7 +212,8 @@ fn invariant_checkers_agree_with_jepsen() -> Outcome {
         .iter()
         .map(|f| &f.details["elements"])
         .collect();
-    assert_eq!(json!(elements), json!([[":enqueued"], [":wtf"], [":dup"]]));
+    // An unanswered dequeue may have taken `:enqueued`, so the proven finding comes first.
+    assert_eq!(json!(elements), json!([[":wtf"], [":enqueued"], [":dup"]]));
     let bounds = check(
         &folder.join("015-counter-rolling-reads-and-writes.edn"),
         "counter-bounds",

@@ -12,6 +12,7 @@ mod supply;
 
 use rustc_hash::FxHashMap;
 
+use super::queues::drained_so_far;
 use super::report::{Finding, Report, Validity};
 use crate::consistency::{self, Anomaly, breaks};
 use crate::history::CallId;
@@ -100,7 +101,7 @@ impl Foresight {
             }
         }
         match &op.value {
-            _ if op.kind != OpType::Ok => {}
+            _ if op.kind != OpType::Ok && drained_so_far(op).is_empty() => {}
             Value::Packed(steps) => self.read_packed(op, steps),
             _ => (self.reads).each_read(op, &element, &mut |it| self.read(op, it)),
         }

@@ -169,7 +169,7 @@ pub const MODELS: &[ModelKind] = &[
         "view-serializable",
         &[],
         &[],
-        &[GarbageRead],
+        &[GarbageRead, FutureRead],
     )),
     incomplete(row(
         UpdateSerializable,
@@ -305,7 +305,13 @@ pub const MODELS: &[ModelKind] = &[
         "read-uncommitted",
         &["PL-1"],
         &[],
-        &[G0, GarbageRead, DuplicateElements, CyclicVersions],
+        &[
+            G0,
+            GarbageRead,
+            FutureRead,
+            DuplicateElements,
+            CyclicVersions,
+        ],
     ),
     row(
         Linearizable,

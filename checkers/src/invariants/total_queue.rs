@@ -10,6 +10,7 @@
 use serde_json::json;
 
 use crate::check::budget::Budget;
+use crate::check::queues::drained_so_far;
 use crate::check::report::{Finding, Report, Validity};
 use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
@@ -22,9 +23,10 @@ use crate::{Op, OpType, Value};
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
 
 const ELEMENTS_LISTED_MAX: usize = 20;
+const HINT: &str = "; if the queue keeps its order, --model queue may decide";
 
 /// Checks a queue. `enqueue` takes an element. `dequeue` returns the removed element or nil, and
-/// `drain` returns all removed elements.
+/// `drain` returns all removed elements, or if it times out, perhaps some.
 #[derive(Default)]
 pub struct TotalQueue {
     elements: Interner,
@@ -65,6 +67,7 @@ impl TotalQueue {
                 .value
                 .as_items()
                 .ok_or_else(|| OpError::of_value(op, "a drain returned", "a list of elements"))?,
+            ("drain", OpType::Info) => drained_so_far(op),
             ("dequeue", OpType::Ok) if !op.value.is_nil() => std::slice::from_ref(&op.value),
             _ => &[],
         };
@@ -175,20 +178,23 @@ impl Checker for TotalQueue {
         }));
         let was_left = self.drains > 0 && self.answered_drains == 0;
         let may_be_taken = self.unseen_drains > 0 || lost <= self.unseen_dequeues;
-        report.findings = [loss, invention, repetition]
-            .into_iter()
-            .flatten()
-            .collect();
+        let is_proven = lost > 0 && !may_be_taken && !was_left;
+        // A loss that is not proven must not pass for the reason of a violation.
+        let findings = match is_proven {
+            true => [loss, invention, repetition],
+            false => [invention, loss, repetition],
+        };
+        report.findings = findings.into_iter().flatten().collect();
         let elements = if lost == 1 { "element is" } else { "elements are" };
-        if unexpected > 0 || (lost > 0 && !may_be_taken && !was_left) {
+        if unexpected > 0 || is_proven {
             report.validity = Validity::Invalid;
         } else if lost > 0 && was_left {
             report.doubt(format!(
-                "{lost} {elements} missing but may still be queued, because no drain succeeded"
+                "{lost} {elements} missing but may still be queued, because no drain succeeded{HINT}"
             ));
         } else if lost > 0 {
             report.doubt(format!(
-                "{lost} {elements} missing but may have been removed by unanswered dequeues"
+                "{lost} {elements} missing but may have been removed by unanswered dequeues{HINT}"
             ));
         }
         report

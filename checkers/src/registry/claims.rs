@@ -165,7 +165,8 @@ fn settle(report: &mut Report, linearizable: Option<Box<dyn Checker>>, budget: &
     if !holds {
         return;
     }
-    let implied = weaker_or_equal(Model::Linearizable);
+    // Each read of a linearizable object shows a prefix of its updates. Transactions may differ.
+    let implied = weaker_or_equal(Model::Linearizable).or([Model::Prefix].into_iter().collect());
     for claim in &mut report.claims {
         if implied.iter().any(|it| it.name() == claim.model) {
             claim.validity = Validity::Valid;

@@ -276,6 +276,11 @@ fn by_function(seen: &Sample<'_>) -> Option<Detected> {
                 "a monotonic register, checking only that each process's reads never go backward; \
                  use --model counter to check the totals",
             ),
+            "total-queue" => Detected::noted(
+                "total-queue",
+                "a queue that may reorder and repeat elements, because it has a drain; use \
+                 --model queue to require FIFO order, or unordered-queue to forbid only repeats",
+            ),
             model => Detected::of(model),
         })
 }

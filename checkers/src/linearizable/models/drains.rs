@@ -6,6 +6,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::check::budget::Budget;
+use crate::check::queues::drained_so_far;
 use crate::check::report::Report;
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
@@ -13,7 +14,7 @@ use crate::{Op, OpType, Value};
 
 const DRAIN: &str = "drain";
 const ORDER_UNJUDGED: &str =
-    "the order of the elements in a drain that overlaps other calls was not judged";
+    "the order of the elements in a drain that overlaps other calls or times out was not judged";
 
 pub(crate) struct Drains {
     queue: Box<dyn Checker>,
@@ -81,7 +82,7 @@ impl Drains {
                 }
             } else {
                 let parts = self.parts(op, end);
-                is_order_lost |= parts.len() > 2 && end.is_some_and(|it| it.kind == OpType::Ok);
+                is_order_lost |= op.f == DRAIN && end.is_some_and(|it| drained(it).len() > 1);
                 let mut calls = Vec::new();
                 for part in &parts {
                     // One process cannot have several calls open.
@@ -100,23 +101,32 @@ impl Drains {
         if op.f != DRAIN {
             return vec![op.clone()];
         }
-        let elements = match end {
-            Some(end) if end.kind == OpType::Ok => {
-                [end.value.as_items().unwrap_or_default(), &[Value::Nil]].concat()
-            }
-            Some(end) if end.kind == OpType::Fail => vec![Value::Nil],
-            _ => vec![Value::Nil; self.unseen.max(1) as usize],
-        };
+        let has_outcome = end.is_some_and(|it| it.kind != OpType::Info);
+        let others = if has_outcome { 1 } else { self.unseen.max(1) as usize };
         let like = Op {
             f: "dequeue".into(),
             value: Value::Nil,
             ..op.clone()
         };
-        let dequeue = |element| Op {
-            value: if op.kind == OpType::Ok { element } else { Value::Nil },
-            ..like.clone()
+        let dequeue = |element: &Value| match op.kind {
+            OpType::Invoke => like.clone(),
+            _ => Op {
+                kind: OpType::Ok,
+                value: element.clone(),
+                error: None,
+                ..like.clone()
+            },
         };
-        elements.into_iter().map(dequeue).collect()
+        let known = end.map(drained).unwrap_or_default().iter().map(dequeue);
+        known.chain(vec![like.clone(); others]).collect()
+    }
+}
+
+/// The elements that a drain has certainly taken.
+fn drained(end: &Op) -> &[Value] {
+    match end.kind {
+        OpType::Ok => end.value.as_items().unwrap_or_default(),
+        _ => drained_so_far(end),
     }
 }
 
@@ -129,7 +139,7 @@ impl Checker for Drains {
                 let wrong = || OpError::of_value(op, "a drain returned", "a list of elements");
                 -(op.value.as_items().ok_or_else(wrong)?.len() as i64)
             }
-            _ => 0,
+            _ => -(drained_so_far(op).len() as i64),
         };
         if self.held.is_empty() && op.f != DRAIN {
             self.calls = self.calls.max(call.number + 1);
@@ -204,6 +214,26 @@ mod tests {
             let report = recording.check("queue");
             assert_eq!(report.validity, validity);
             assert_eq!(report.warnings, [ORDER_UNJUDGED]);
+        }
+    }
+
+    #[test]
+    fn what_a_drain_got_before_it_timed_out_is_judged() {
+        for (partial, rest, verdicts) in [
+            (&[2][..], &[3][..], [Valid, Valid, Valid]),
+            (&[2], &[2, 3], [Invalid, Invalid, Valid]),
+            (&[3], &[2], [Invalid, Valid, Valid]),
+            (&[9], &[2, 3], [Invalid, Invalid, Invalid]),
+        ] {
+            let mut recording = filled();
+            recording.info(1, "drain", ints(partial));
+            recording.call(2, "drain", ints(rest));
+            let models = ["queue", "unordered-queue", "total-queue"];
+            assert_eq!(
+                models.map(|it| recording.check(it).validity),
+                verdicts,
+                "{partial:?}"
+            );
         }
     }
 

@@ -139,6 +139,13 @@ impl ModelKind {
             let make = move || claims::checker(judged, &params, build);
             Box::new(PerKey::new(Box::new(make)))
         };
-        Check::new(self.functions, params, checker)
+        let mut check = Check::new(self.functions, params, checker);
+        if matches!(
+            self.name,
+            "counter" | "counter-bounds" | "counter-inc" | "bank"
+        ) {
+            check.expect_amounts();
+        }
+        check
     }
 }

@@ -131,9 +131,6 @@ fn a_value_that_no_write_explains_is_caught_in_every_kind_of_answer() {
                 (Origin::Retried, vec![write(Fail), shown, write(Done)]),
             ] {
                 let history = written(kind, &calls, USUAL_NAMES);
-                let is_acknowledged = calls
-                    .iter()
-                    .any(|it| it.0 == sample.write && it.1.outcome == Done);
                 let mut wrong = claims(kind);
                 wrong.retain(|&claim| {
                     let is_caught = verdict(kind, claim, &history) == Some(Invalid);
@@ -141,7 +138,6 @@ fn a_value_that_no_write_explains_is_caught_in_every_kind_of_answer() {
                         kind,
                         claim,
                         origin,
-                        is_acknowledged,
                     };
                     is_caught != (origin != Origin::Write && !case.is_exempt())
                         && !case.may_go_either_way()
@@ -172,6 +168,44 @@ fn a_history_in_which_no_update_succeeded_is_not_plainly_valid() {
                     .extend((!is_right).then(|| format!("{} {claim:?} {outcome:?}", kind.name)));
             }
         }
+    }
+    assert_none(breaches);
+}
+
+#[test]
+fn an_update_that_changes_nothing_counts_as_none() {
+    let mut breaches = Vec::new();
+    for (kind, sample) in all() {
+        let Some(idle) = samples::idle_update(kind.name) else {
+            continue;
+        };
+        let blank = exceptions::blank_read(kind).unwrap();
+        let calls = [
+            (sample.write, Fate::of(0, Fail)),
+            (idle, Fate::PLAIN),
+            (blank, Fate::PLAIN),
+        ];
+        let history = written(kind, &calls, USUAL_NAMES);
+        let mut wrong = claims(kind);
+        wrong.retain(|&claim| verdict(kind, claim, &history) != Some(Validity::Unknown));
+        breaches.extend((!wrong.is_empty()).then(|| format!("{}: {wrong:?}", kind.name)));
+    }
+    assert_none(breaches);
+}
+
+#[test]
+fn no_transaction_may_read_its_own_later_write() {
+    let mut breaches = Vec::new();
+    for (kind, sample) in all() {
+        let Some(write) = sample.write.strip_prefix("txn [") else {
+            continue;
+        };
+        let then_write = |steps: &str| format!("{} {write}", &steps[..steps.len() - 1]);
+        let halves = Vec::from_iter(sample.answers[0].split(" => ").map(then_write));
+        let history = written(kind, &[(&halves.join(" => "), Fate::PLAIN)], USUAL_NAMES);
+        let mut wrong = claims(kind);
+        wrong.retain(|&claim| verdict(kind, claim, &history) != Some(Invalid));
+        breaches.extend((!wrong.is_empty()).then(|| format!("{}: {wrong:?}", kind.name)));
     }
     assert_none(breaches);
 }
@@ -229,9 +263,12 @@ fn what_passes_a_stronger_model_passes_every_weaker_one() {
                 Some(Invalid) => exceptions::may_be_stricter(kind, strong),
                 _ => exceptions::may_be_open(kind, strong),
             };
+            let implies = |strong| {
+                let is_of_object = strong == Model::Linearizable && kind.judged.is_object();
+                weaker_or_equal(strong).contains(weak) || is_of_object && weak == Model::Prefix
+            };
             let mut passed = passed.iter().map(|it| it.0);
-            let strong =
-                passed.find(|it| weaker_or_equal(*it).contains(weak) && !is_exempt(*it))?;
+            let strong = passed.find(|it| implies(*it) && !is_exempt(*it))?;
             let name = kind.name;
             Some(format!(
                 "{name}: {strong:?} holds, but {weak:?} is {found:?} in{history}"

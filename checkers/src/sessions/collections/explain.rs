@@ -24,6 +24,11 @@ impl History {
                 "Duplicate element",
                 "and the same read lists it again, though it was added once",
             ),
+            Origin::OwnLaterAdd => (
+                "future-read",
+                "Read from the future",
+                "though the same transaction added it only later",
+            ),
             Origin::FailedAdd(_) => (
                 "aborted-read",
                 "Dirty read",
@@ -39,7 +44,7 @@ impl History {
         let key = self.data.keys.value(misread.key);
         let reader = self.span(misread.unit);
         let adder = match misread.origin {
-            Origin::Nowhere => None,
+            Origin::Nowhere | Origin::OwnLaterAdd => None,
             Origin::FailedAdd(span) => Some(span),
             Origin::OneAdd(unit) => Some(self.span(unit)),
         };

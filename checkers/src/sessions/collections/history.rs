@@ -154,6 +154,8 @@ pub(super) enum Origin {
     FailedAdd(Span),
     /// The unit that added it once.
     OneAdd(u32),
+    /// A later step of the reader's own transaction.
+    OwnLaterAdd,
 }
 
 /// What the reads need to know about an add.
@@ -309,6 +311,8 @@ impl Numbering {
         for element in shown {
             let entry = (key, *element);
             let origin = match ids.get_mut(&entry) {
+                // The reads no longer have what their own earlier steps added.
+                Some(add) if done.adds[add.id as usize].unit == unit => Origin::OwnLaterAdd,
                 Some(add) if add.last_read == Some(begin) && !add.is_repeated => {
                     Origin::OneAdd(done.adds[add.id as usize].unit)
                 }

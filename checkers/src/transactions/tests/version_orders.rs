@@ -151,6 +151,16 @@ impl Oracle {
         keys.all(|key| self.reads(*key).iter().all(|read| is_clean(*key, read)))
     }
 
+    /// Whether a transaction read what it wrote only later, which no level allows here.
+    fn has_future_read(&self) -> bool {
+        self.keys.iter().any(|key| {
+            self.reads(*key).iter().any(|read| {
+                let later = &self.writes(read.txn, *key)[read.own.len()..];
+                read.elements.iter().any(|it| later.contains(it))
+            })
+        })
+    }
+
     /// The longest list read from `key`. Returns `None` unless every read is a prefix of that list.
     fn shown(&self, key: i64) -> Option<Vec<Element>> {
         if self.vocabulary != Vocabulary::Lists {
@@ -170,7 +180,7 @@ impl Oracle {
     fn is_possible(&self, keeps: Keeps, cycle: Cycle) -> Option<bool> {
         let shown: Option<Vec<_>> = self.keys.iter().map(|key| self.shown(*key)).collect();
         let shown = shown?;
-        if cycle != Cycle::Writes && !self.is_clean() {
+        if self.has_future_read() || cycle != Cycle::Writes && !self.is_clean() {
             return Some(false);
         }
         let committed = (0..self.txns.len()).filter(|txn| self.is_committed(*txn));

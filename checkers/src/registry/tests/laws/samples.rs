@@ -123,3 +123,17 @@ pub const SAMPLES: &[Sample] = &[
 pub fn opening(model: &str) -> Option<&'static str> {
     (model == "bank").then_some("open {:accounts 2 :balance 5}")
 }
+
+/// An update that succeeds on a store to which nothing was written, and leaves it as it is.
+pub fn idle_update(model: &str) -> Option<&'static str> {
+    Some(match model {
+        "counter" | "counter-bounds" => "add 0",
+        "counter-inc" => "txn [[:inc 1 0]]",
+        "bank" => "transfer {:from 0 :to 1 :amount 0}",
+        "kv" => "delete nil",
+        "linearizable-set" => "remove A",
+        "rw-range" => "txn [[:delete 1]]",
+        "etcd" => r#"etcd/txn [[] [[:delete "k"]] []] => [1 false [0]]"#,
+        _ => return None,
+    })
+}
