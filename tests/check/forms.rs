@@ -218,3 +218,121 @@ fn the_members_of_a_banks_result_are_accounts() {
     let rows = r#"[{"id":"k","balance":4,"tx":7},{"id":"v","balance":6,"tx":7}]"#;
     expect(&[], &history(rows), 0, "not checked: \"tx\"");
 }
+
+/// Whole calls, each as its `op` and its `result`.
+fn calls(calls: &[[&str; 2]]) -> String {
+    let line = |(at, [op, result]): (usize, &[&str; 2])| {
+        format!("{{\"op\":{op},\"result\":{result},\"start\":{at}1,\"end\":{at}2}}\n")
+    };
+    (1..).zip(calls).map(line).collect()
+}
+
+#[test]
+fn an_error_that_is_named_after_its_call_is_no_value() {
+    let history = |put: &str, got: &str| {
+        calls(&[
+            [r#"{"Put":3}"#, r#""PutOk""#],
+            [r#"{"Put":4}"#, put],
+            [r#""Get""#, r#"{"GetErr":"lost"}"#],
+            [r#""Get""#, &format!(r#"{{"GetOk":{got}}}"#)],
+        ])
+    };
+    for reason in [r#""lost""#, r#""rejected""#, "409", "null", r#"{"code":1}"#] {
+        let put = format!(r#"{{"PutErr":{reason}}}"#);
+        for (got, exit) in [("3", 0), ("4", 0), ("5", 1)] {
+            expect(&[], &history(&put, got), exit, "");
+        }
+    }
+    expect(
+        &[],
+        &history(r#"{"PutFailed":"full"}"#, "4"),
+        1,
+        "VIOLATION",
+    );
+    let full = history(r#"{"PutErr":"full"}"#, "4");
+    for map in [
+        "result_status:PutErr=fail",
+        r#"result=result,result:{"PutErr" "full"}=fail"#,
+    ] {
+        expect(&["--map", map], &full, 1, "VIOLATION");
+    }
+}
+
+#[test]
+fn a_result_may_be_a_flag_in_a_variant_or_a_participle() {
+    let swapped = |answer: &str, got: &str| {
+        calls(&[
+            [r#"{"Write":3}"#, r#"{"Ok":null}"#],
+            [r#"{"Cas":[3,4]}"#, &format!(r#"{{"Ok":{answer}}}"#)],
+            [r#""Read""#, &format!(r#"{{"Ok":{got}}}"#)],
+        ])
+    };
+    for (answer, got, exit) in [
+        ("true", "4", 0),
+        ("true", "3", 1),
+        ("false", "3", 0),
+        ("false", "4", 1),
+    ] {
+        expect(&[], &swapped(answer, got), exit, "");
+    }
+    for (got, exit) in [(r#"{"Dequeued":4}"#, 0), (r#"{"Dequeued":null}"#, 1)] {
+        let queue = calls(&[[r#"{"Enqueue":4}"#, r#""Enqueued""#], [r#""Dequeue""#, got]]);
+        expect(&[], &queue, exit, "queue");
+    }
+}
+
+#[test]
+fn a_banks_result_may_also_say_that_it_is_ok() {
+    for [mark, moved] in [
+        [r#""ok":true,"#, r#"{"ok":true}"#],
+        ["", r#"{"ok":true}"#],
+        ["", r#""ok""#],
+    ] {
+        let read = |ann, bob| format!(r#"{{{mark}"ann":{ann},"bob":{bob}}}"#);
+        let history = |bob| {
+            calls(&[
+                [r#""read""#, &read(5, 5)],
+                [r#""transfer","from":"ann","to":"bob","amount":1"#, moved],
+                [r#""read""#, &read(4, bob)],
+            ])
+        };
+        expect(&[], &history(6), 0, "total of 10");
+        expect(&[], &history(5), 1, "9 instead of 10");
+    }
+    let marked = events(&[(0, "read", "null", r#"{"ok":true,"ann":5,"bob":5}"#)]);
+    expect(&[], &marked, 0, "total of 10");
+}
+
+#[test]
+fn an_account_that_a_read_lists_twice_is_a_violation() {
+    let history = events(&[
+        (0, "read", "null", "[[0,5],[1,5]]"),
+        (0, "transfer", "[0,1,1]", "[0,1,1]"),
+        (0, "read", "null", "[[0,4],[1,6],[1,5]]"),
+    ]);
+    for options in [&[][..], &["--consistency", "serializable"]] {
+        expect(options, &history, 1, "account 1 more than once");
+    }
+}
+
+#[test]
+fn a_json_record_may_have_comments_inside() {
+    let [array, _, _, _, whole, _, lines] = histories(2);
+    for history in [array, whole, lines] {
+        for comment in [" // a \"b\", c\n", "/* a\n} */", "\n  # a\n"] {
+            let commented = history
+                .replace(",\"", &format!(",{comment}\""))
+                .replace('{', &format!("{{{comment}"));
+            expect(&[], &commented, 1, "never written");
+        }
+    }
+}
+
+#[test]
+fn lines_of_bare_words_are_refused_with_a_way_to_read_them() {
+    let lines = "5 Call Write 39\n5 Return Write\n6 Call Read\n6 Return Read 40\n";
+    expect(&[], lines, 254, "process,type,f,value");
+    let table =
+        "process,type,f,value\n5,Call,Write,39\n5,Return,Write,\n6,Call,Read,\n6,Return,Read,40\n";
+    expect(&[], table, 1, "never written");
+}

@@ -13,7 +13,8 @@ fn a_removed_value_may_be_read_as_zero() {
             (1, "get", "null", found),
         ])
     };
-    expect(&[], &deleted("-1", "-1"), 2, "valid with --map 'nil=-1'");
+    expect(&[], &deleted("-1", "-1"), 1, "VIOLATION");
+    expect(&["--map", "nil=-1"], &deleted("-1", "-1"), 0, "valid");
     for written in ["0", "2"] {
         expect(&[], &deleted(written, "0"), 2, "valid with --map 'nil=0'");
         expect(&["--map", "nil=0"], &deleted(written, "0"), 0, "valid");
@@ -211,4 +212,50 @@ fn a_stale_read_is_no_proof_if_the_final_reads_may_have_timed_out() {
                    1\t:invoke\t:read\tnil\n1\t:info\t:read\tnil\n";
     expect(&[], history, 2, "finals=last");
     expect(&["--map", "finals=none"], history, 1, "Stale read");
+}
+
+#[test]
+fn a_written_minus_one_is_a_value_like_any_other() {
+    for value in ["7", "-1"] {
+        let early = events(&[(1, "read", "null", value), (0, "write", value, value)]);
+        expect(&[], &early, 1, "VIOLATION");
+    }
+}
+
+#[test]
+fn a_drain_names_its_model_and_the_stricter_one() {
+    let drained = events(&[
+        (0, "enqueue", "4", "4"),
+        (0, "enqueue", "5", "5"),
+        (1, "drain", "null", "[4,5]"),
+    ]);
+    expect(&[], &drained, 0, "because it has a drain");
+    let timed_out = drained.replace(r#""ok","process":1"#, r#""info","process":1"#);
+    expect(&[], &timed_out.replace("[4,5]", "[4,6]"), 1, "element 6");
+    let late = timed_out.replace("[4,5]", "null") + &events(&[(2, "dequeue", "null", "5")]);
+    let options = ["--map", "order=file"];
+    expect(&options, &late, 2, "--model queue may decide");
+}
+
+#[test]
+fn a_value_inside_an_error_is_named() {
+    let calls = events(&[
+        (0, "write", "3", "3"),
+        (0, "read", "null", "3"),
+        (1, "cas", "[5,6]", "[5,6]"),
+    ]);
+    for (error, is_named) in [
+        (r#"["mismatch",9]"#, true),
+        (r#"{"current":9}"#, true),
+        (r#""expected 5, but had 9""#, true),
+        (r#""no leader on n2""#, false),
+    ] {
+        let failed = format!(r#""fail","error":{error},"process":1"#);
+        let (exit, text) = super::check(&["-"], &calls.replace(r#""ok","process":1"#, &failed));
+        assert_eq!(
+            (exit, text.contains("errors whose values")),
+            (0, is_named),
+            "{text}"
+        );
+    }
 }

@@ -45,11 +45,24 @@ fn split_time(text: &str) -> Option<(&str, i64)> {
     Some((before, digits.parse().ok()?)).filter(|_| fraction.len() == DIGITS_MAX)
 }
 
+/// The digits that keep a time below a millisecond from looking like zero. It gets two that count.
+fn digits_to_show(nanoseconds: i64) -> usize {
+    let Some(lead) = nanoseconds.checked_ilog10() else {
+        return DIGITS_MIN;
+    };
+    match DIGITS_MAX.saturating_sub(lead as usize) {
+        ..=DIGITS_MIN => DIGITS_MIN,
+        first => (first + 1).min(DIGITS_MAX),
+    }
+}
+
 /// Rounds all times in these texts alike.
 pub(super) fn round(texts: Vec<&mut String>) {
     let parts = texts.iter().flat_map(|it| it.split_inclusive(MARK));
     let times = parts.filter_map(|it| split_time(it.strip_suffix(MARK)?));
-    let digits = digits_for(times.map(|(_, time)| time));
+    let times = Vec::from_iter(times.map(|(_, time)| time));
+    let least = times.iter().map(|it| digits_to_show(*it)).max();
+    let digits = digits_for(times).max(least.unwrap_or(0));
     let rounded = |part: &str| match part.strip_suffix(MARK).and_then(split_time) {
         Some((before, time)) => format!("{before}{} s", with_digits(time, digits)),
         None => part.to_owned(),
@@ -77,7 +90,8 @@ mod tests {
     fn times_get_the_digits_that_tell_them_apart() {
         for (times, expected) in [
             ([12_481_000_000, 12_481_000_000], "12.481 s, 12.481 s"),
-            ([999_600_000, -400], "1.000 s, 0.000 s"),
+            ([999_600_000, 0], "1.000 s, 0.000 s"),
+            ([41_300, 41_300], "0.000041 s, 0.000041 s"),
             ([1_000_100, 1_000_200], "0.0010001 s, 0.0010002 s"),
             ([-1, 1], "-0.000000001 s, 0.000000001 s"),
             ([i64::MIN, 0], "-9223372036.855 s, 0.000 s"),

@@ -1,7 +1,7 @@
 //! Recognizes comments between records, in the styles of common languages.
 //!
 //! The reader asks only after a grammar has rejected the text, so comments cost nothing elsewhere,
-//! and a format may give these marks another meaning.
+//! and a format may give these marks another meaning. JSON may also have them inside a record.
 
 /// Where a comment ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,4 +47,13 @@ pub(super) fn skipped(mut text: &str) -> &str {
             Some(Comment::Open) | None => return text,
         };
     }
+}
+
+/// The length of the comments inside a JSON value, with the blanks after them. One that the text
+/// cuts off takes all of it, so that the parser asks for more.
+#[cold]
+pub(super) fn length(text: &str) -> usize {
+    let rest = skipped(text);
+    let is_cut = rest == "/" || Comment::at_start(rest) == Some(Comment::Open);
+    text.len() - if is_cut { 0 } else { rest.len() }
 }

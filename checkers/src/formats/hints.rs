@@ -1,7 +1,7 @@
 //! What the free text of an error may mean. A hint never decides a verdict: it only says which
 //! other reading is worth a check.
 
-use super::lexicon::words;
+use super::lexicon::{Meaning, Role, words};
 use crate::history::Value;
 
 const ABSENCES: &str = "not found,notfound,404,nil,null,none,missing,absent,no such,not exist,\
@@ -67,6 +67,28 @@ impl ErrorText {
     /// The words by which the error may say that the client never learned the outcome.
     pub fn lost_answer(&self) -> Option<&'static str> {
         self.first_of(LOST_ANSWERS)
+    }
+}
+
+/// Whether an error is like `[:stale 4]`, `{:current 4}` or `expected 3, but had 4`.
+pub(crate) fn shows_value(error: &Value) -> bool {
+    const VERBS: [&str; 6] = ["had ", "found ", "got ", "was ", "current ", "actual "];
+    let is_value = |name: &str| [Role::Value, Role::Result].iter().any(|it| it.fits(name));
+    match error {
+        Value::List(items) => items
+            .iter()
+            .skip(1)
+            .any(|it| it.as_int().is_some() || shows_value(it)),
+        Value::Map(members) => members.iter().any(|(name, value)| {
+            let is_reason = |name: &str| Meaning::of(name) == Some(Meaning::Fail);
+            name.as_name().is_some_and(is_value) && !value.is_nil()
+                || name.as_name().is_some_and(is_reason) && value.as_int().is_some()
+                || shows_value(value)
+        }),
+        Value::Str(text) => text
+            .match_indices(|c: char| c.is_ascii_digit())
+            .any(|(at, _)| VERBS.iter().any(|verb| text[..at].ends_with(verb))),
+        _ => false,
     }
 }
 

@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use crate::history::Op;
 use crate::history::Value;
 
+use super::comments;
 use super::error::{ParseError, Parsed};
 use super::fields::{Context, Field, Fields};
 use super::packing::InJson;
@@ -234,11 +235,18 @@ impl<'t> Json<'t> {
     #[inline]
     pub fn space(&mut self) {
         // Fast path: JSON lines usually have no whitespace between tokens.
-        if self.cursor.peek().is_some_and(|byte| byte > b' ') {
+        if self
+            .cursor
+            .peek()
+            .is_some_and(|byte| byte > b' ' && byte != b'/')
+        {
             return;
         }
         while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.cursor.peek() {
             self.cursor.at += 1;
+        }
+        if let Some(b'/' | b'#') = self.cursor.peek() {
+            self.cursor.at += comments::length(&self.cursor.text[self.cursor.at..]);
         }
     }
 

@@ -24,7 +24,7 @@ fn detect(text: &str) -> bool {
     let inside = text.strip_prefix('[').map(comments::skipped);
     inside
         .and_then(|inside| inside.strip_prefix('{'))
-        .is_some_and(|object| object.trim_start().starts_with('"'))
+        .is_some_and(|object| comments::skipped(object).starts_with('"'))
 }
 
 #[derive(Default)]

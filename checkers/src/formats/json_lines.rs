@@ -30,7 +30,7 @@ pub(super) static JSON_LINES: Format = Format {
 };
 
 fn detect(text: &str) -> bool {
-    let inside = text.strip_prefix('{').map(str::trim_start);
+    let inside = text.strip_prefix('{').map(super::comments::skipped);
     inside.is_some_and(|inside| inside.starts_with(['"', '}']))
 }
 
@@ -82,14 +82,14 @@ impl Lines {
         let mut json = Json::new(line, &mut self.scratch);
         match json.op(context, op) {
             Ok(()) => {
-                json.space();
+                let rest = line[json.cursor.at..].trim_start_matches([' ', '\t', '\r']);
+                let used = line.len() - rest.len();
                 // Some tools put several operations on one line or separate them with commas.
-                if !matches!(json.cursor.peek(), None | Some(b'{' | b','))
-                    && Comment::at_start(&line[json.cursor.at..]).is_none()
+                if !matches!(rest.bytes().next(), None | Some(b'{' | b','))
+                    && Comment::at_start(rest).is_none()
                 {
-                    return Err(ParseError::bad(json.cursor.at, "the end of the line"));
+                    return Err(ParseError::bad(used, "the end of the line"));
                 }
-                let used = json.cursor.at;
                 self.outline.learn::<Json>(line, &mut self.scratch);
                 Ok(Step::Op { used })
             }

@@ -1,5 +1,6 @@
 //! Recognizes Jepsen files that are easily mistaken for a history, to give a helpful error.
 
+use super::lexicon::{Meaning, Usage};
 use super::window::Ending;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,23 @@ pub(super) fn recognised(text: &str, ending: Ending) -> Option<NotAHistory> {
         return Some(STORE);
     }
     has_key(text, ":valid?").then_some(RESULTS)
+}
+
+/// What to do with a text that matches no format.
+pub(super) fn advice(text: &str) -> &'static str {
+    let is_event = |line: &str| {
+        let words = || line.split_whitespace();
+        words().any(|it| Meaning::of(it) == Some(Meaning::Invoke))
+            && words().any(|it| Usage::of(it).is_some())
+    };
+    match text.lines().next() {
+        Some(line) if is_event(line) => {
+            "if these lines are events, their columns need names and commas. For lines such as \
+             `5 Call Write 39` and `5 Return Write`, pipe them through\n    \
+             awk -v OFS=, 'BEGIN { print \"process,type,f,value\" } { print $1, $2, $3, $4 }'"
+        }
+        _ => "check that this is a history, or specify its format",
+    }
 }
 
 /// Whether the first map in the text has `key` at its top level.

@@ -223,6 +223,7 @@ impl Clues {
                 .notes
                 .extend(answers.has_refusals.then(|| note.to_owned()));
         }
+        understood.notes.extend(self.errors.with_value.clone());
         self.conclude_absent(understood, map, has_init);
         if may_find_nothing(model) || matches!(model.judged, Judged::Counters | Judged::GrowingSets)
         {

@@ -5,7 +5,7 @@ use rustc_hash::FxHashSet;
 
 use super::alternative::{Alternative, Choice};
 use crate::formats::Map;
-use crate::formats::hints::ErrorText;
+use crate::formats::hints::{ErrorText, shows_value};
 use crate::formats::lexicon::{Meaning, Usage};
 use crate::{Op, OpType, Value};
 
@@ -77,6 +77,8 @@ impl Unclear {
 pub(super) struct Errors {
     of_reads: Unclear,
     of_failed_writes: Unclear,
+    /// A note on the first error that seems to show a stored value.
+    pub with_value: Option<String>,
 }
 
 impl Errors {
@@ -87,6 +89,13 @@ impl Errors {
         if matches!(class, Some(Value::Str(it)) if matches!(&**it, "declined" | "unavailable" | "indefinite"))
         {
             return;
+        }
+        if self.with_value.is_none() && shows_value(error) {
+            let shown = error.to_string();
+            self.with_value = Some(format!(
+                "errors whose values are ignored, such as {shown:.80} in operation {}",
+                op.index
+            ));
         }
         if Usage::of(&op.f) == Some(Usage::Reads) {
             self.of_reads.see(error, ErrorText::absence);

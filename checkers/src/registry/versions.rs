@@ -25,6 +25,10 @@ pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
     let (mut is_revealed, mut is_counted) = (false, false);
     let mut written = Vec::new();
     let mut read = Vec::new();
+    // Beside such reads, a `cas [1 2]` that answers `[4 2]` has found the value 4.
+    let is_bare_read =
+        |op: &Op| op.kind == OpType::Ok && op.f == "read" && op.value.as_int().is_some();
+    let may_swap_versions = !ops.iter().any(is_bare_read);
     for op in ops {
         if op.kind == OpType::Invoke {
             invoked.insert(op.process.client(), &op.value);
@@ -39,7 +43,7 @@ pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
         };
         if op.f == "read" {
             read.push((&op.value, value));
-        } else if **asked != op.value {
+        } else if **asked != op.value && (op.f != "cas" || may_swap_versions) {
             let bare = version_and_value(asked).map(|(_, bare)| bare);
             let is_alone = value.is_nil() && matches!(op.value, Value::Map(_));
             is_revealed |= value == *asked || Some(value) == bare || is_alone;
@@ -180,6 +184,8 @@ mod tests {
     fn pairs_that_are_read_as_written_are_values_or_keys() {
         let values = [("write", "[1 3]", "[1 3]"), ("read", "nil", "[1 3]")];
         assert_eq!(chosen(&values), ("cas-register", false));
+        let swap = [("cas", "[1 2]", "[4 2]"), ("read", "nil", "2")];
+        assert_eq!(chosen(&swap), ("cas-register", false));
         let keys = [("write", "[1 3]", "[1 3]"), ("read", "[2 nil]", "[2 3]")];
         assert_eq!(chosen(&keys), ("cas-register", true));
     }

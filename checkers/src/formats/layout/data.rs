@@ -12,7 +12,7 @@ use super::functions::{Function, is_zero};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
-use crate::formats::lexicon::{self, Meaning, Role, Usage};
+use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::history::Value;
 
@@ -120,11 +120,29 @@ impl Data<'_> {
         self.functions[call.f as usize].usage
     }
 
+    /// The value of a field, less the members that say how the call ended.
+    fn without_outcome(&self, row: Row, column: Col) -> Option<Cow<'_, Value>> {
+        let mut value = self.table.whole(row, column)?;
+        if let Cow::Owned(Value::Map(members)) = &mut value {
+            let outcomes = [Role::Status, Role::Error]
+                .into_iter()
+                .flat_map(|it| self.roles.all(it));
+            for part in outcomes.map(|at| &self.table.columns[*at]) {
+                members
+                    .retain(|(name, _)| part.parent != Some(column) || word_of(name) != part.name);
+            }
+            if members.is_empty() {
+                return None;
+            }
+        }
+        Some(value)
+    }
+
     /// The field with this role that has a value in the record. Zero yields to other values.
     fn field(&self, row: Row, role: Role) -> Settled<Option<(Col, Cow<'_, Value>)>> {
         let mut found: Option<(Col, Cow<Value>)> = None;
         for column in self.roles.all(role) {
-            let Some(value) = self.table.whole(row, *column) else {
+            let Some(value) = self.without_outcome(row, *column) else {
                 continue;
             };
             // An enum is a word in some records, and holds the value in others.
@@ -404,6 +422,7 @@ impl Data<'_> {
         is_zero(result) && !self.habits[call.f as usize].has_results && has_other_answer
             || map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()
+            || result.as_name().and_then(Answer::of_variant).is_some()
             || !map.words.is_empty() && is_said()
     }
 

@@ -44,7 +44,8 @@ impl Refusal {
     pub(super) fn of_time(table: &Table, row: Row, column: Col) -> Refusal {
         let value = table.cell(row, column).cloned().unwrap_or_default();
         let found = format!("{value} in `{}`", table.columns[column].path);
-        let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z";
+        let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z, with an \
+                        offset in place of a zone such as CST";
         Refusal::of(table, row, [&found, expected], [])
     }
 

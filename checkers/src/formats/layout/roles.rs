@@ -311,6 +311,13 @@ impl Roles {
         {
             return Some(Role::Result);
         }
+        // Beside other variants, `{"Ok": true}` is one too, and no object with a flag.
+        let is_beside_results = column
+            .parent
+            .is_some_and(|it| self.of[it] == Some(Role::Result));
+        if name == "Ok" && is_beside_results && table.is_only_member(at) {
+            return Some(Role::Result);
+        }
         let fitting = |roles: &[Role]| roles.iter().copied().find(|role| role.fits(name));
         match fitting(&[Role::Process, Role::Key, Role::Value, Role::Old, Role::New]) {
             Some(Role::Value) if is_answer => return Some(Role::Result),

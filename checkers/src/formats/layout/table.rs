@@ -314,6 +314,18 @@ impl Table {
         Value::Map(members)
     }
 
+    /// Whether no object with this field has another.
+    pub(super) fn is_only_member(&self, column: Col) -> bool {
+        let is_beside =
+            |at: Col| at != column && self.columns[at].parent == self.columns[column].parent;
+        let mut rows = (0..self.len()).filter(|row| self.cell(*row, column).is_some());
+        rows.all(|row| {
+            !self
+                .cells(row)
+                .any(|(at, _)| self.lineage(at).any(is_beside))
+        })
+    }
+
     /// A column, and the objects around it from the inside out.
     pub(super) fn lineage(&self, column: Col) -> impl Iterator<Item = Col> {
         std::iter::successors(Some(column), |at| self.columns[*at].parent)

@@ -200,6 +200,6 @@ fn recognised(window: &Window, source: &str) -> Result<&'static Format, ReadErro
         file: source.to_owned(),
         found,
         known: FORMATS.map(|format| format.name).join(", "),
-        advice: "check that this is a history, or specify its format",
+        advice: not_a_history::advice(text),
     })
 }

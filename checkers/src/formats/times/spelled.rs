@@ -7,9 +7,34 @@ use crate::history::Value;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
+/// The hours by which zones are ahead of UTC. CST, CDT, BST and IST each name several zones.
+const ZONES: [(i64, &[&str]); 15] = [
+    (0, &["", "Z", "UTC", "GMT", "WET"]),
+    (1, &["CET", "WEST"]),
+    (2, &["CEST", "EET"]),
+    (3, &["EEST", "MSK"]),
+    (8, &["HKT", "SGT", "AWST"]),
+    (9, &["JST", "KST"]),
+    (10, &["AEST"]),
+    (11, &["AEDT"]),
+    (12, &["NZST"]),
+    (13, &["NZDT"]),
+    (-4, &["EDT"]),
+    (-5, &["EST"]),
+    (-6, &["MDT"]),
+    (-7, &["MST", "PDT"]),
+    (-8, &["PST"]),
+];
+
 pub(super) fn text(text: &str) -> Option<Written> {
     let nanoseconds = match text {
         _ if text.ends_with('}') => debugged(text),
+        _ if text.starts_with(char::is_numeric)
+            && text.find('T') == Some(8)
+            && !text.contains(' ') =>
+        {
+            date(text)
+        }
         _ if !text.contains(':') => duration(text),
         _ if text.find(':') <= Some(2) => return of_day(text).map(Written::OfDay),
         _ => {
@@ -88,7 +113,13 @@ fn date(text: &str) -> Option<i64> {
         return date.timestamp_nanos_opt();
     }
     let text = text.replace(',', ".");
-    let mut forms = ["%Y-%m-%d %T%.f", "%Y-%m-%dT%T%.f", "%Y/%m/%d %T%.f"].into_iter();
+    let mut forms = [
+        "%Y-%m-%d %T%.f",
+        "%Y-%m-%dT%T%.f",
+        "%Y/%m/%d %T%.f",
+        "%Y%m%dT%H%M%S%.f",
+    ]
+    .into_iter();
     // With a short year, the day could be the first number as well as the last.
     text.get(..4)?.parse::<u16>().ok()?;
     let (local, zone) =
@@ -106,6 +137,15 @@ fn local_date(text: &str) -> Option<Written> {
         .replace(", ", " ")
         .replace(',', ".")
         .replace('\u{202f}', " ");
+    // `date` and Java put the zone before the year.
+    let text = match Vec::from_iter(text.split_whitespace())[..] {
+        [weekday, month, day, time, zone, year]
+            if time.contains(':') && offset(zone).is_some() && offset(year).is_none() =>
+        {
+            format!("{weekday} {month} {day} {time} {year} {zone}")
+        }
+        _ => text,
+    };
     let read = |form: &str| {
         let (local, zone) = NaiveDateTime::parse_and_remainder(&text, form).ok()?;
         let nanos = local.and_utc().timestamp_nanos_opt()?;
@@ -142,8 +182,9 @@ fn local_date(text: &str) -> Option<Written> {
 /// The nanoseconds by which a zone is ahead of UTC. Its name and Go's monotonic clock may follow.
 fn offset(zone: &str) -> Option<i64> {
     let offset = zone.trim_start().split([' ', '[']).next()?;
-    if ["", "Z", "UTC", "GMT"].contains(&offset) {
-        return Some(0);
+    let mut zones = ZONES.iter();
+    if let Some((hours, _)) = zones.find(|(_, names)| names.contains(&offset)) {
+        return Some(hours * HOUR_NS);
     }
     let digits = offset.strip_prefix(['+', '-'])?.replace(':', "");
     if !matches!(digits.len(), 2 | 4 | 6) {

@@ -33,9 +33,10 @@ fn may_start_at_zero(model: &ModelKind) -> bool {
     model.judged == Judged::Registers || ["multi-register", "rw-register"].contains(&model.name)
 }
 
-/// Whether clients commonly return this value for nothing, although it is also a value.
+/// Whether clients may return this value for nothing, although they also write it. Languages give
+/// "" to a missing string. A test that has chosen -1 for that purpose does not write it.
 fn is_blank(value: &&Value) -> bool {
-    **value == Value::Int(-1) || value.as_name() == Some("")
+    value.as_name() == Some("")
 }
 
 /// The reading in which `other` says that the value means "nothing".

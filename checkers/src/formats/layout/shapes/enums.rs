@@ -2,7 +2,7 @@
 
 use super::Members;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage};
-use crate::formats::map::{Map, word_of};
+use crate::formats::map::{ANY, Map, word_of};
 use crate::history::Value;
 
 const FUNCTION: &str = "function";
@@ -92,13 +92,37 @@ pub(super) fn flatten(record: &mut Members, map: &Map) {
                 let reads = Usage::of(variant.name) == Some(Usage::Reads);
                 let is_variant = Answer::of(variant.name).is_some()
                     || !is_flag && (variant.name == "Ok" || reads || answer.function.is_some());
+                let is_explained = || {
+                    let words = [&word_of(value), ANY];
+                    [field, RESULT]
+                        .iter()
+                        .any(|it| words.iter().any(|word| map.meaning(it, word).is_some()))
+                };
                 if is_variant && answer.outcome == Meaning::Ok {
                     record[at].1 = answer.value.clone();
+                } else if Answer::of(variant.name).is_some_and(|it| it.outcome != Meaning::Ok)
+                    && !is_explained()
+                {
+                    let parts = trouble(field, &variant, record);
+                    record[at].1 = Value::Nil;
+                    record.extend(parts);
                 }
             }
         }
         at += 1;
     }
+}
+
+/// The fields that stand for a result such as `{"PutErr": "lost"}`. Its name is the status, so the
+/// text of an error cannot make an unknown outcome a failure.
+fn trouble(field: &str, variant: &Variant, record: &Members) -> Members {
+    let status = Value::str(&format!("{field}_status"));
+    let has_error = record.iter().any(|(name, _)| name.as_name() == Some(ERROR));
+    let error = (!has_error).then(|| (Value::str(ERROR), variant.inside.clone()));
+    [(status, Value::str(variant.name))]
+        .into_iter()
+        .chain(error)
+        .collect()
 }
 
 /// The type of the event that a variant stands for, and its other fields.
