@@ -249,9 +249,15 @@ fn an_error_that_is_named_after_its_call_is_no_value() {
         1,
         "VIOLATION",
     );
+    let set = calls(&[
+        [r#"{"Add":1}"#, r#""AddOk""#],
+        [r#"{"Add":2}"#, r#"{"AddErr":"missing"}"#],
+        [r#""Read""#, r#"{"ReadOk":[1,2]}"#],
+    ]);
+    expect(&[], &set, 0, "valid");
     let full = history(r#"{"PutErr":"full"}"#, "4");
     for map in [
-        "result_status:PutErr=fail",
+        "error:PutErr=fail",
         r#"result=result,result:{"PutErr" "full"}=fail"#,
     ] {
         expect(&["--map", map], &full, 1, "VIOLATION");

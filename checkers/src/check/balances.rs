@@ -84,7 +84,7 @@ pub(crate) struct Balances {
     pub by_account: BTreeMap<Account, Option<i64>>,
     /// The fields of rows that hold neither the account nor its balance.
     pub other_fields: BTreeSet<String>,
-    /// The accounts that the read lists more than once. `by_account` has their first balances.
+    /// The accounts that the read lists more than once. `by_account` has their last balances.
     pub repeated: BTreeSet<Account>,
 }
 
@@ -162,10 +162,8 @@ impl Balances {
         if number.is_none() && !balance.is_nil() {
             return Err(format!("account {account} holds {held}"));
         }
-        if self.by_account.contains_key(&account) {
+        if self.by_account.insert(account.clone(), number).is_some() {
             self.repeated.insert(account);
-        } else {
-            self.by_account.insert(account, number);
         }
         Ok(())
     }

@@ -103,9 +103,9 @@ pub(super) fn flatten(record: &mut Members, map: &Map) {
                 } else if Answer::of(variant.name).is_some_and(|it| it.outcome != Meaning::Ok)
                     && !is_explained()
                 {
-                    let parts = trouble(field, &variant, record);
+                    let error = error_field(&variant, record);
                     record[at].1 = Value::Nil;
-                    record.extend(parts);
+                    record.push(error);
                 }
             }
         }
@@ -113,16 +113,16 @@ pub(super) fn flatten(record: &mut Members, map: &Map) {
     }
 }
 
-/// The fields that stand for a result such as `{"PutErr": "lost"}`. Its name is the status, so the
-/// text of an error cannot make an unknown outcome a failure.
-fn trouble(field: &str, variant: &Variant, record: &Members) -> Members {
-    let status = Value::str(&format!("{field}_status"));
-    let has_error = record.iter().any(|(name, _)| name.as_name() == Some(ERROR));
-    let error = (!has_error).then(|| (Value::str(ERROR), variant.inside.clone()));
-    [(status, Value::str(variant.name))]
-        .into_iter()
-        .chain(error)
-        .collect()
+/// The error field that stands for a result such as `{"PutErr": "lost"}`. As in Jepsen's errors,
+/// the name comes first and decides, so the reason cannot make an unknown outcome a failure.
+fn error_field(variant: &Variant, record: &Members) -> (Value, Value) {
+    // In Jepsen's events, the field `error` says nothing about the outcome.
+    let is_taken = record.iter().any(|(name, _)| name.as_name() == Some("err"));
+    let error = vec![Value::str(variant.name), variant.inside.clone()];
+    (
+        Value::str(if is_taken { "exception" } else { "err" }),
+        Value::List(error),
+    )
 }
 
 /// The type of the event that a variant stands for, and its other fields.
