@@ -2,7 +2,7 @@
 
 use super::Members;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage};
-use crate::formats::map::{Map, word_of};
+use crate::formats::map::{ANY, Map, word_of};
 use crate::history::Value;
 
 const FUNCTION: &str = "function";
@@ -92,13 +92,37 @@ pub(super) fn flatten(record: &mut Members, map: &Map) {
                 let reads = Usage::of(variant.name) == Some(Usage::Reads);
                 let is_variant = Answer::of(variant.name).is_some()
                     || !is_flag && (variant.name == "Ok" || reads || answer.function.is_some());
+                let is_explained = || {
+                    let words = [&word_of(value), ANY];
+                    [field, RESULT]
+                        .iter()
+                        .any(|it| words.iter().any(|word| map.meaning(it, word).is_some()))
+                };
                 if is_variant && answer.outcome == Meaning::Ok {
                     record[at].1 = answer.value.clone();
+                } else if Answer::of(variant.name).is_some_and(|it| it.outcome != Meaning::Ok)
+                    && !is_explained()
+                {
+                    let error = error_field(&variant, record);
+                    record[at].1 = Value::Nil;
+                    record.push(error);
                 }
             }
         }
         at += 1;
     }
+}
+
+/// The error field that stands for a result such as `{"PutErr": "lost"}`. As in Jepsen's errors,
+/// the name comes first and decides, so the reason cannot make an unknown outcome a failure.
+fn error_field(variant: &Variant, record: &Members) -> (Value, Value) {
+    // In Jepsen's events, the field `error` says nothing about the outcome.
+    let is_taken = record.iter().any(|(name, _)| name.as_name() == Some("err"));
+    let error = vec![Value::str(variant.name), variant.inside.clone()];
+    (
+        Value::str(if is_taken { "exception" } else { "err" }),
+        Value::List(error),
+    )
 }
 
 /// The type of the event that a variant stands for, and its other fields.
