@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers kubernetes slurm)
+checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers mutants kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -187,6 +187,13 @@ check_campaigns() {
         faultbench campaign $store --time-limit 5m --quiet --store store/campaigns
     done
     ci/planted.py
+}
+
+# Campaigns do not accuse the store of the benchmark. Prints which of its open mutants they find.
+check_mutants() {
+    use_release
+    /usr/bin/python3 benches/mutants/run.py faultbench original
+    /usr/bin/python3 benches/mutants/run.py faultbench open
 }
 
 # The Kubernetes job matches the newest API schema.

@@ -284,7 +284,7 @@ pub mod maelstrom {
 
 #[cfg(can_run)]
 pub mod campaign_findings {
-    use crate::series::campaign::findings;
+    use crate::series::campaign::outcome::findings;
     use crate::series::record::Record;
     use crate::verdict::results::Results;
 

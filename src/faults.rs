@@ -227,6 +227,14 @@ pub(crate) fn is_crash(family: &str) -> bool {
         .any(|it| it.name == family)
 }
 
+/// Whether this family crashes a node or gives it a copy of the data, so that a sequel is due.
+pub(crate) fn calls_for_sequel(family: &str) -> bool {
+    is_crash(family)
+        || [&REPLACE, &SHRINK, &GROW]
+            .iter()
+            .any(|it| it.name == family)
+}
+
 /// The part of a cluster that is unavailable during a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {

@@ -122,8 +122,8 @@ pub struct Setting {
     /// The rules of its virtual disks: 2 in new plans, and 1 in those that do not say.
     #[serde(default, skip_serializing_if = "DiskModel::is_first")]
     pub disk_model: DiskModel,
-    /// A lone node that has crashed or met an I/O error is used further, and restarted once more.
-    /// New plans have this; older ones do not.
+    /// Each node that has crashed or met an I/O error is used further, and restarted once more.
+    /// New plans have this for a lone node, and with `--sequel`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sequel: bool,
     /// The run happens in a deterministic user-mode Linux.
@@ -387,7 +387,8 @@ impl Plan {
         if plan.setting.whole_disk {
             plan.setting.disk_model = DiskModel::LATEST;
         }
-        plan.setting.sequel = plan.may_have_sequel();
+        plan.setting.sequel |= plan.setting.nodes == 1;
+        plan.setting.sequel &= plan.may_have_sequel();
         plan.validate().map(|()| plan)
     }
 

@@ -64,7 +64,8 @@ def has_effect(statement: ast.stmt) -> bool:
         return not isinstance(statement.targets[0], ast.Name | ast.Tuple)
     if isinstance(statement, ast.Return):
         return statement.value is None
-    return bool(callee(statement)) or isinstance(statement, ast.AugAssign | ast.Delete | ast.Raise | ast.Break)
+    simple = ast.AugAssign | ast.Delete | ast.Raise | ast.Break
+    return bool(callee(statement)) or isinstance(statement, simple)
 
 
 def shifts(statement: ast.stmt, at: int) -> Iterator[Edit]:

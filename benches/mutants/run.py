@@ -67,7 +67,7 @@ def cpu_s(root: int) -> float:
 
 def campaign(args: argparse.Namespace, mutant: Mutant | None) -> Outcome:
     into = args.store / (mutant.name if mutant else "original")
-    options = [*prepare(mutant, into), "--until-fails", "--no-shrink", "--jobs", JOBS, "--time-limit=1h", "-v"]
+    options = [*prepare(mutant, into), "--until-fails", "--no-shrink", "--jobs", JOBS, "--time-limit=1h"]
     report = into / "gate/campaign-store/report.json"
     used_s = 0.0
     with (into / "output.txt").open("w") as output:
@@ -125,7 +125,7 @@ def main() -> None:
     parser.add_argument("what", nargs="+", help="open, closed, original, screen, or names of mutants")
     parser.add_argument("--cpu-seconds", type=float, default=120, help="for each campaign")
     parser.add_argument("--at-once", type=int, default=os.cpu_count(), help="campaigns [default: cores]")
-    parser.add_argument("--store", type=Path, default=HERE.parents[1] / "store/mutants", help="for their runs")
+    parser.add_argument("--store", type=Path, default=HERE.parents[1] / "store/mutants", help="for the runs")
     args = parser.parse_args()
     args.store = args.store.resolve()
     if args.what == ["screen"]:

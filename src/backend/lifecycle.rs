@@ -10,6 +10,7 @@ use faultbench_checkers::formats::{self, OpReader, ReadOptions};
 
 use super::outcome::{self, FinishedRun, Recording};
 use super::{Options, RunError};
+use crate::host::machine::cpu_time;
 use crate::plan::Plan;
 use crate::runner::stop::Stop;
 use crate::verdict::analysis::Examples;
@@ -102,7 +103,16 @@ impl<'a> Running<'a> {
     pub fn execute(mut self) -> Result<Judged, RunError> {
         let backend = super::check(&self.plan)?;
         super::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
-        let recorded = backend.record(&mut self)?;
+        // Such a run has its process to itself.
+        let is_measured = !self.plan.setting.simulated && self.plan.setting.virtual_time.is_none();
+        let before = cpu_time();
+        let mut recorded = backend.record(&mut self)?;
+        let used = cpu_time().saturating_sub(before);
+        let amend = recorded.amend;
+        recorded.amend = Box::new(move |results| {
+            results.cpu_ms = is_measured.then_some(used.as_millis() as u64);
+            amend(results)
+        });
         self.judge(recorded)
     }
 

@@ -112,6 +112,7 @@ impl FinishedRun {
             symptoms,
             failed_states: std::mem::take(&mut self.failed_states),
             restarted_ns: self.facts.restarted_ns(),
+            cpu_ms: None,
             first_update_ns: self.facts.first_update_ns,
             setting,
             verdict,

@@ -285,7 +285,9 @@ impl CampaignArgs {
         let Start {
             selection, home, ..
         } = start;
-        let options = self.output.options(|| Box::new(progress::Silent));
+        let mut options = self.output.options(|| Box::new(progress::Silent));
+        // The logs of runs side by side would drown the campaign's own lines.
+        options.verbose = options.verbose.saturating_sub(1);
         let output = &self.output.series;
         let cases = cases(campaign);
         let like = cases[0].outline()?;

@@ -32,7 +32,7 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Faults",
-        "nemesis nemesis-interval schedule network overlap allow-skips fault-duration fault-gap latency latency-dist",
+        "nemesis nemesis-interval schedule network overlap allow-skips sequel fault-duration fault-gap latency latency-dist",
     ),
     (
         "Runs",

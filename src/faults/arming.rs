@@ -1,10 +1,10 @@
 //! Arms a trigger in a running cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::link::{Link, one_way};
-use super::testbed::Testbed;
+use super::testbed::{Files, Testbed};
 use super::trigger::{Armed, Event, Fired, Held, Protocol, RequestCount, RequestEvent, Trigger};
 use super::{Fault, Scope};
 use crate::text::names::joined;
@@ -12,6 +12,7 @@ use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 const CLASSES_SHOWN_MAX: usize = 8;
+const ERROR_POLL: Duration = Duration::from_millis(5);
 const LEADER_POLL: Duration = Duration::from_millis(20);
 
 impl Trigger {
@@ -66,6 +67,7 @@ impl Trigger {
                     }
                 }))
             }
+            Event::Error => Ok(nth_error(testbed.files()?, nodes, self.nth)),
             // A fault on one node is usually meant to follow any election.
             Event::Leader => Ok(Box::pin(new_leader(testbed, self.of.clone(), self.nth))),
         }
@@ -127,6 +129,24 @@ fn requests_seen(wanted: &RequestEvent, counts: &[RequestCount]) -> String {
         }
         None => "; no request has had a successful answer".to_owned(),
     }
+}
+
+/// Waits until faults have failed `nth` more file operations of one of the nodes.
+fn nth_error(files: &dyn Files, nodes: Vec<NodeId>, nth: u32) -> Armed<'_> {
+    let errors = move |node: NodeId| files.disk_report(node).errors;
+    let due = BTreeMap::from_iter(nodes.iter().map(|it| (*it, errors(*it) + u64::from(nth))));
+    Box::pin(async move {
+        loop {
+            tokio::time::sleep(ERROR_POLL).await;
+            if let Some(&node) = nodes.iter().find(|it| errors(**it) >= due[*it]) {
+                return Fired {
+                    node,
+                    event: "after an I/O error".to_owned(),
+                    held: None,
+                };
+            }
+        }
+    })
 }
 
 /// Waits until the leadership has gone to one of the nodes `nth` times. No nodes means any node.

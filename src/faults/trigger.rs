@@ -1,7 +1,7 @@
 //! Triggers: a fault that waits for an event in the cluster instead of a time.
 //!
 //! ```text
-//! before sync:*.wal     after PUT:*.manifest     log:'became leader'     leader
+//! before sync:*.wal     after PUT:*.manifest     log:'became leader'     leader     error
 //! ```
 
 mod request;
@@ -48,6 +48,8 @@ pub enum Event {
     Log(String),
     /// A node becomes the leader.
     Leader,
+    /// A fault fails one of a node's file operations.
+    Error,
     Request(RequestEvent),
 }
 
@@ -123,6 +125,10 @@ pub struct FileCount {
     pub files: String,
     /// The highest count on one node in one stretch of this activity.
     pub count: u32,
+    /// For an operation that the load has too: the count at which it first came after one that the
+    /// load lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) after_rare: Option<u32>,
 }
 
 /// How often one class of requests went over a link.
@@ -248,6 +254,7 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pattern = match self {
             Event::Leader => return f.write_str("leader"),
+            Event::Error => return f.write_str("error"),
             Event::Log(pattern) => write!(f, "log:").map(|()| pattern.clone()),
             Event::File(it) => {
                 write!(f, "{} {}:", it.side, it.operation).map(|()| it.pattern.clone())
@@ -285,7 +292,7 @@ impl FromStr for Event {
         let known = OPERATIONS
             .iter()
             .map(|(_, name)| *name)
-            .chain(["log", "leader"]);
+            .chain(["log", "leader", "error"]);
         let Some(name) = names::find(name, known.clone()) else {
             let missing = || names::missing("event", name, known.chain(request::NAMES));
             return Ok(Event::Request(RequestEvent {
@@ -298,8 +305,9 @@ impl FromStr for Event {
                 "only a file operation or a request can be caught `before`; remove it from {text:?}"
             )),
             None if name == "leader" && pattern.is_empty() => Ok(Event::Leader),
-            None if name == "leader" => {
-                Err("`leader` takes no pattern; write `leader of n1`".into())
+            None if name == "error" && pattern.is_empty() => Ok(Event::Error),
+            None if name != "log" => {
+                Err(format!("`{name}` takes no pattern; write `{name} of n1`"))
             }
             _ if pattern.is_empty() => Err(format!("`{name}` needs a pattern, as in {name}:*")),
             None => Ok(Event::Log(pattern)),

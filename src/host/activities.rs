@@ -1,6 +1,6 @@
 //! Counts a node's events by their class, and by what the node was doing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use crate::faults::trigger::{LOAD, START_UP};
@@ -16,6 +16,10 @@ pub struct Activities<Class> {
     /// The counts since the current activity began.
     stretch: BTreeMap<Class, u32>,
     highest: BTreeMap<Name, BTreeMap<Class, u32>>,
+    /// The classes of the load that have come since the last event that the load lacks; `None` if
+    /// this stretch has had no such event.
+    since_rare: Option<BTreeSet<Class>>,
+    after_rare: BTreeMap<Name, BTreeMap<Class, u32>>,
 }
 
 impl<Class> Default for Activities<Class> {
@@ -25,6 +29,8 @@ impl<Class> Default for Activities<Class> {
             until: None,
             stretch: BTreeMap::new(),
             highest: BTreeMap::new(),
+            since_rare: None,
+            after_rare: BTreeMap::new(),
         }
     }
 }
@@ -35,9 +41,28 @@ impl<Class: Ord + Clone> Activities<Class> {
             self.begin(LOAD);
         }
         if self.stretch.len() < CLASSES_MAX || self.stretch.contains_key(&class) {
-            let count = self.stretch.entry(class).or_default();
+            let count = self.stretch.entry(class.clone()).or_default();
             *count = count.saturating_add(1);
+            let count = *count;
+            self.note_order(class, count);
         }
+    }
+
+    fn note_order(&mut self, class: Class, count: u32) {
+        let Some(common) = self.highest.get(LOAD).filter(|_| self.current != LOAD) else {
+            return;
+        };
+        if !common.contains_key(&class) {
+            self.since_rare = Some(BTreeSet::new());
+        } else if (self.since_rare.as_mut()).is_some_and(|it| it.insert(class.clone())) {
+            let counts = self.after_rare.entry(self.current).or_default();
+            counts.insert(class, count);
+        }
+    }
+
+    /// For a class of the load, its count when it first followed the activity's last rare event.
+    pub fn after_rare(&self, activity: Name, class: &Class) -> Option<u32> {
+        self.after_rare.get(activity)?.get(class).copied()
     }
 
     pub fn begin(&mut self, activity: Name) {
@@ -45,6 +70,7 @@ impl<Class: Ord + Clone> Activities<Class> {
         self.current = activity;
         self.until = None;
         self.stretch.clear();
+        self.since_rare = None;
     }
 
     /// Does nothing if another activity has begun since.

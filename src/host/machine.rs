@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 use nix::sys::utsname::uname;
 
 use crate::text::names::counted;
@@ -20,6 +22,14 @@ pub fn describe() -> String {
     let memory = memory.map(|kib| format!("{:.1} GiB", kib as f64 / f64::from(1 << 20)));
     let known = [kernel, cores, memory].into_iter().flatten();
     known.collect::<Vec<_>>().join(", ")
+}
+
+/// The CPU time of this process, and of its descendants that have ended.
+pub(crate) fn cpu_time() -> Duration {
+    let usages = [UsageWho::RUSAGE_SELF, UsageWho::RUSAGE_CHILDREN].map(getrusage);
+    let usages = usages.into_iter().flatten();
+    let times = usages.map(|it| (it.user_time() + it.system_time()).num_microseconds());
+    Duration::from_micros(times.sum::<i64>().unsigned_abs())
 }
 
 /// The cores' use is measured over at least this long, and a run that has started is given this

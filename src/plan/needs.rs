@@ -6,7 +6,7 @@ use super::Plan;
 use super::schedule::PlannedFault;
 use crate::faults::link::{Link, one_way};
 use crate::faults::trigger::{Event, FileEvent, Operation};
-use crate::faults::{Needs, is_crash};
+use crate::faults::{Needs, calls_for_sequel};
 use crate::topology::node::NodeId;
 
 impl Plan {
@@ -25,16 +25,13 @@ impl Plan {
         needs
     }
 
-    /// Whether its node is alone, and a fault may crash it or fail its disk.
+    /// Whether a fault may crash a real node, replace it or fail its disk.
     pub(crate) fn may_have_sequel(&self) -> bool {
         let harms = |it: &PlannedFault| {
-            is_crash(it.fault.family()) || it.fault.action.fails_file_operations()
+            calls_for_sequel(it.fault.family()) || it.fault.action.fails_file_operations()
         };
         let setting = &self.setting;
-        setting.nodes == 1
-            && !setting.simulated
-            && !setting.is_maelstrom()
-            && self.faults.iter().any(harms)
+        !setting.simulated && !setting.is_maelstrom() && self.faults.iter().any(harms)
     }
 
     /// Whether a fault is on a link between the clients and a node.
@@ -52,7 +49,7 @@ impl Plan {
         let triggers = self.faults.iter().flat_map(|planned| &planned.when);
         triggers.filter_map(|trigger| match &trigger.event {
             Event::File(event) => Some(event),
-            Event::Log(_) | Event::Leader | Event::Request(_) => None,
+            Event::Log(_) | Event::Leader | Event::Error | Event::Request(_) => None,
         })
     }
 

@@ -18,7 +18,7 @@ use super::assertions;
 use super::layout::{Text, counted, field, fields, fitted};
 use super::text::word;
 use crate::series::campaign::{
-    Campaign, Combination, CrashPoints, Finding, Status, Strategy, is_decided,
+    Campaign, Combination, CrashPoints, Finding, Phase, Status, Strategy, is_decided,
 };
 use crate::series::record::Record;
 use crate::text::clip::escaped;
@@ -35,13 +35,17 @@ const GROWING_PERCENT: usize = 2;
 
 pub fn ended(campaign: &Campaign, run: &Record) -> String {
     let is_control = controls(campaign).any(|it| it.case.name == run.case);
+    let mut all = campaign.combinations.iter();
+    let own = all.rfind(|it| it.case.name == run.case && !it.reason.is_empty());
+    let reason = own.map(|it| format!("\n  picked: {}", escaped(&it.reason)));
     format!(
-        "{}{}, seed {}: {}: {}",
+        "{}{}, seed {}: {}: {}{}",
         if is_control { "control: " } else { "" },
         run.case,
         run.seed,
         word(run.exit()),
-        run.sentence
+        run.sentence,
+        reason.unwrap_or_default()
     )
 }
 
@@ -213,6 +217,18 @@ fn listed(counts: impl IntoIterator<Item = (impl std::fmt::Display, u64)>) -> St
     Vec::from_iter(counts).join(", ")
 }
 
+fn phases(campaign: &Campaign, is_reached: bool) -> String {
+    let own = campaign
+        .phases
+        .iter()
+        .filter(|it| it.is_reached == is_reached);
+    let text = |it: &Phase| match &it.note {
+        Some(note) => format!("{} ({note})", it.name),
+        None => it.name.clone(),
+    };
+    Vec::from_iter(own.map(text)).join(", ")
+}
+
 /// What the runs with a verdict have done, as labelled lines.
 fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     let (all, points) = (&campaign.exercised, &campaign.crash_points);
@@ -241,6 +257,8 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
         ("faults", listed(all.faults.clone())),
         ("events", listed(events.into_iter().chain(counts))),
     ];
+    lines.push(("phases", phases(campaign, true)));
+    lines.push(("not reached", phases(campaign, false)));
     lines.push((
         "crash points",
         points_tried(campaign, &points.of(Strategy::CrashPoints), "crashes"),

@@ -144,9 +144,9 @@ impl Answers {
         self.0.lock().unsupported.contains_key(call.f())
     }
 
-    /// Takes the acknowledged elements that reads may show only after a while.
-    pub fn take_published(&self) -> HashSet<Element> {
-        std::mem::take(&mut self.0.lock().published)
+    /// The acknowledged elements that reads may show only after a while.
+    pub fn published(&self) -> HashSet<Element> {
+        self.0.lock().published.clone()
     }
 
     pub fn unsupported(&self) -> Vec<Unsupported> {

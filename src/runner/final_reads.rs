@@ -43,7 +43,7 @@ pub(super) async fn make(
     let reading = Arc::new(Reading {
         down: down.map(|(node, _)| *node).collect(),
         start: Instant::now(),
-        acknowledged: context.answers.take_published(),
+        acknowledged: context.answers.published(),
         shown_anywhere: Mutex::default(),
         unanswered: AtomicUsize::new(0),
         // Such nodes have had their time while the cluster settled.

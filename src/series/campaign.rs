@@ -1,33 +1,18 @@
 //! A campaign searches a target for bugs, knowing only its target file.
 //!
-//! Its runs come from five strategies: [single faults](Matrix), sequences of faults (`swarm`),
-//! [crash points](CrashPoints) in files and in requests, and [crash states](CrashStates). `space`
-//! holds what they can choose from, `classes` is its fault model, and `search` divides the time.
-//! [`Tolerance`] is the answer for each class, which `judging` gets from the judge.
+//! `cases` has what it can try, `scheduler` runs what the `ledger` picks, and `outcome` says what
+//! the runs mean. `planning` sets them up from the user's options.
 //!
-//! Every run is a [`RunSpec`]: the user's options over a strategy's choices.
+//! Every run is a [`RunSpec`]: the user's options over a generator's choices.
 
-mod assertions;
-mod classes;
-mod crash_points;
-mod crash_states;
-mod exercised;
-pub(crate) mod findings;
-mod judging;
-mod matrix;
-mod memory;
-mod obstacles;
+mod cases;
+mod ledger;
+pub(crate) mod outcome;
 mod planning;
-mod pruning;
-mod repeats;
-mod resume;
-mod search;
-mod shrinking;
-mod space;
-mod swarm;
-mod tolerance;
+mod scheduler;
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -41,20 +26,22 @@ use crate::series::known::{Known, Tally};
 use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
 use crate::verdict::Exit;
-pub use assertions::{Assertions, Reached};
-use classes::ClassId;
-pub use crash_points::{CrashPoint, CrashPoints};
-pub use crash_states::CrashStates;
-pub use exercised::Exercised;
-pub use findings::{Finding, Findings};
-pub use matrix::Matrix;
-pub use memory::{Memory, Recalled};
+use cases::classes::ClassId;
+pub(crate) use cases::crash_points::Phase;
+pub use cases::crash_points::{CrashPoint, CrashPoints};
+pub use cases::crash_states::CrashStates;
+pub use cases::matrix::Matrix;
+pub use cases::space::Space;
+pub use outcome::assertions::{Assertions, Reached};
+pub use outcome::exercised::Exercised;
+pub use outcome::findings::{Finding, Findings};
+pub use outcome::memory::{Memory, Recalled};
+pub use outcome::tolerance::{Row, Tolerance};
+use outcome::{findings, memory};
 pub use planning::{Selection, usual_jobs};
-pub use resume::{Earlier, Worker};
-pub use search::Exploration;
-pub use shrinking::{Shrinker, Turn};
-pub use space::Space;
-pub use tolerance::{Row, Tolerance};
+pub use scheduler::Exploration;
+pub use scheduler::resume::{Earlier, Worker};
+pub use scheduler::shrinking::{Shrinker, Turn};
 
 /// Where a combination comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -80,6 +67,12 @@ impl Strategy {
     }
 }
 
+impl fmt::Display for Strategy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
 /// One combination, with its runs so far.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Combination {
@@ -94,6 +87,12 @@ pub struct Combination {
     /// For a replay, the position of the earlier finding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replays: Option<usize>,
+    /// The decisions that led to it. Older journals lack them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    picked: Vec<String>,
+    /// Why it was picked.
+    #[serde(skip)]
+    pub(crate) reason: String,
     /// Whether the store promises to survive all faults that its runs have had.
     #[serde(rename = "promised", skip_deserializing)]
     pub is_promised: bool,
@@ -121,6 +120,8 @@ pub struct Campaign {
     pub exercised: Exercised,
     #[serde(skip_serializing_if = "Assertions::is_empty")]
     pub assertions: Assertions,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) phases: Vec<Phase>,
     pub crash_points: CrashPoints,
     pub crash_states: CrashStates,
     pub combinations: Vec<Combination>,
@@ -201,6 +202,8 @@ impl Combination {
             fault,
             during: None,
             replays: None,
+            picked: Vec::new(),
+            reason: String::new(),
             is_promised: true,
             classes: BTreeSet::new(),
             case,
@@ -251,11 +254,6 @@ impl Campaign {
                 && it.weakness() == control.weakness()
                 && it.runs.iter().any(Record::is_finding)
         })
-    }
-
-    /// How much more a kind of run deserves for the rare assertions that it has reached.
-    fn preference(&self, is_of_kind: impl Fn(&Combination) -> bool) -> f64 {
-        (self.assertions).preference(|at| is_of_kind(&self.combinations[at]))
     }
 
     /// The safe settings that have caused a violation under a single fault, and are dropped.

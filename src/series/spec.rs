@@ -42,6 +42,8 @@ pub struct RunSpec {
     pub network: Option<Conditions>,
     pub overlap: bool,
     pub allow_skips: bool,
+    /// A cluster gets the sequel too, as a lone node always does.
+    pub sequel: bool,
     pub fault_duration: Option<Duration>,
     pub fault_gap: Option<Duration>,
     pub time_limit: Option<Duration>,
@@ -141,6 +143,7 @@ impl RunSpec {
             excluded: or(self.excluded, base.excluded),
             overlap: self.overlap || base.overlap,
             allow_skips: self.allow_skips || base.allow_skips,
+            sequel: self.sequel || base.sequel,
             simulated: self.simulated || base.simulated,
             virtual_time: seeded.or(base.virtual_time).or(self.virtual_time),
             asked: Vec::new(),

@@ -49,7 +49,7 @@ pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
 /// The restart in a sequel is none of the run's faults, but can be what a violation needs.
 pub fn sequel(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
     match facts.restarted_ns().is_some_and(|it| Some(it) < shown_ns) {
-        true => ". It showed after one more restart, which follows the faults of a lone node",
+        true => ". It showed after one more restart, which follows a crash or an I/O error",
         false => "",
     }
 }

@@ -64,6 +64,10 @@ pub struct Results {
     /// When the first update after the setup was acknowledged, on the history's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_update_ns: Option<i64>,
+    /// The CPU time of faultbench and the nodes until the history was recorded. Absent for
+    /// simulations and in virtual time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cpu_ms: Option<u64>,
     /// The verdict in one sentence.
     pub sentence: String,
     /// The checker's answer; `None` if there was nothing to check.

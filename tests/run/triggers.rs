@@ -18,6 +18,8 @@ pub const TESTS: &[Test] = tests![
     a_node_is_killed_in_its_first_start,
     faults_follow_log_lines_and_elections,
     a_failure_in_a_log_fails_the_run,
+    a_kill_follows_an_error_before_later_work_repairs_it,
+    the_sequel_of_a_cluster_shows_what_a_join_has_left,
     [nightly]
     crash_points_find_a_flaw_and_clear_the_correct_store,
 ];
@@ -81,6 +83,68 @@ fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
         (Some(0), count(&correct)),
         "{resumed}"
     );
+    Ok(())
+}
+
+/// Runs three members of the benchmark's Raft store, with one statement of a file replaced.
+fn run_members(lab: &Lab, [file, old, new]: [&str; 3], more: &[&str]) -> Ended {
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/mutants/store");
+    for entry in fs::read_dir(source)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|it| it.path().is_file())
+    {
+        let mut text = fs::read_to_string(entry.path()).unwrap();
+        if entry.file_name() == file {
+            assert!(text.contains(old));
+            text = text.replace(old, new);
+        }
+        fs::write(lab.path(entry.file_name().to_str().unwrap()), text).unwrap();
+    }
+    let args = [
+        "--target=store.toml",
+        "--workload=set",
+        "--time-limit=4s",
+        "--rate=40",
+    ];
+    lab.run(&[&args, more].concat())
+}
+
+fn a_kill_follows_an_error_before_later_work_repairs_it() -> Outcome {
+    let lab = lab(&["python3", "bash"])?;
+    needs(&lab, "fuse-device")?;
+    let ignoring = [
+        "replica.py",
+        "write_file(TAKEN, data)",
+        "try: write_file(TAKEN, data)\n        except OSError: pass",
+    ];
+    let schedule = "--schedule=disk:fail-once=eio on n1 when write:taken.tmp for 100ms; \
+                    snapshot on n1 at 1s for 100ms; kill on n1 when error hold 1s for 100ms";
+    let ended = run_members(&lab, ignoring, &[schedule]);
+    assert_eq!(ended.code, Some(3), "{ended}");
+    assert!(
+        ended.stdout.contains("kill n1, after an I/O error"),
+        "{ended}"
+    );
+    assert!(ended.stdout.contains("snapshot is damaged"), "{ended}");
+    Ok(())
+}
+
+/// A new member does not keep its id, which only its next start needs.
+fn the_sequel_of_a_cluster_shows_what_a_join_has_left() -> Outcome {
+    let lab = lab(&["python3", "bash"])?;
+    let line = "self.identity = load(\"identity\")";
+    let forgetting = format!("{line}; joins and replace('identity', b'')");
+    let replace = "--schedule=replace on n3 at 1s for 1s";
+    for (new, more, code) in [
+        (&*forgetting, &[replace][..], 0),
+        (&*forgetting, &[replace, "--sequel"], 3),
+        (line, &[replace, "--sequel"], 0),
+    ] {
+        let ended = run_members(&lab, ["replica.py", line, new], more);
+        assert_eq!(ended.code, Some(code), "{ended}");
+        assert_eq!(ended.results()["restarted_ns"].is_i64(), more.len() == 2);
+    }
     Ok(())
 }
 

@@ -82,6 +82,22 @@ impl Workload for Ranges {
         firsts.map(|first| scan(first, keys)).collect()
     }
 
+    /// Deletes a third of the oldest keys for good, and overwrites another third.
+    fn revision(&self, n: u64) -> Vec<Call> {
+        let update = |key: i64| {
+            let value = n as i64 * STEPS_MAX + 1 + key / 3;
+            let ops = vec![
+                Step::Delete { key },
+                Step::Write {
+                    key: key + 1,
+                    value,
+                },
+            ];
+            Call::Txn { ops }
+        };
+        (0..2 * ACTIVE_KEYS).step_by(3).map(update).collect()
+    }
+
     fn probe(&self) -> Call {
         scan(0, ACTIVE_KEYS)
     }

@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all};
 
 use super::Cluster;
+use crate::faults::PARTITION;
 use crate::faults::link::Link;
 use crate::faults::request_fault::HeldRequest;
 use crate::faults::testbed::Events;
@@ -24,6 +25,8 @@ const LOG_POLL: Duration = Duration::from_millis(5);
 const READ_BYTES_MAX: u64 = 1 << 20;
 /// A recovery is taken to last as long as the cluster's start did, and at least this long.
 const RECOVERY_MIN: Duration = Duration::from_secs(1);
+/// After a partition, a node must also wait until TCP and its peers try again.
+const RECONNECTION: Duration = Duration::from_secs(5);
 
 impl Events for Cluster {
     fn on_file(&self, nodes: &[NodeId], event: &FileEvent, nth: u32) -> Result<Armed<'_>, String> {
@@ -85,7 +88,8 @@ impl Events for Cluster {
     }
 
     fn end_activity(&self, nodes: &[NodeId], activity: Name, must_recover: bool) {
-        let recovery = RECOVERY_MIN.max(*self.started_in.lock()) * u32::from(must_recover);
+        let least = if activity == PARTITION.name { RECONNECTION } else { RECOVERY_MIN };
+        let recovery = least.max(*self.started_in.lock()) * u32::from(must_recover);
         let all = nodes.iter().filter_map(|node| self.disks.tripwires(*node));
         all.for_each(|tripwires| tripwires.end_activity(activity, Instant::now() + recovery));
         self.fabric

@@ -39,8 +39,6 @@ struct State {
     activities: Activities<(Operation, String)>,
 }
 
-type Counts = BTreeMap<(Operation, String), u32>;
-
 struct Wire {
     event: FileEvent,
     /// The number of matching events until the wire trips.
@@ -150,17 +148,19 @@ impl Tripwires {
     }
 
     pub fn counts(&self) -> Vec<FileCount> {
-        let mut state = self.0.lock();
-        let of = |(during, counts): (&Name, &Counts)| {
-            Vec::from_iter(counts.iter().map(|((operation, files), count)| FileCount {
+        let activities = &mut self.0.lock().activities;
+        let mut all = Vec::new();
+        for (during, counts) in activities.highest().clone() {
+            all.extend(counts.into_iter().map(|(class, count)| FileCount {
                 role: None,
-                during: (*during).to_owned(),
-                operation: *operation,
-                files: files.clone(),
-                count: *count,
-            }))
-        };
-        state.activities.highest().iter().flat_map(of).collect()
+                during: during.to_owned(),
+                after_rare: activities.after_rare(during, &class),
+                operation: class.0,
+                files: class.1,
+                count,
+            }));
+        }
+        all
     }
 }
 
@@ -235,6 +235,19 @@ mod tests {
                 .map(|(_, goes_on)| goes_on)
                 .eq([true, false])
         );
+    }
+
+    #[test]
+    fn a_common_operation_is_marked_where_it_follows_a_rare_one() {
+        let wires = Tripwires::default();
+        wires.start();
+        wires.begin_activity("load");
+        sync(&wires, Side::After, &["log"]);
+        wires.begin_activity("replace");
+        sync(&wires, Side::After, &["log", "log", "copy", "log", "log"]);
+        let marked = wires.counts().into_iter();
+        let marked = marked.filter_map(|it| Some(format!("{} #{}", it.files, it.after_rare?)));
+        assert_eq!(Vec::from_iter(marked), ["./log #3"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The sequel in a run whose only node has crashed or met an I/O error.
+//! The sequel in a run in which nodes have crashed or met an I/O error.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,19 +10,19 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
 use super::{LAG_MAX, Sequel, Step, may_lag, suits};
-use crate::faults::is_crash;
 use crate::faults::testbed::{FaultStep, Testbed};
+use crate::faults::{calls_for_sequel, is_crash};
 use crate::runner::worker::Worker;
-use crate::runner::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
+use crate::runner::{
+    MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, recovery,
+};
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
-
-const NODE: NodeId = NodeId(0);
 
 /// What a run's sequel has done.
 #[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Taken {
-    /// A moment in each restart at which the node was down.
+    /// A moment in each restart at which its node was down.
     pub down_ns: Vec<i64>,
     /// The maintenance that has succeeded.
     pub maintenance: Vec<String>,
@@ -31,28 +31,34 @@ pub(crate) struct Taken {
     pub failure: Option<(String, Unserved)>,
 }
 
-/// A plan without such faults is the contrast to one that had them.
-fn is_due(context: &RunContext, facts: &RunFacts) -> bool {
-    let disk = context.disk_report(NODE);
-    let mut injected = facts.faults.iter().filter(|it| it.was_injected());
-    let is_harmed = disk.errors > 0 || injected.any(|it| is_crash(it.family));
-    context.plan.setting.sequel
-        && (is_harmed || !context.plan.may_have_sequel())
-        && !disk.may_refuse_to_run()
+/// The nodes that are to be maintained and restarted; `None` if the run gets no sequel.
+fn harmed(context: &RunContext, facts: &RunFacts) -> Option<Vec<NodeId>> {
+    let harms = facts.faults.iter().filter(|it| calls_for_sequel(it.family));
+    let is_harmed = |node: &NodeId| {
+        context.disk_report(*node).errors > 0 || harms.clone().any(|it| it.nodes.contains(node))
+    };
+    let mut nodes = Vec::from_iter(context.topology.servers().filter(is_harmed));
+    // A plan without such faults is the contrast to one that had them.
+    if !context.plan.may_have_sequel() {
+        nodes = context.topology.servers().collect();
+    }
+    let may_refuse = |node| context.disk_report(node).may_refuse_to_run();
+    let is_due = context.plan.setting.sequel
+        && !nodes.is_empty()
+        && !context.topology.nodes().any(may_refuse)
         && context.files().is_some()
         && facts.final_reads_missing.is_empty()
-        && suits(&*context.workload)
+        && suits(&*context.workload);
+    is_due.then_some(nodes)
 }
 
 pub(in crate::runner) async fn take(
     context: &Arc<RunContext>,
-    facts: &RunFacts,
+    facts: &mut RunFacts,
     issued: u64,
 ) -> Option<Taken> {
-    let testbed = context
-        .testbed
-        .as_deref()
-        .filter(|_| is_due(context, facts))?;
+    let testbed = context.testbed.as_deref()?;
+    let nodes = harmed(context, facts)?;
     let sequel = Sequel {
         workload: &*context.workload,
         issued,
@@ -68,15 +74,21 @@ pub(in crate::runner) async fn take(
     let mut live = Live {
         context,
         testbed,
-        worker: Worker::new(NODE, context),
+        worker: Worker::new(context.first_server(), context),
+        nodes,
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
         taken: Taken::default(),
     };
+    let is_cluster = context.topology.size() > 1;
     for step in sequel.steps() {
-        if context.stop.is_requested() {
+        if context.stop.is_requested() || !facts.has_recovered() {
             break;
         }
-        if let Err(why) = live.take(&step).await {
+        if is_cluster && matches!(step, Step::Recovered | Step::Read(_)) {
+            if step == Step::Recovered && !live.taken.down_ns.is_empty() {
+                compare_nodes(context, facts, issued).await;
+            }
+        } else if let Err(why) = live.take(&step).await {
             let what = match &step {
                 Step::Read(call) | Step::Update(call) => format!("`{}`", call.f()),
                 _ => "a restart".to_owned(),
@@ -90,11 +102,28 @@ pub(in crate::runner) async fn take(
     Some(live.taken)
 }
 
+/// A cluster is read as after its faults: through each node, once all serve, and with the checks.
+async fn compare_nodes(context: &Arc<RunContext>, facts: &mut RunFacts, issued: u64) {
+    let after_faults = std::mem::take(&mut facts.recovery);
+    recovery::wait(context, facts).await;
+    if !facts.has_recovered() {
+        return;
+    }
+    facts.recovery = after_faults;
+    (context.recorder).mark_calls_final(context.workload.converges());
+    facts.final_reads_missing = final_reads::make(context, issued, facts).await;
+    context.recorder.mark_calls_final(false);
+    facts
+        .checks_broken
+        .extend(checks::after_load(context).await);
+}
+
 struct Live<'a> {
     context: &'a Arc<RunContext>,
     testbed: &'a dyn Testbed,
     worker: Worker,
-    /// When a fault last crashed the node.
+    nodes: Vec<NodeId>,
+    /// When a fault last crashed a node.
     crashed_ns: Option<i64>,
     taken: Taken,
 }
@@ -116,8 +145,16 @@ impl Live<'_> {
             Step::Read(call) => self.read(call).await?,
             Step::Update(call) => self.update(call).await?,
             Step::Updated => {}
-            Step::Maintain(name) => self.maintain(name).await,
-            Step::Restart => self.restart().await.map_err(Unserved::Unavailable)?,
+            Step::Maintain(name) => {
+                for node in self.nodes.clone() {
+                    self.maintain(name, node).await;
+                }
+            }
+            Step::Restart => {
+                for node in self.nodes.clone() {
+                    self.restart(node).await.map_err(Unserved::Unavailable)?;
+                }
+            }
         }
         Ok(())
     }
@@ -141,11 +178,11 @@ impl Live<'_> {
     }
 
     /// Some maintenance cannot be done on a lone node.
-    async fn maintain(&mut self, name: Name) {
+    async fn maintain(&mut self, name: Name, node: NodeId) {
         let work = async {
             self.testbed
                 .custom_faults()?
-                .run_fault_step(name, FaultStep::Begin, NODE)
+                .run_fault_step(name, FaultStep::Begin, node)
                 .await
         };
         match work.await {
@@ -154,15 +191,15 @@ impl Live<'_> {
         }
     }
 
-    async fn restart(&mut self) -> Result<(), String> {
+    async fn restart(&mut self, node: NodeId) -> Result<(), String> {
         let restarts = self.testbed.restarts()?;
         let began_ns = self.context.time_ns(Instant::now());
-        block_in_place(|| restarts.stop(NODE))?;
+        block_in_place(|| restarts.stop(node))?;
         let down_ns = self.context.time_ns(Instant::now());
         self.taken.down_ns.push(down_ns);
         self.context.injections.lock().push(began_ns..down_ns);
-        self.testbed.start(NODE)?;
-        self.worker = Worker::new(NODE, self.context);
-        restarts.until_serves(NODE).await
+        self.testbed.start(node)?;
+        self.worker = Worker::new(self.context.first_server(), self.context);
+        restarts.until_serves(node).await
     }
 }

@@ -5,8 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Memory;
-use super::matrix::{SingleFault, own_faults};
-use super::{Campaign, Combination, Space, Strategy, Tolerance, cores, crash_states};
+use super::cases::crash_states;
+use super::cases::matrix::{SingleFault, own_faults};
+use super::{Campaign, Combination, Space, Strategy, Tolerance, cores};
 use crate::backend::{self, Backend, Parallelism, RunError};
 use crate::faults::trigger::START_UP;
 use crate::faults::{POWER, REQUEST};
@@ -21,7 +22,7 @@ use crate::text::names;
 const PROGRAM_OP_TIMEOUT: Duration = Duration::from_secs(3);
 const SEEDS_PER_CAMPAIGN: u64 = 3;
 /// Most runs in real time wait most of the time.
-const RUNS_PER_CORE_MAX: usize = 10;
+pub(super) const RUNS_PER_CORE_MAX: usize = 10;
 
 /// What the user has asked for. An empty list leaves the choice to the campaign.
 /// Shards and `merge` get it as the campaign's brief.
@@ -78,6 +79,10 @@ impl Selection {
         .join(" ")
     }
 
+    fn wants(&self, strategy: Strategy) -> bool {
+        self.strategies.is_empty() || self.strategies.contains(&strategy)
+    }
+
     /// How often to go through each strategy; `None` until the time is up.
     pub fn passes(&self) -> Option<usize> {
         let by_seeds = Some(self.seeds.len()).filter(|seeds| *seeds > 0);
@@ -117,7 +122,7 @@ impl Selection {
             {
                 return Err(error);
             }
-            if self.strategies.is_empty() || self.strategies.contains(&Strategy::Single) {
+            if self.wants(Strategy::Single) {
                 campaign.notes.insert(format!("Left out: {error}"));
             }
         }
@@ -216,7 +221,11 @@ impl Selection {
         if backend.has_events() && !space.excluded.contains(&"power") {
             strategies.push(Strategy::CrashPoints);
             match crash_states::workloads(space) {
-                Ok(_) => strategies.push(Strategy::CrashStates),
+                Ok(_) if !self.wants(Strategy::CrashStates) => {}
+                Ok(workloads) => {
+                    space.with_crash_states = workloads.into_iter().map(str::to_owned).collect();
+                    strategies.push(Strategy::CrashStates);
+                }
                 Err(why) if self.strategies.contains(&Strategy::CrashStates) => {
                     return Err(refused(&why));
                 }

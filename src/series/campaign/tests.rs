@@ -2,6 +2,7 @@
 
 mod laws;
 pub(super) mod night;
+mod scheduling;
 
 use super::*;
 use crate::series::tests::model::{Bug, Store, known};
@@ -51,7 +52,7 @@ fn what_was_asked_for_must_be_done() {
         |it| it.silent_shards.push(Shard::default()),
         |it| {
             it.assertions
-                .add(0, vec![assertions::tests::sometimes("m", false)])
+                .add(0, vec![outcome::assertions::tests::sometimes("m", false)])
         },
     ];
     for change in changes {

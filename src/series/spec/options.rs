@@ -230,6 +230,18 @@ pub const OPTIONS: &[RunOption] = &[
         write: |spec| switch(spec.allow_skips),
     },
     RunOption {
+        name: "sequel",
+        short: None,
+        takes: Takes::Nothing,
+        help: "After a crash or an I/O error in a cluster, update, maintain, restart and read \
+               once more. A lone node always gets this",
+        read: |spec, _| {
+            spec.sequel = true;
+            Ok(())
+        },
+        write: |spec| switch(spec.sequel),
+    },
+    RunOption {
         name: "fault-duration",
         short: None,
         takes: Takes::One("TIME"),

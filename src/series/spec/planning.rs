@@ -254,6 +254,7 @@ impl RunSpec {
             model: self.model.clone().or(base.model.clone()),
             network: self.network.unwrap_or_default(),
             mixed: mixed || self.allow_skips && !nemesis.is_empty(),
+            sequel: self.sequel,
             nemesis,
             concurrency: clients.unwrap_or(workload.clients(servers)),
             rate_per_s: self.rate.unwrap_or(suitable),

@@ -123,6 +123,7 @@ impl Dice {
                 .maybe(&["none", "wan", "flaky-wifi"])
                 .map(|it| it.parse().unwrap()),
             allow_skips: self.coin(),
+            sequel: self.coin(),
             fault_duration: self.time(),
             fault_gap: self.time(),
             time_limit: self.time(),

@@ -60,6 +60,8 @@ pub struct Store {
     pub bugs: Vec<Bug>,
     /// The share of runs with bad luck.
     bad_luck: f64,
+    /// A node that misses more calls gets a snapshot.
+    pub log_calls: u64,
     state: RefCell<State>,
 }
 
@@ -198,6 +200,7 @@ impl Store {
         Store {
             bugs,
             bad_luck,
+            log_calls: 10,
             state: RefCell::new(state),
         }
     }
@@ -230,6 +233,26 @@ impl Store {
         })
     }
 
+    fn file_operations(&self, plan: &Plan) -> Vec<FileCount> {
+        let sync = |during: &str, files: &str| FileCount {
+            during: during.to_owned(),
+            role: None,
+            operation: Operation::Sync,
+            files: files.to_owned(),
+            count: 3,
+            after_rare: None,
+        };
+        let mut absences = plan
+            .faults
+            .iter()
+            .filter(|it| it.fault.family() == "partition");
+        let gets_snapshot = absences.any(|it| {
+            (it.end_ms - it.start_ms) * u64::from(plan.setting.rate_per_s) > 1_000 * self.log_calls
+        });
+        let snapshot = gets_snapshot.then(|| sync("partition", "./received"));
+        [sync(LOAD, "./log")].into_iter().chain(snapshot).collect()
+    }
+
     fn answer(&self, plan: Plan) -> Judged {
         let luck = self.luck(plan.setting.seed);
         let state = &mut *self.state.borrow_mut();
@@ -249,20 +272,9 @@ impl Store {
                 });
             }
         }
-        results
-            .file_operations
-            .extend(
-                plan.faults
-                    .iter()
-                    .any(|it| it.when.is_some())
-                    .then(|| FileCount {
-                        during: LOAD.to_owned(),
-                        role: None,
-                        operation: Operation::Sync,
-                        files: "./log".to_owned(),
-                        count: 2,
-                    }),
-            );
+        if plan.faults.iter().any(|it| it.when.is_some()) {
+            results.file_operations = self.file_operations(&plan);
+        }
         let mut bugs = Vec::new();
         let is_blind = matches!(luck, Some(BadLuck::FewCalls | BadLuck::Overload));
         for (at, bug) in self.bugs.iter().enumerate().filter(|_| !is_blind) {

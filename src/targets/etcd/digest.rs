@@ -3,6 +3,8 @@
 //! etcd's `HashKV` covers all revisions since the last compaction. Two hashes are comparable only
 //! at the same revision and compaction revision, so the description names both. A compaction is
 //! replicated like a write, and correct members come to agree on all three.
+//!
+//! The hash leaves out what a compaction should have removed, so the current keys are read too.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
@@ -17,16 +19,25 @@ use crate::targets::location::ClientLocation;
 
 pub async fn digest(location: &ClientLocation) -> Result<String, String> {
     let mut gateway = Gateway::new(location.clone(), location.server());
+    let history = history(&mut gateway, location).await?;
+    let keys = by_reading(&mut gateway)
+        .await
+        .map_err(GatewayError::reason)?;
+    Ok(history.map_or(keys.clone(), |it| format!("{it}; now at {keys}")))
+}
+
+/// `None` if the member offers no hash.
+async fn history(
+    gateway: &mut Gateway,
+    location: &ClientLocation,
+) -> Result<Option<String>, String> {
     // Older gateways lack this path. Their `/v3/maintenance/hash` covers more than the data.
     let hashed = match gateway.ask("/v3/maintenance/hashkv", &json!({})).await {
         Ok(hashed) => Some(hashed),
         Err(GatewayError::NotSent(reason)) => return Err(reason),
         Err(GatewayError::InDoubt(_)) => as_a_peer(location).await,
     };
-    match hashed.as_ref().and_then(describe) {
-        Some(text) => Ok(text),
-        None => by_reading(&mut gateway).await.map_err(GatewayError::reason),
-    }
+    Ok(hashed.as_ref().and_then(describe))
 }
 
 /// Asks for the hash as members do when they check each other.
@@ -45,7 +56,7 @@ fn describe(hashed: &Json) -> Option<String> {
     })
 }
 
-/// Hashes the run's current keys, for a member that offers no hash.
+/// Hashes the run's current keys.
 async fn by_reading(gateway: &mut Gateway) -> Result<String, GatewayError> {
     let all = gateway.key("", "");
     let request = gateway::get_all(all.strip_suffix('/').unwrap_or(&all), true);
@@ -74,7 +85,8 @@ mod tests {
         let connections = [http("200 OK", new)].into_iter().chain(old);
         let location = location(connections.map(|answer| vec![answer]).collect()).await;
         for _ in ["new", "old"] {
-            let text = digest(&location).await.unwrap();
+            let mut gateway = Gateway::new(location.clone(), location.server());
+            let text = history(&mut gateway, &location).await.unwrap().unwrap();
             assert_eq!(text, "revision 9, compacted at 5, hash 34");
         }
     }

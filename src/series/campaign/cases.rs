@@ -1,0 +1,14 @@
+//! What a campaign can try.
+//!
+//! `space` holds what runs can vary, and `classes` is the fault model. The four generators are
+//! `matrix` (single faults), `sequences`, `crash_points` and `crash_states`. A generator offers
+//! alternatives to the ledger, and writes a run for those that are picked.
+
+pub(super) mod classes;
+pub(super) mod crash_points;
+pub(super) mod crash_states;
+pub(super) mod lessons;
+pub(super) mod matrix;
+mod obstacles;
+pub(super) mod sequences;
+pub(super) mod space;

@@ -1,0 +1,188 @@
+//! Decides which classes a store promises to survive. A class is split if the promise holds only
+//! for some of its faults, settings or nodes.
+
+use super::known::{self, Trace};
+use super::{Class, Kind, NODES_WITH_COPIES, is_for_many};
+use crate::faults::FAMILIES;
+use crate::faults::places::Places;
+use crate::faults::request::Request;
+use crate::faults::trigger::START_UP;
+use crate::series::campaign::cases::matrix::{Matrix, OptionValue};
+use crate::targets::description::{Description, Survives};
+use crate::text::names::same;
+
+pub fn apply(
+    all: Vec<Class>,
+    target: &Description,
+    matrix: &Matrix,
+    more: &Survives,
+) -> Vec<Class> {
+    let under = |setting: Option<&OptionValue>| survived(target, matrix, setting, more);
+    let usual = under(None);
+    let settings = matrix
+        .options
+        .iter()
+        .filter(|(_, it)| !it.survives.is_empty());
+    let settings = Vec::from_iter(settings.flat_map(|(name, option)| {
+        option
+            .safe()
+            .into_iter()
+            .map(|value| OptionValue::new(name, value))
+    }));
+    let mut classes = Vec::new();
+    for class in all
+        .into_iter()
+        .flat_map(|it| apart(it, |kind| has_caveat(target, kind)))
+        .flat_map(|it| apart_from_other_modes(it, &usual))
+    {
+        let first = judged(class.clone(), target, &usual);
+        let is_promised = first.is_promised;
+        classes.push(first);
+        for setting in &settings {
+            let other = judged(class.clone(), target, &under(Some(setting)));
+            classes.extend((other.is_promised != is_promised).then(|| Class {
+                title: format!("{}, with {setting}", other.title),
+                setting: Some(setting.clone()),
+                ..other
+            }));
+        }
+    }
+    for promise in usual.faults.iter().filter(|it| names_nodes(it)) {
+        let is_like = |it: &Class| it.kinds.iter().any(|kind| promise.covers(&kind.request));
+        if let Some(at) = classes.iter().position(is_like) {
+            let class = Class {
+                is_promised: true,
+                only: Some(promise.clone()),
+                ..Class::of_one(promise.clone(), classes[at].nature)
+            };
+            classes.insert(at, class);
+        }
+    }
+    classes
+}
+
+/// What is promised with the usual settings, of which one may be replaced.
+fn survived(
+    target: &Description,
+    matrix: &Matrix,
+    setting: Option<&OptionValue>,
+    more: &Survives,
+) -> Survives {
+    let mut words = target.survives.clone();
+    for (name, option) in &target.options {
+        let chosen = setting.filter(|it| it.name == *name).map(|it| &it.value);
+        let usual = option.safe().first().copied().unwrap_or(&option.default);
+        let value = chosen.or(matrix.pinned.get(name)).unwrap_or(usual);
+        words.extend(option.survives.get(value).into_iter().flatten().cloned());
+    }
+    let mut survives = target.promises_in(&words).unwrap_or_default();
+    survives.faults.extend(more.faults.iter().cloned());
+    survives.start_up |= more.start_up;
+    survives.all |= more.all;
+    survives
+}
+
+fn has_caveat(target: &Description, kind: &Kind) -> bool {
+    let mut families = target.caveat.iter().flat_map(|caveat| &caveat.faults);
+    families.any(|it| same(it, kind.request.family()))
+}
+
+/// Gives each excused kind a class of its own, unless all are excused.
+fn apart(mut class: Class, is_excused: impl Fn(&Kind) -> bool) -> Vec<Class> {
+    if class.kinds.iter().all(&is_excused) {
+        return vec![class];
+    }
+    let excused = Vec::from_iter(class.kinds.extract_if(.., |kind| is_excused(kind)));
+    let nature = class.nature;
+    let others = excused.into_iter().map(|kind| Class {
+        kinds: vec![kind.clone()],
+        ..Class::of_one(kind.request, nature)
+    });
+    [class].into_iter().chain(others).collect()
+}
+
+/// A promise for one kind of power cut or of damage says nothing about the other kinds.
+fn apart_from_other_modes(class: Class, survives: &Survives) -> Vec<Class> {
+    let promises = promises_for(&class, survives);
+    apart(class, |kind| {
+        !promises.iter().any(|it| it.covers(&kind.request))
+    })
+}
+
+/// The promises that name the class, or some of its kinds.
+fn promises_for<'a>(class: &Class, survives: &'a Survives) -> Vec<&'a Request> {
+    let is_meant = |it: &&Request| {
+        let mut words = [class.name].into_iter().chain(class.implied_by);
+        let has_kind = class.kinds.iter().any(|kind| it.covers(&kind.request));
+        !names_nodes(it) && words.any(|word| it.covers(&word) || has_kind && it.family() == word)
+    };
+    survives.faults.iter().filter(is_meant).collect()
+}
+
+impl Class {
+    /// Whether it is promised, and one of these promises names it.
+    pub fn is_named_by(&self, survives: &Survives) -> bool {
+        let is_named = match self.name {
+            known::LOAD => false,
+            _ if survives.all => true,
+            START_UP => survives.start_up,
+            _ => {
+                !promises_for(self, survives).is_empty()
+                    || self
+                        .only
+                        .as_ref()
+                        .is_some_and(|it| survives.faults.contains(it))
+            }
+        };
+        is_named && self.is_promised
+    }
+}
+
+fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
+    let is_usual = |kind: &Kind| {
+        let family = FAMILIES
+            .iter()
+            .find(|it| kind.request.is_of(it) && !target.defines(it.name));
+        // A random mix leaves out requests only because it cannot aim at them.
+        family.is_none_or(|it| it.bearable || it.name == known::REQUEST)
+            && !has_caveat(target, kind)
+    };
+    let promises = promises_for(&class, survives);
+    class.is_promised = match class.name {
+        _ if survives.all => true,
+        START_UP => survives.start_up,
+        // Whoever names a newer version expects to get there.
+        known::UPGRADE => true,
+        _ if promises.iter().any(|it| !is_for_a_minority(it)) => true,
+        _ if !promises.is_empty() => keep_to_a_minority(&mut class),
+        _ => class.nature.trace == Trace::Nothing && class.kinds.iter().all(is_usual),
+    };
+    class
+}
+
+fn names_nodes(promise: &Request) -> bool {
+    matches!(
+        promise.places(),
+        Some(Places::Named(_) | Places::Choice(_, Some(_)))
+    )
+}
+
+fn is_for_a_minority(promise: &Request) -> bool {
+    matches!(promise.places(), Some(Places::Choice(it, _)) if !is_for_many(it))
+}
+
+/// Drops the faults that hit all nodes. Returns false and changes nothing if there are no others.
+fn keep_to_a_minority(class: &mut Class) -> bool {
+    let is_narrow = |kind: &Kind| kind.request.places().is_none();
+    if !class.kinds.iter().any(is_narrow) {
+        return false;
+    }
+    if !class.kinds.iter().all(is_narrow) {
+        class.kinds.retain(is_narrow);
+        class
+            .kinds
+            .iter_mut()
+            .for_each(|it| it.nodes_min = NODES_WITH_COPIES);
+    }
+    true
+}

@@ -1,0 +1,394 @@
+//! Strikes at each kind of file operation, of file and of request, without knowing the store.
+//!
+//! Recording runs take the nodes through their `phases`. Each class of file operation in a phase
+//! gives points for a kill, power cuts and errors, and each class of file gives points for damage.
+//! Each class of request gives points for the faults on requests. A later run repeats one phase in
+//! `rounds`, and tries several points of one class of faults.
+
+mod phases;
+mod point;
+mod recording;
+mod rounds;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use serde::Serialize;
+
+use super::classes::ClassId;
+use super::lessons::Lessons;
+use super::matrix::FIRST_WORKLOADS;
+use super::space::{Draft, Load, Space};
+use crate::faults::REQUEST;
+use crate::faults::trigger::{Event, LOAD};
+use crate::plan::schedule::PlannedFault;
+use crate::series::campaign::ledger::{Choice, Offer};
+use crate::series::campaign::{Answer, Combination, Strategy, Tolerance, is_decided};
+use crate::series::gate::shard::Shard;
+use crate::series::record::{Record, record_of};
+use crate::verdict::results::Results;
+pub use phases::Phase;
+use phases::{ABSENCE, Phases};
+pub use point::CrashPoint;
+use point::FAR_BEHIND;
+use recording::Recording;
+pub use rounds::Rounds;
+use rounds::Timing;
+
+const WITH_DELETES: &str = "rw-range";
+/// The decision for a tour.
+pub const RECORDING: &str = "recording";
+
+#[derive(Default, Serialize)]
+#[serde(transparent)]
+pub struct CrashPoints {
+    pub all: Vec<CrashPoint>,
+    #[serde(skip)]
+    pub(crate) phases: Phases,
+    #[serde(skip)]
+    timing: Timing,
+}
+
+/// What the next run may be drawn from.
+pub struct Scope<'a> {
+    pub space: &'a Space,
+    pub lessons: &'a Lessons,
+    pub strategy: Strategy,
+    /// Whether a point can get another fault.
+    pub may_repeat: bool,
+}
+
+/// A run, and its crashes if it is no recording.
+pub struct Drawn {
+    pub draft: Draft,
+    pub rounds: Option<Rounds>,
+}
+
+/// A run that has ended.
+pub struct Ended<'a> {
+    pub combination: &'a Combination,
+    pub shard: Shard,
+    pub run: &'a Record,
+    pub results: &'a Results,
+    pub faults: &'a [PlannedFault],
+}
+
+impl CrashPoints {
+    /// The points of one strategy, for counting.
+    #[must_use]
+    pub fn of(&self, strategy: Strategy) -> CrashPoints {
+        let all = self.all.iter().filter(|it| it.strategy() == strategy);
+        CrashPoints {
+            all: all.cloned().collect(),
+            ..CrashPoints::default()
+        }
+    }
+
+    pub fn tried(&self) -> usize {
+        self.all.iter().filter(|point| point.crashes > 0).count()
+    }
+
+    /// The points whose operation did not happen again.
+    pub fn unreached(&self) -> usize {
+        let uncrashed = self.all.iter().filter(|point| point.crashes == 0);
+        uncrashed.filter(|point| !point.is_untried()).count()
+    }
+
+    pub fn crashes(&self) -> usize {
+        self.all.iter().map(|point| point.crashes as usize).sum()
+    }
+
+    /// The points that more runs would try, without those of faults that are known to be too much.
+    pub fn untried(&self, tolerance: &Tolerance) -> usize {
+        self.open(tolerance).count()
+    }
+
+    pub(crate) fn open(&self, tolerance: &Tolerance) -> impl Iterator<Item = &CrashPoint> {
+        let is_open = |it: &&CrashPoint| {
+            let row = &tolerance.0[it.class.0];
+            it.is_untried()
+                && (row.is_promised
+                    || matches!(
+                        row.answer,
+                        Answer::Holds | Answer::BarelyTested | Answer::NotTested
+                    ))
+        };
+        self.all.iter().filter(is_open)
+    }
+
+    pub(crate) fn lacks_promised(&self, tolerance: &Tolerance) -> bool {
+        (self.all.iter()).any(|it| it.is_untried() && tolerance.0[it.class.0].is_promised)
+    }
+
+    /// The positions of the points that can be drawn, the most promising first.
+    fn available(&self, scope: &Scope<'_>) -> Vec<usize> {
+        let is_available = |point: &CrashPoint| {
+            point.strategy() == scope.strategy
+                && !scope.lessons.closed.contains(&point.class)
+                && (point.is_new() || scope.may_repeat && point.crashes > 0)
+                && (point.beside.is_none() || scope.lessons.absence.is_some())
+        };
+        let mut all = Vec::from_iter((0..self.all.len()).filter(|at| is_available(&self.all[*at])));
+        all.sort_by_cached_key(|at| self.all[*at].order());
+        all
+    }
+
+    fn fewest_tries(&self, points: &[usize]) -> u32 {
+        let tries = points.iter().map(|at| self.all[*at].tries());
+        tries.min().unwrap_or_default()
+    }
+
+    /// How often the least tried point was tried.
+    pub(crate) fn tries(&self, scope: &Scope<'_>) -> u32 {
+        self.fewest_tries(&self.available(scope))
+    }
+
+    /// The tours come first. `choice` ends with the strategy.
+    pub(crate) fn next(
+        &mut self,
+        scope: &Scope<'_>,
+        choice: &Choice<'_>,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Drawn> {
+        let recording = |draft: Draft, choice: &Choice<'_>| Drawn {
+            draft: draft.picked(choice),
+            rounds: None,
+        };
+        let points = self.available(scope);
+        let touring = choice.with(RECORDING);
+        let mut tours = phases::tours(scope.space, scope.strategy);
+        // The last tour of requests is long, and waits until the common ones have had a fault.
+        let has_urgent = points.iter().any(|at| self.all[*at].tries() == 0);
+        if scope.strategy == Strategy::Requests && (touring.is_running() || has_urgent) {
+            tours.pop();
+        }
+        if let Some(tour) = tours.into_iter().nth(touring.runs()) {
+            return Some(recording(tour, &touring));
+        }
+        let mut absence = self.phases.next_absence(scope.space);
+        absence
+            .take_if(|_| scope.strategy == Strategy::Requests || choice.with(ABSENCE).is_running());
+        let absence = absence.map(|it| Offer::new(ABSENCE, Some(it)));
+        let offers = absence.into_iter().chain([Offer::new("points", None)]);
+        choice
+            .among(offers)
+            .into_iter()
+            .find_map(|it| match it.value {
+                Some(draft) => Some(recording(draft, &it.choice)),
+                None => self.crashes_at(&points, scope, it.choice, rng),
+            })
+    }
+
+    /// Picks a class and a phase, and fills a run with their points.
+    fn crashes_at(
+        &mut self,
+        points: &[usize],
+        scope: &Scope<'_>,
+        mut choice: Choice<'_>,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Drawn> {
+        let space = scope.space;
+        let mut classes = BTreeMap::<ClassId, Vec<usize>>::new();
+        for &at in points {
+            classes.entry(self.all[at].class).or_default().push(at);
+        }
+        let offer = |(id, own): (&ClassId, &Vec<usize>)| {
+            space.classes.offer(*id).tried(self.fewest_tries(own))
+        };
+        let points = &classes[&choice.pick(classes.iter().map(offer))?];
+        let mut places: Vec<Vec<usize>> = Vec::new();
+        for &at in points {
+            let place = self.all[at].place();
+            match places
+                .iter_mut()
+                .find(|it| self.all[it[0]].place() == place)
+            {
+                Some(known) => known.push(at),
+                None => places.push(vec![at]),
+            }
+        }
+        let offer = |own: Vec<usize>| {
+            let tries = self.fewest_tries(&own);
+            Offer::new(self.all[own[0]].place(), own).tried(tries)
+        };
+        let mut points = choice.pick(places.into_iter().map(offer))?;
+        let first = self.all[points[0]].clone();
+        points.retain(|at| {
+            let point = &self.all[*at];
+            let has_setting = point.is_plain == first.is_plain || point.during != LOAD;
+            point.is_new() == first.is_new() && (has_setting || !point.is_new())
+        });
+        let draft = self.draft(&first, scope, rng)?.picked(&choice);
+        let rate = space.rate(draft.load, draft.nodes);
+        let mut rounds = Rounds::new(space, &self.timing, self.phases.found(), &first, draft);
+        for at in points.into_iter().take(rounds.room()) {
+            rounds.crashes.push(self.all[at].crash(rate, rng));
+            self.all[at].drawn += 1;
+            if scope.strategy == Strategy::Requests && rounds.length_ms() > rounds::RUN_MS {
+                break;
+            }
+        }
+        Some(Drawn {
+            draft: rounds.written(),
+            rounds: Some(rounds),
+        })
+    }
+
+    /// A point is first tried as recorded, and later with other workloads, loads and settings.
+    fn draft(&self, point: &CrashPoint, scope: &Scope<'_>, rng: &mut ChaCha8Rng) -> Option<Draft> {
+        let space = scope.space;
+        let nodes = sizes(space)
+            .into_iter()
+            .find(|it| (*it == 1) == point.alone)?;
+        let own = point.workload.as_deref().map(|it| vec![it]);
+        let workloads = own.unwrap_or_else(|| workloads(space, &point.during));
+        let workload = *if point.is_new() { workloads.first() } else { workloads.choose(rng) }?;
+        let mut draft = Draft::new(scope.strategy, workload, nodes);
+        let absence = self.phases.found().filter(|_| point.needs_absence());
+        // Stress can also hide a bug, for example by writing data sooner.
+        let is_plain = point.is_plain && (point.during == LOAD) == (point.misses == 0);
+        if absence.is_some() || point.is_new() && !is_plain {
+            draft.settings = space.full_stress(workload);
+        } else if !point.is_new() {
+            draft.settings = space.stress(workload, rng);
+            // On an idle node, nothing covers up what the maintenance has left. A node that was
+            // away has more to catch up on after a heavy load.
+            let is_maintenance = space.target.maintenance.contains_key(&point.during);
+            if scope.strategy == Strategy::CrashPoints && rng.random() {
+                draft.load = if is_maintenance { Load::Idle } else { Load::Heavy };
+            }
+        }
+        draft.load = absence.map_or(draft.load, |it| it.load);
+        Some(draft.testing(point.class, space, scope.lessons))
+    }
+
+    /// Takes note of the file operations and the crashes of a run.
+    pub(crate) fn learn(&mut self, space: &Space, ended: &Ended<'_>) {
+        let Ended { run, results, .. } = *ended;
+        self.timing.learn(results);
+        if let Some(phase) = &ended.combination.during {
+            self.learn_counts(results);
+            return self.learn_crashes(phase, ended);
+        }
+        let mut recording = Recording {
+            shard: ended.shard,
+            space,
+            results,
+            is_plain: ended.combination.setting.is_none(),
+            only: None,
+        };
+        if ended.combination.fault == ABSENCE {
+            recording.only = Some(FAR_BEHIND);
+            if !self.phases.learn_absence(run, results) {
+                return;
+            }
+        } else if ended.combination.strategy == Strategy::CrashPoints {
+            self.phases.learn_tour(space, results);
+        }
+        // A store may be unable to serve with this number of nodes.
+        if run.ok_ops > 0 {
+            recording.add_to(&mut self.all);
+            self.count_phases();
+        }
+    }
+
+    fn learn_counts(&mut self, results: &Results) {
+        let alone = results.setting.nodes == 1;
+        for seen in &results.file_operations {
+            let is_seen = |point: &&mut CrashPoint| {
+                let Event::File(event) = &point.event else {
+                    return false;
+                };
+                (point.alone, &point.role, &point.during) == (alone, &seen.role, &seen.during)
+                    && (event.operation, &event.pattern) == (seen.operation, &seen.files)
+            };
+            for point in self.all.iter_mut().filter(is_seen) {
+                point.counts.insert(results.setting.rate_per_s, seen.count);
+            }
+        }
+    }
+
+    fn learn_crashes(&mut self, phase: &str, ended: &Ended<'_>) {
+        let Ended { run, results, .. } = *ended;
+        let topology = results.setting.topology();
+        let mut hits = Vec::new();
+        for planned in ended.faults {
+            let is_point = |point: &CrashPoint| {
+                point.alone == (results.setting.nodes == 1)
+                    && point.phase() == phase
+                    && (point.workload.as_ref()).is_none_or(|it| *it == ended.combination.workload)
+                    && point.is_at(planned, &topology)
+            };
+            let at = self.all.iter().position(is_point);
+            hits.extend(at.map(|at| (at, record_of(planned, results))));
+        }
+        let has_any_fired = hits
+            .iter()
+            .any(|(_, it)| it.is_some_and(|it| it.was_injected()));
+        for (at, record) in hits {
+            let point = &mut self.all[at];
+            let is_damage = point.on_leader.is_some();
+            let was_injected = record.is_some_and(|it| it.was_injected());
+            let has_fired = if is_damage || point.fault.is_of(&REQUEST) {
+                record.is_some_and(|it| it.observed())
+            } else {
+                was_injected
+            };
+            // An earlier crash may have kept the node from getting here.
+            let was_kept_away = is_damage || has_any_fired && point.shares_rounds();
+            if has_fired && is_decided(run) {
+                point.crashes += 1;
+                point.failures += u32::from(run.is_finding());
+            } else if run.is_finding() || was_kept_away && !was_injected && is_decided(run) {
+                point.drawn = point.drawn.saturating_sub(1);
+            } else if point.crashes == 0 {
+                point.misses += 1;
+            }
+            // A campaign that is resumed has not drawn its earlier runs.
+            point.drawn = point.drawn.max(point.crashes + point.misses);
+        }
+    }
+
+    fn count_phases(&mut self) {
+        let key = |point: &CrashPoint| (point.alone, point.event.to_string());
+        let mut phases = BTreeMap::<_, BTreeSet<String>>::new();
+        for point in &self.all {
+            phases
+                .entry(key(point))
+                .or_default()
+                .insert(point.during.clone());
+        }
+        for point in &mut self.all {
+            point.phases = phases[&key(point)].len();
+        }
+    }
+}
+
+/// One node and the smallest cluster with a minority, as far as the target has them.
+fn sizes(space: &Space) -> Vec<usize> {
+    let all = space.sizes();
+    let cluster = all.iter().copied().filter(|nodes| *nodes > 1);
+    let cluster = cluster.min_by_key(|nodes| nodes.abs_diff(3));
+    cluster
+        .into_iter()
+        .chain(all.contains(&1).then_some(1))
+        .collect()
+}
+
+/// The workloads for a phase. The first is the best at finding lost writes.
+fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
+    let mut all = Vec::from_iter(space.matrix.workloads.iter().map(String::as_str));
+    if let Some(maintenance) = space.target.maintenance.get(during) {
+        all.retain(|workload| maintenance.suits(workload));
+        // Only deletes leave it something to drop, and a crash something to bring back.
+        if all.contains(&WITH_DELETES) {
+            return vec![WITH_DELETES, all[0]];
+        }
+    }
+    if all.iter().any(|it| FIRST_WORKLOADS.contains(it)) {
+        all.retain(|it| FIRST_WORKLOADS.contains(it));
+    }
+    all
+}

@@ -1,0 +1,321 @@
+//! Finds the phases of a store: the recording runs, and what they have reached.
+//!
+//! A tour goes through every phase that a fault or a command brings about at once. To find the
+//! catch-up by snapshot, a node is then cut off for twice as many writes each time, until it does
+//! something with its files that no peer and no plain restart has done.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::point::FAR_BEHIND;
+use super::rounds::{AWAY_MS, FIRST_ROUND_MS, RECOVERY_MS_MIN, RUN_MS, SHORT_RUN_MS};
+use super::sizes;
+use crate::faults::places::Places;
+use crate::faults::request::Request;
+use crate::faults::request_fault::RequestFault;
+use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side, Trigger};
+use crate::faults::{KILL, LOSE_DISK, PARTITION, PAUSE, REPLACE, UPGRADE};
+use crate::plan::script::Entry;
+use crate::series::campaign::Strategy;
+use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
+use crate::series::campaign::cases::lessons::Absence;
+use crate::series::campaign::cases::space::{Draft, Load, Space};
+use crate::series::record::Record;
+use crate::topology::node::NodeId;
+use crate::verdict::results::Results;
+
+/// The name of a recording with an absence.
+pub const ABSENCE: &str = "recording of an absence";
+
+const FIRST_RATE_PER_S: u32 = 50;
+const FIRST_ABSENCE_MS: u64 = 6_000;
+/// The search for a snapshot ends at either of these.
+const BEHIND_WRITES_MAX: u64 = 10_000;
+const ABSENCE_MS_MAX: u64 = 24_000;
+/// The absence of a node for which no other is known to be enough.
+const LONG_ABSENCE: Absence = Absence {
+    load: Load::Saturating,
+    ms: 20_000,
+};
+
+/// One phase, for the report.
+#[derive(Debug, Clone, Serialize)]
+pub struct Phase {
+    pub name: String,
+    #[serde(rename = "reached")]
+    pub is_reached: bool,
+    /// How far a node was behind, or why the phase was not reached.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+#[derive(Debug, Default)]
+enum Search {
+    /// No tour of a cluster has ended.
+    #[default]
+    Waiting,
+    Trying(Absence),
+    Found(Absence),
+    Ended,
+}
+
+#[derive(Default)]
+pub struct Phases {
+    /// All that the tours have seen.
+    seen: Vec<FileCount>,
+    search: Search,
+    /// The most writes that a node has missed.
+    behind: u64,
+}
+
+/// A trigger makes a run count file operations.
+fn at_any_write(request: Request, for_ms: u64) -> Entry {
+    let write = Event::File(FileEvent {
+        side: Side::Before,
+        operation: Operation::Write,
+        pattern: "*".to_owned(),
+    });
+    Entry::triggered(request, Trigger::new(write, for_ms))
+}
+
+fn recording(strategy: Strategy, name: &str, workload: &str, nodes: usize) -> Draft {
+    Draft {
+        fault: name.to_owned(),
+        ..Draft::new(strategy, workload, nodes)
+    }
+}
+
+/// The last node that serves, if the others are a majority without it.
+fn absentee(space: &Space) -> Option<NodeId> {
+    let group = space
+        .target
+        .topology(sizes(space)[0])
+        .exposed()
+        .groups()
+        .into_iter()
+        .next()?;
+    let can_leave = group.size() >= NODES_WITH_COPIES && space.allows(PARTITION.name);
+    group.nodes().next_back().filter(|_| can_leave)
+}
+
+impl Phases {
+    /// The absence that leads to a snapshot, if one was found.
+    pub fn found(&self) -> Option<Absence> {
+        if let Search::Found(absence) = self.search { Some(absence) } else { None }
+    }
+
+    /// The longest absence that is worth its time; `None` while it is being measured.
+    pub fn absence(&self, is_measured: bool) -> Option<Absence> {
+        let is_open = is_measured && matches!(self.search, Search::Waiting | Search::Trying(_));
+        self.found().or(Some(LONG_ABSENCE).filter(|_| !is_open))
+    }
+
+    /// The next run in search of a snapshot. A restart at its end shows what the node has kept.
+    pub fn next_absence(&self, space: &Space) -> Option<Draft> {
+        let Search::Trying(absence) = self.search else {
+            return None;
+        };
+        let node = space.place(absentee(space)?);
+        let workload = space.matrix.workloads.first()?;
+        let mut draft = recording(Strategy::CrashPoints, ABSENCE, workload, sizes(space)[0]);
+        let restart_ms = FIRST_ROUND_MS + absence.ms + 2 * space.felt_ms();
+        let partition = Entry::new(Request::of(&PARTITION).on(node.clone()));
+        draft.schedule.entries = vec![
+            partition.at_ms(FIRST_ROUND_MS).for_ms(absence.ms),
+            at_any_write(Request::of(&KILL).on(node), 100).at_ms(restart_ms),
+        ];
+        Some(Draft {
+            settings: space.full_stress(workload),
+            load: absence.load,
+            length_ms: restart_ms + AWAY_MS,
+            ..draft
+        })
+    }
+
+    pub fn learn_tour(&mut self, space: &Space, results: &Results) {
+        self.seen.extend_from_slice(&results.file_operations);
+        if matches!(self.search, Search::Waiting) && results.setting.nodes == sizes(space)[0] {
+            let first = Absence {
+                load: Load::At(FIRST_RATE_PER_S),
+                ms: FIRST_ABSENCE_MS,
+            };
+            let is_possible = absentee(space).is_some() && !self.seen.is_empty();
+            self.search = if is_possible { Search::Trying(first) } else { Search::Ended };
+        }
+    }
+
+    /// Returns whether the run has reached the phase.
+    pub fn learn_absence(&mut self, run: &Record, results: &Results) -> bool {
+        let Search::Trying(absence) = self.search else {
+            return false;
+        };
+        let setting = &results.setting;
+        let rate = run.ok_ops * 1_000 / setting.time_limit_ms.max(1);
+        let behind = rate * absence.ms / 1_000;
+        self.behind = self.behind.max(behind);
+        let all = &results.file_operations;
+        let is_new = |it: &FileCount| {
+            let copies = [FAR_BEHIND, REPLACE.name, LOSE_DISK.name];
+            let others = all.iter().chain(&self.seen);
+            let mut others = others.filter(|it| !copies.contains(&it.during.as_str()));
+            !others.any(|other| other.operation == it.operation && other.files == it.files)
+        };
+        let is_reached = all.iter().any(|it| it.during == FAR_BEHIND && is_new(it));
+        let keeps_up = absence.load == Load::At(setting.rate_per_s)
+            && 2 * rate >= u64::from(setting.rate_per_s);
+        let mut next = absence;
+        match keeps_up {
+            true => next.load = Load::At(2 * setting.rate_per_s),
+            false => next.ms *= 2,
+        }
+        self.search = match is_reached {
+            true => Search::Found(absence),
+            false if behind >= BEHIND_WRITES_MAX || next.ms > ABSENCE_MS_MAX => Search::Ended,
+            false => Search::Trying(next),
+        };
+        is_reached
+    }
+
+    /// Empty until a tour has seen a file operation.
+    pub fn listed(&self, space: &Space) -> Vec<Phase> {
+        let phase = |name: &str, is_reached: bool, why: &str| Phase {
+            name: name.to_owned(),
+            is_reached,
+            note: (!is_reached).then(|| why.to_owned()),
+        };
+        let seen = BTreeSet::from_iter(self.seen.iter().map(|it| it.during.as_str()));
+        let during = |name: &str, family: &str| {
+            phase(name, seen.contains(family), "no file operation was seen")
+        };
+        let creates = |it: &FileCount| it.during == LOAD && it.operation == Operation::Create;
+        let mut all = vec![
+            during("recovery", KILL.name),
+            phase(
+                "a new file under load",
+                self.seen.iter().any(creates),
+                "declare `stress` settings",
+            ),
+        ];
+        if absentee(space).is_some() {
+            let joins = seen.contains(REPLACE.name) || seen.contains(LOSE_DISK.name);
+            let behind = (self.behind > 0).then(|| format!("about {} writes behind", self.behind));
+            all.extend([
+                during("catch-up by log", PAUSE.name),
+                Phase {
+                    note: behind.or(Some("not tried".to_owned())),
+                    ..phase("catch-up by snapshot", self.found().is_some(), "")
+                },
+                phase(
+                    "join",
+                    joins,
+                    "it needs `replace` or `lose-disk` in `survives`",
+                ),
+            ]);
+        }
+        all.extend(
+            space
+                .all_maintenance()
+                .map(|it| during(it.family(), it.family())),
+        );
+        let upgrades = space.renewals().iter().any(|it| it.is_of(&UPGRADE));
+        all.extend(upgrades.then(|| during(UPGRADE.name, UPGRADE.name)));
+        all.retain(|_| !self.seen.is_empty());
+        all
+    }
+}
+
+/// The tours of a strategy, in order.
+pub fn tours(space: &Space, strategy: Strategy) -> Vec<Draft> {
+    let workloads = &space.matrix.workloads;
+    let Some(first) = workloads.first() else {
+        return Vec::new();
+    };
+    let sizes = sizes(space);
+    let mut all = Vec::new();
+    if strategy == Strategy::Requests {
+        // Workloads differ more in their requests than in their file operations.
+        all.extend(workloads.iter().map(|it| of_requests(space, it, sizes[0])));
+        all.push(of_rare_requests(space, first, sizes[0]));
+    } else {
+        let mut settings = vec![space.full_stress(first), Vec::new()];
+        settings.dedup();
+        for nodes in sizes {
+            all.extend(settings.iter().map(|it| Draft {
+                settings: it.clone(),
+                ..of_files(space, first, nodes)
+            }));
+        }
+    }
+    all
+}
+
+/// A harmless fault on every link makes the run count all requests.
+fn of_requests(space: &Space, workload: &str, nodes: usize) -> Draft {
+    let all = space.target.topology(nodes);
+    let all = Vec::from_iter(all.nodes().map(|it| it.to_string()));
+    let late = RequestFault::Late
+        .request()
+        .on(Places::Named(all.join("+")));
+    let trigger = Trigger::new(RequestFault::Late.usual_event(), 1);
+    let mut draft = recording(Strategy::Requests, "recording of requests", workload, nodes);
+    draft.schedule.entries.push(Entry::triggered(late, trigger));
+    draft.length_ms = SHORT_RUN_MS;
+    draft
+}
+
+/// Adds maintenance, stress settings, and a restart in each role that calls another.
+fn of_rare_requests(space: &Space, workload: &str, nodes: usize) -> Draft {
+    let mut draft = of_requests(space, workload, nodes);
+    draft.settings = space.full_stress(workload);
+    draft.length_ms = RUN_MS / 2;
+    let topology = space.target.topology(nodes);
+    let groups = topology.exposed().groups();
+    let callers = groups.iter().filter_map(|it| it.nodes().next_back());
+    let callers = callers.filter(|it| {
+        topology
+            .role_of(*it)
+            .is_none_or(|role| !role.calls.is_empty())
+    });
+    let kills = callers.map(|it| Request::of(&KILL).on(space.place(it)));
+    for fault in space.maintenance(workload).into_iter().chain(kills) {
+        let entry = Entry::new(fault).at_ms(draft.length_ms).for_ms(AWAY_MS);
+        draft.schedule.entries.push(entry);
+        draft.length_ms += AWAY_MS + space.felt_ms();
+    }
+    draft
+}
+
+fn of_files(space: &Space, workload: &str, nodes: usize) -> Draft {
+    let mut draft = recording(Strategy::CrashPoints, "recording", workload, nodes);
+    draft.length_ms = 2 * FIRST_ROUND_MS;
+    let mut add = |entry: Entry, lasts_ms: u64, then_ms: u64| {
+        let entry = entry.at_ms(draft.length_ms).for_ms(lasts_ms);
+        draft.schedule.entries.push(entry);
+        draft.length_ms += lasts_ms + then_ms;
+    };
+    for work in space.all_maintenance() {
+        let work = if work.is_open() { work.on(space.place(NodeId(0))) } else { work };
+        add(Entry::new(work), 500, 300);
+    }
+    for group in space.target.topology(nodes).exposed().groups() {
+        let last = group.nodes().next_back().unwrap_or(NodeId(0));
+        let has_peers = group.size() > 1;
+        let placed = |request: Request| request.on(space.place(last));
+        if has_peers {
+            add(
+                Entry::new(placed(Request::of(&PAUSE))),
+                AWAY_MS,
+                RECOVERY_MS_MIN,
+            );
+        }
+        let kill = at_any_write(placed(Request::of(&KILL)), AWAY_MS);
+        add(kill.within_ms(AWAY_MS), AWAY_MS, space.felt_ms());
+        let mut renewals = space.renewals();
+        renewals.retain(|it| (has_peers || it.is_of(&UPGRADE)) && it.may_hit(&group, last));
+        for request in renewals {
+            add(Entry::new(placed(request.opened())), space.felt_ms(), 500);
+        }
+    }
+    draft
+}

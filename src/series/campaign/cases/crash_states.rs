@@ -1,0 +1,314 @@
+//! Generates short runs of a lone node, each of which then tries its crash states.
+
+use std::fmt;
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde::Serialize;
+
+use super::classes::{ClassId, Hit};
+use super::lessons::Lessons;
+use super::matrix::FIRST_WORKLOADS;
+use super::space::{Draft, Load, Space};
+use crate::backend;
+use crate::faults::crash_states::{FAMILY, StatesTried, Variant};
+use crate::faults::disk_fault::Failure;
+use crate::faults::request::Request;
+use crate::faults::trigger::{Event, FileEvent, Operation, Side, Trigger};
+use crate::faults::{KILL, fail_once};
+use crate::plan::script::{Entry, Script};
+use crate::seed::Seed;
+use crate::series::campaign::Strategy;
+use crate::series::campaign::ledger::{Choice, Offer};
+use crate::topology::node::NodeId;
+
+const LOAD_MS: u64 = 2_000;
+/// The number of states is chosen so that they take about this long.
+const STATES_MS: u64 = 15_000;
+/// The numbers for the first run, before the speed is known.
+const LIBRARY_STATES: u64 = 500;
+const SERVER_STATES: u64 = 24;
+const ERRORS_PER_ROUND: u64 = 6;
+/// A library is back at once after an error, and the one operation that it mishandles may be rare.
+/// So some of its runs have many rounds of errors, with a few calls between two errors.
+const DENSE_LOAD_MS: u64 = 6_000;
+const DENSE_STEP_MS: u64 = 20;
+/// Until a recording has shown how many writes a commit has.
+const USUAL_COMMIT_WRITES: u32 = 8;
+
+#[derive(Clone, Copy)]
+enum Turn {
+    Plain(Variant),
+    /// The recording has failed operations, and whatever the store does next.
+    After(Operation, Failure),
+    /// The recording has a kill, after which the store finds data that it has not synced.
+    AfterKill,
+}
+
+const TURNS: [Turn; 11] = [
+    Turn::Plain(Variant::Usual),
+    Turn::Plain(Variant::Strict),
+    Turn::After(Operation::Write, Failure::Io),
+    Turn::After(Operation::Read, Failure::Io),
+    Turn::After(Operation::Sync, Failure::Io),
+    Turn::Plain(Variant::Controls),
+    Turn::AfterKill,
+    Turn::After(Operation::Sync, Failure::DropPages),
+    Turn::After(Operation::Write, Failure::NoSpace),
+    Turn::After(Operation::Write, Failure::ShortWrite),
+    Turn::Plain(Variant::Kills),
+];
+
+/// The sums over all recordings.
+#[derive(Default, Serialize)]
+pub struct CrashStates {
+    pub recordings: usize,
+    #[serde(flatten)]
+    pub states: StatesTried,
+    /// How many states the fastest run would have tried in [`STATES_MS`].
+    #[serde(skip)]
+    most: u64,
+}
+
+impl CrashStates {
+    pub(crate) fn learn(&mut self, more: &StatesTried) {
+        let sum = &mut self.states;
+        self.recordings += 1;
+        // The first of each kind takes far longer, but there are only so many kinds.
+        let plain = more.tried - more.with_sequel;
+        let speed = match plain > more.with_sequel {
+            true => plain * STATES_MS / more.took_ms.saturating_sub(more.sequels_took_ms).max(1),
+            false => more.tried * STATES_MS / more.took_ms.max(1),
+        };
+        self.most = self.most.max(speed);
+        sum.with_sequel += more.with_sequel;
+        sum.sequels_took_ms += more.sequels_took_ms;
+        if !more.commit_writes.is_empty() {
+            sum.commit_writes.clone_from(&more.commit_writes);
+        }
+        sum.distinct += more.distinct;
+        sum.tried += more.tried;
+        sum.of_second_crashes += more.of_second_crashes;
+        sum.failed += more.failed;
+        sum.took_ms += more.took_ms;
+        for (class, is_caught) in &more.controls {
+            *sum.controls.entry(class.clone()).or_default() |= is_caught;
+        }
+        sum.warnings.extend(more.warnings.iter().cloned());
+        sum.warnings.sort();
+        sum.warnings.dedup();
+    }
+
+    /// The next run, unless the `passes` are over or nothing is left to learn. `choice` ends with
+    /// the strategy.
+    pub(crate) fn next(
+        &self,
+        space: &Space,
+        lessons: &Lessons,
+        choice: &Choice<'_>,
+        passes: Option<usize>,
+        seed: u64,
+    ) -> Option<Draft> {
+        let is_promised = |id: &ClassId| space.classes[*id].is_promised;
+        // A failure under a promised class is no reason to stop, since the search goes past it.
+        let is_open = |turn: Turn| {
+            let is_open = |id| {
+                !lessons.closed.contains(id) && (is_promised(id) || !lessons.broken.contains(id))
+            };
+            turn.classes(space).iter().all(is_open)
+        };
+        let suits = |turn: &Turn| match turn {
+            // A server has read its files before the load begins.
+            Turn::After(Operation::Read, _) => space.target.is_library(),
+            // The other states include those of kills.
+            Turn::Plain(Variant::Kills) => !is_open(TURNS[0]),
+            _ => true,
+        };
+        let turns = TURNS.into_iter().filter(|it| suits(it) && is_open(*it));
+        let offers =
+            turns.map(|it| Offer::new(it, it).promised(it.classes(space).iter().all(is_promised)));
+        let mut turns = choice.among(offers).into_iter();
+        let mut turn = turns.find(|it| passes.is_none_or(|passes| it.choice.runs() < passes))?;
+        let workloads = space.with_crash_states.iter();
+        let workload = turn.choice.pick(workloads.map(|it| Offer::new(it, it)))?;
+        let classes = turn.value.classes(space).into_iter();
+        let draft = turn
+            .value
+            .draft(space, workload, self, seed)
+            .picked(&turn.choice);
+        Some(classes.fold(draft, |draft, it| draft.testing(it, space, lessons)))
+    }
+
+    /// Which operation of its commit an error hits. Writes take turns: the last, the first, and
+    /// one in the middle.
+    fn nth(&self, operation: Operation, error: u64, rng: &mut impl Rng) -> u32 {
+        let writes = self
+            .states
+            .commit_writes
+            .choose(rng)
+            .filter(|_| operation == Operation::Write);
+        match (writes, error % 3) {
+            (None, _) => rng.random_range(1..=USUAL_COMMIT_WRITES),
+            (Some(writes), 1) => *writes,
+            (Some(_), 2) => 1,
+            (Some(writes), _) => writes.div_ceil(2),
+        }
+    }
+
+    fn states_max(&self, space: &Space) -> u32 {
+        let first = if space.target.is_library() { LIBRARY_STATES } else { SERVER_STATES };
+        let states = if self.most == 0 { first } else { self.most.max(first / 2) };
+        states.try_into().unwrap_or(u32::MAX)
+    }
+}
+
+/// The workloads that can have crash states, or else the reason why none can.
+pub(crate) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
+    let mut problem = format!("{} needs a target that can run on one node", FAMILY.name);
+    let mut all = Vec::new();
+    for workload in space
+        .matrix
+        .workloads
+        .iter()
+        .filter(|_| space.sizes().contains(&1))
+    {
+        let draft = TURNS[0].draft(space, workload, &CrashStates::default(), 1);
+        let check = || -> Result<(), String> {
+            let plan = space
+                .combination(&draft, 0, 1)
+                .case
+                .outline()
+                .map_err(|error| error.to_string())?;
+            backend::check_faults(&plan).map_err(|error| error.to_string())?;
+            backend::crash_states::check(&plan, &space.target)
+        };
+        match check() {
+            Ok(()) => all.push(workload.as_str()),
+            Err(why) => problem = why,
+        }
+        // A server has time for few states, which are best spent on a read of all its data.
+        if all == FIRST_WORKLOADS[..1] && !space.target.is_library() {
+            break;
+        }
+    }
+    if all.is_empty() { Err(problem) } else { Ok(all) }
+}
+
+impl fmt::Display for Turn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Turn::Plain(Variant::Controls) => f.write_str("ignored syncs"),
+            Turn::Plain(variant) => write!(f, "{}", variant.power_cut().family()),
+            Turn::After(operation, failure) => {
+                write!(f, "{} at a {operation}", fail_once(*failure))
+            }
+            Turn::AfterKill => f.write_str("after a kill"),
+        }
+    }
+}
+
+impl Turn {
+    fn variant(self) -> Variant {
+        if let Turn::Plain(variant) = self { variant } else { Variant::Usual }
+    }
+
+    fn has_dense_errors(self, space: &Space) -> bool {
+        space.target.is_library()
+            && matches!(
+                self,
+                Turn::After(Operation::Read | Operation::Write, Failure::Io)
+            )
+    }
+
+    /// Of classes for different settings, the promised one.
+    fn classes(self, space: &Space) -> Vec<ClassId> {
+        let error =
+            if let Turn::After(_, failure) = self { Some(fail_once(failure)) } else { None };
+        let class = |what: Request| {
+            let hit = Hit {
+                what: &what,
+                nodes: &[NodeId(0)],
+                topology: &space.target.topology(1),
+            };
+            space
+                .classes
+                .all_of(&hit)
+                .into_iter()
+                .min_by_key(|it| !space.classes[*it].is_promised)
+        };
+        [self.variant().power_cut()]
+            .into_iter()
+            .chain(error)
+            .filter_map(class)
+            .collect()
+    }
+
+    fn draft(self, space: &Space, workload: &str, so_far: &CrashStates, seed: u64) -> Draft {
+        let states_max = so_far.states_max(space);
+        let rng = &mut Seed(seed).stream("campaign", 0);
+        let placed = |it: Request| if it.is_open() { it.on(space.place(NodeId(0))) } else { it };
+        // Controls go through the states once for each class of file, and errors often show at
+        // once.
+        let is_full = matches!(self, Turn::Plain(it) if it != Variant::Controls);
+        let states =
+            self.variant()
+                .action(if is_full { states_max } else { states_max.div_ceil(3) });
+        let mut entries = vec![Entry::new(Request::of_action(states)).at_ms(0).for_ms(1)];
+        let at_operation = |fault: Request, operation, nth| {
+            let event = FileEvent {
+                side: Side::Before,
+                operation,
+                pattern: "*".to_owned(),
+            };
+            let trigger = Trigger {
+                nth,
+                ..Trigger::new(Event::File(event), 1)
+            };
+            Entry::triggered(placed(fault), trigger)
+        };
+        let is_dense = self.has_dense_errors(space);
+        let length_ms = if is_dense { DENSE_LOAD_MS } else { LOAD_MS };
+        let sparse_ms = LOAD_MS / (ERRORS_PER_ROUND + 1);
+        let step_ms = if is_dense { DENSE_STEP_MS } else { sparse_ms };
+        let fault = match self {
+            Turn::Plain(Variant::Strict) => "strict crash states",
+            Turn::Plain(_) => "crash states",
+            Turn::After(operation, failure) => {
+                let round = Duration::from_millis(ERRORS_PER_ROUND * step_ms);
+                entries.extend((1..=ERRORS_PER_ROUND).map(|it| {
+                    let nth = so_far.nth(operation, it, rng);
+                    Entry {
+                        every: is_dense.then_some(round),
+                        ..at_operation(fail_once(failure), operation, nth)
+                            .at_ms(it * step_ms - step_ms / 2)
+                            .within_ms(step_ms - 1)
+                    }
+                }));
+                "crash states after errors"
+            }
+            Turn::AfterKill => {
+                entries.push(
+                    at_operation(Request::of(&KILL), Operation::Sync, rng.random_range(1..=8))
+                        .at_ms(LOAD_MS / 4),
+                );
+                "crash states after a kill"
+            }
+        };
+        let is_stressed = so_far.recordings < TURNS.len() || rng.random();
+        let work = space.maintenance(workload).choose(rng).cloned();
+        entries.extend(work.map(|it| Entry::new(placed(it)).at_ms(LOAD_MS / 2).for_ms(sparse_ms)));
+        Draft {
+            settings: if is_stressed {
+                space.full_stress(workload)
+            } else {
+                space.stress(workload, rng)
+            },
+            load: if space.target.is_library() { Load::Heavy } else { Load::Usual },
+            schedule: Script { entries },
+            fault: fault.to_owned(),
+            length_ms,
+            ..Draft::new(Strategy::CrashStates, workload, 1)
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! What the generators know of the runs so far, beyond the ledger.
+
+use std::collections::BTreeSet;
+
+use super::classes::{ClassId, known};
+use super::matrix::OptionValue;
+use super::space::{Draft, Load, Space};
+use crate::faults::RESTART;
+
+/// An absence after which a node is far behind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Absence {
+    pub load: Load,
+    pub ms: u64,
+}
+
+#[derive(Default)]
+pub struct Lessons {
+    /// The settings to avoid.
+    pub settings: BTreeSet<String>,
+    /// The classes that cannot be tested, or not in the time that is left.
+    pub closed: BTreeSet<ClassId>,
+    /// The classes that have no answer yet, the most harmful promised ones first.
+    pub untested: Vec<ClassId>,
+    /// The classes under which the store has failed.
+    pub broken: BTreeSet<ClassId>,
+    /// Those of them that fail so often that they would hide what other faults do.
+    pub avoided: BTreeSet<ClassId>,
+    /// `None` while it is being measured.
+    pub absence: Option<Absence>,
+}
+
+impl Lessons {
+    fn allows(&self, setting: &OptionValue) -> bool {
+        !self.settings.contains(&setting.to_string())
+    }
+
+    /// Whether a run that is about one class may also have the faults of another. A class that is
+    /// not promised gets none under which the store has failed, which would hide its result.
+    pub fn may_help(&self, space: &Space, helper: ClassId, main: ClassId) -> bool {
+        let failing = if space.classes[main].is_promised { &self.avoided } else { &self.broken };
+        !self.closed.contains(&helper) && (helper == main || !failing.contains(&helper))
+    }
+
+    /// Whether the nodes of a cluster may be restarted in a sequel.
+    fn allows_sequel(&self, space: &Space, main: ClassId) -> bool {
+        let kill = space.classes.named(known::KILL);
+        space.classes[kill].is_promised
+            && space.target.role.is_empty()
+            && space.allows(RESTART.name)
+            && self.may_help(space, kill, main)
+    }
+}
+
+impl Draft {
+    /// Adds what a test of this class needs, and takes away what would hide its result.
+    #[must_use]
+    pub fn testing(mut self, class: ClassId, space: &Space, lessons: &Lessons) -> Draft {
+        let own = space.classes[class].setting.as_ref();
+        let is_other = |it: &OptionValue| own.is_none_or(|own| own.name != it.name);
+        (self.settings).retain(|it| lessons.allows(it) && is_other(it));
+        self.settings.extend(own.cloned());
+        self.has_sequel = self.nodes > 1 && lessons.allows_sequel(space, class);
+        self
+    }
+}

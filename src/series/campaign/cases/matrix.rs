@@ -1,0 +1,354 @@
+//! Single faults: settings × workloads × faults, ordered so that the first minutes cover the
+//! combinations that most often reveal a bug.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use faultbench_checkers::consistency::Model;
+use faultbench_checkers::registry::model_named;
+use faultbench_workloads::workload_named;
+
+use crate::faults::choice::{ALL, LEADER, ONE};
+use crate::faults::places::Places;
+use crate::faults::request::Request;
+use crate::faults::{DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, Scope};
+use crate::plan::script::Entry;
+use crate::series::campaign::Strategy;
+use crate::targets::description::{Choices, Description};
+use crate::topology::{Role, Topology};
+
+/// These workloads run first. They reveal lost writes, stale reads and broken isolation.
+pub(crate) const FIRST_WORKLOADS: [&str; 7] = [
+    "set",
+    "register",
+    "list-append",
+    // A queue cannot lose what was dequeued, so it has few writes at risk.
+    "broadcast",
+    "queue",
+    "watch",
+    "bank",
+];
+
+/// The delay on the links between two roles.
+const SLOW_LINK: &str = "150ms";
+
+/// The controls come after the combinations of this rank.
+const CONTROL_RANK: usize = 2;
+/// A control's next fault comes this many ranks later.
+const CONTROL_RANK_STEP: usize = 2;
+
+/// A value that the campaign has chosen for a target option.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OptionValue {
+    pub name: String,
+    pub value: String,
+}
+
+impl OptionValue {
+    pub fn new(name: &str, value: &str) -> OptionValue {
+        OptionValue {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for OptionValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.value)
+    }
+}
+
+#[derive(Clone)]
+pub struct SingleFault {
+    /// What the user or the target file calls it.
+    pub name: String,
+    /// Lacks its times.
+    pub entry: Entry,
+}
+
+/// One cell of the matrix.
+pub(crate) struct Cell<'a> {
+    pub strategy: Strategy,
+    pub setting: Option<OptionValue>,
+    pub workload: &'a str,
+    pub fault: &'a SingleFault,
+}
+
+/// The combinations to test. Each list starts with its most promising entry.
+pub struct Matrix {
+    /// Each entry overrides one target option. `None` keeps the defaults.
+    pub settings: Vec<Option<OptionValue>>,
+    pub workloads: Vec<String>,
+    /// Each runs once, as a control.
+    pub weak_workloads: Vec<String>,
+    pub faults: Vec<SingleFault>,
+    /// A weak setting runs under each of these in turn, until one exposes it.
+    pub control_faults: Vec<SingleFault>,
+    /// The options that the user has set.
+    pub(crate) pinned: BTreeMap<String, String>,
+    /// The options that the user has left open.
+    pub(crate) options: BTreeMap<String, Choices>,
+    has_roles: bool,
+}
+
+impl Matrix {
+    /// The full matrix. The `pinned` options do not vary.
+    pub fn of(target: &Description, pinned: &BTreeMap<String, String>) -> Matrix {
+        let mut options = target.options.clone();
+        options.retain(|name, _| !pinned.contains_key(name));
+        let mut settings = vec![None];
+        for (name, option) in &options {
+            let others = option
+                .safe()
+                .into_iter()
+                .skip(1)
+                .chain(option.promises.keys());
+            settings.extend(others.map(|choice| Some(OptionValue::new(name, choice))));
+        }
+        let mut workloads = target.workloads.clone();
+        workloads.retain(|name| !target.weak_workloads.contains(name));
+        workloads.sort_by_key(|name| {
+            FIRST_WORKLOADS
+                .iter()
+                .position(|first| first == name)
+                .unwrap_or(usize::MAX)
+        });
+        Matrix {
+            settings,
+            workloads,
+            weak_workloads: target.weak_workloads.clone(),
+            faults: single_faults(target),
+            control_faults: control_faults(target),
+            pinned: pinned.clone(),
+            options,
+            has_roles: !target.role.is_empty(),
+        }
+    }
+
+    /// The target options for the `chosen` settings. Any other option with a weak default gets
+    /// its first safe value.
+    pub(crate) fn with(&self, workload: &str, chosen: &[OptionValue]) -> BTreeMap<String, String> {
+        let is_chosen = |name: &str| chosen.iter().any(|it| it.name == name);
+        let open = self.options.iter();
+        let open = open.filter(|(name, option)| option.affects(workload) && !is_chosen(name));
+        let safer = open.filter_map(|(name, option)| {
+            let first = option.safe().into_iter().next();
+            first
+                .filter(|it| **it != option.default)
+                .map(|it| OptionValue::new(name, it))
+        });
+        let all = chosen.iter().cloned().chain(safer);
+        all.map(|it| (it.name, it.value)).collect()
+    }
+
+    /// The values of an open option that promise something for a workload, without the usual one.
+    pub(crate) fn others(&self, name: &str, workload: &str) -> Vec<&String> {
+        let Some(option) = self.options.get(name).filter(|it| it.affects(workload)) else {
+            return Vec::new();
+        };
+        let weaker = option
+            .promises
+            .iter()
+            .filter(|(_, models)| can_check(workload, models));
+        let weaker = weaker.map(|(value, _)| value);
+        option.safe().into_iter().skip(1).chain(weaker).collect()
+    }
+
+    /// All cells, most promising first.
+    pub(crate) fn cells(&self) -> Vec<Cell<'_>> {
+        let cell = |strategy, setting, workload, fault| Cell {
+            strategy,
+            setting,
+            workload,
+            fault,
+        };
+        let affects = |setting: &OptionValue, workload: &str| {
+            self.others(&setting.name, workload)
+                .contains(&&setting.value)
+        };
+        let mut ranked = Vec::new();
+        for (f, fault) in self.faults.iter().enumerate() {
+            for (w, workload) in self.workloads.iter().enumerate() {
+                for setting in &self.settings {
+                    let rank = self.rank(f, w, setting.is_some());
+                    if setting.iter().all(|setting| affects(setting, workload)) {
+                        ranked.push((
+                            rank,
+                            cell(Strategy::Single, setting.clone(), workload.as_str(), fault),
+                        ));
+                    }
+                }
+            }
+        }
+        for (step, fault) in self.control_faults.iter().enumerate() {
+            let first_rank = CONTROL_RANK + step * CONTROL_RANK_STEP;
+            ranked.extend((first_rank..).zip(self.controls(fault)));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.into_iter().map(|(_, cell)| cell).collect()
+    }
+
+    /// Each weak setting and workload under one fault.
+    fn controls<'a>(&'a self, fault: &'a SingleFault) -> Vec<Cell<'a>> {
+        let cell = |setting, workload: &'a String| Cell {
+            strategy: Strategy::Control,
+            setting,
+            workload,
+            fault,
+        };
+        // Faults on links make reads stale, which a register shows best.
+        let is_best =
+            |it: &&String| *it == "register" && fault.entry.request.scope() == Scope::Links;
+        let mut cells = Vec::new();
+        for (name, option) in &self.options {
+            let mut affected = self.workloads.iter().filter(|it| option.affects(it));
+            if let Some(workload) = affected.clone().find(is_best).or(affected.next()) {
+                let settings = option.weak.iter().map(|it| OptionValue::new(name, it));
+                cells.extend(settings.map(|it| cell(Some(it), workload)));
+            }
+        }
+        cells.extend(self.weak_workloads.iter().map(|it| cell(None, it)));
+        cells
+    }
+
+    /// Lower ranks run first. New workloads and settings come sooner than new faults. With roles it
+    /// is the other way round, because each fault reaches another part of the system.
+    fn rank(&self, fault: usize, workload: usize, has_setting: bool) -> usize {
+        match self.has_roles {
+            true => fault + 2 * workload + self.faults.len() * usize::from(has_setting),
+            false => 2 * fault + workload + usize::from(has_setting),
+        }
+    }
+}
+
+/// Whether the workload's checker can check these consistency models.
+pub(crate) fn can_check(workload: &str, models: &[String]) -> bool {
+    let models = Vec::from_iter(models.iter().filter_map(|it| Model::from_name(it)));
+    let judge = workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
+    judge.is_some_and(|it| it.fits(&models).is_ok())
+}
+
+/// A weak setting gives up fresh reads, or durability, or safety in a failover.
+fn control_faults(target: &Description) -> Vec<SingleFault> {
+    let victim = if target.is_leaderless() { &ONE } else { &LEADER };
+    let delay = Request::of(&DELAY).with_strength(SLOW_LINK);
+    let requests = [
+        delay.expect("it is a valid delay").on(victim),
+        Request::of(&POWER).in_mode(&POWER_CLEAN).on(&ALL),
+        Request::of(&PARTITION).on(victim),
+        Request::of(&PAUSE).on(&ALL),
+    ];
+    let fault = |request: Request| SingleFault {
+        name: request.to_string(),
+        entry: Entry::new(request),
+    };
+    requests.map(fault).into()
+}
+
+fn single_faults(target: &Description) -> Vec<SingleFault> {
+    let victim = if target.is_leaderless() { &ONE } else { &LEADER };
+    let mut usual = match target.role.is_empty() {
+        true => [&PARTITION, &PAUSE, &KILL]
+            .map(|it| Request::of(it).on(victim))
+            .into(),
+        false => at_roles(&target.topology(0)),
+    };
+    if target.nodes.max > 1 {
+        usual.push(Request::of(&KILL).on(&ALL));
+    }
+    let fault = |name, request| SingleFault {
+        name,
+        entry: Entry::new(request),
+    };
+    let usual = usual.into_iter().map(|it| fault(it.to_string(), it));
+    let own = own_faults(target).filter(|it| target.fault.contains_key(it.family()));
+    usual
+        .chain(own.map(|it| fault(it.family().to_owned(), it)))
+        .collect()
+}
+
+/// The faults and the maintenance of the target file. If one is invalid, so is every plan.
+pub(crate) fn own_faults(target: &Description) -> impl Iterator<Item = Request> {
+    target.custom_faults().into_iter().flatten()
+}
+
+/// The single faults of a target with roles: on the links between them, and on each of them.
+fn at_roles(topology: &Topology) -> Vec<Request> {
+    let roles = topology.roles().iter().filter(|role| role.is_exposed());
+    let victim = |role: &Role| {
+        let choice = if role.has_leader { &LEADER } else { &ONE };
+        Places::Choice(choice, Some(role.name.clone()))
+    };
+    let victims = Vec::from_iter(roles.map(victim));
+    let borders = topology.borders().into_iter().map(Places::Named);
+    let mut faults = Vec::from_iter(borders.clone().map(|it| Request::of(&PARTITION).on(it)));
+    // An answer that comes late makes the caller try again.
+    let delay = Request::of(&DELAY)
+        .with_strength(SLOW_LINK)
+        .expect("it is a valid delay");
+    faults.extend(
+        borders
+            .filter(Places::has_two_sides)
+            .map(|it| delay.clone().on(it)),
+    );
+    for family in [&PARTITION, &KILL, &PAUSE] {
+        faults.extend(victims.iter().map(|it| Request::of(family).on(it.clone())));
+    }
+    faults
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::campaign::Space;
+
+    #[test]
+    fn each_role_and_each_link_between_roles_gets_faults() {
+        let faults = Matrix::of(
+            &crate::targets::describe("seaweedfs").unwrap(),
+            &BTreeMap::new(),
+        )
+        .faults;
+        for fault in [
+            "partition:filer/volume",
+            "delay=150ms:volume/master",
+            "kill:leader@master",
+            "pause:one@volume",
+            "kill:one@filer",
+        ] {
+            assert!(faults.iter().any(|it| it.name == fault), "{fault}");
+        }
+    }
+
+    #[test]
+    fn all_custom_faults_are_included() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
+        let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &BTreeMap::new()).faults;
+        assert!(faults.iter().any(|it| it.name == "stray-write"));
+    }
+
+    #[test]
+    fn weak_settings_run_only_as_controls() {
+        let (controls, others): (Vec<_>, Vec<_>) = Space::of_built_in("etcd")
+            .singles(&[1, 2])
+            .into_iter()
+            .partition(|it| it.strategy == Strategy::Control);
+        let controls = controls
+            .iter()
+            .map(|it| format!("{}: {}", it.case.name, it.case.seeds));
+        let controls = Vec::from_iter(controls);
+        assert_eq!(controls.len(), 8);
+        assert!(controls.contains(&"reads=serializable, register, partition:leader: 1".to_owned()));
+        assert!(controls.contains(&"reads=serializable, set, power:clean:all: 1".to_owned()));
+        for it in others {
+            let expected = (it.workload == "lock").then(|| ("fencing".into(), "on".into()));
+            assert_eq!(
+                it.case.spec.options,
+                BTreeMap::from_iter(expected),
+                "{}",
+                it.case.name
+            );
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! Generates runs that differ in everything at once: size, load, workload, settings, maintenance,
+//! and a sequence of faults. `episodes` chooses the faults, `states` finds the steps between them,
+//! and `schedule` gives them times.
+
+mod episodes;
+mod schedule;
+mod states;
+
+use std::collections::BTreeSet;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+
+use super::classes::ClassId;
+use super::classes::known::{self, Trace};
+use super::lessons::Lessons;
+use super::matrix::{FIRST_WORKLOADS, OptionValue};
+use super::space::{Draft, Load, REPEAT_FACTOR, Space};
+use crate::faults::link::conditions::{Conditions, Delay, Distribution};
+use crate::seed::Seed;
+use crate::series::campaign::Strategy;
+use crate::series::campaign::ledger::{Choice, Offer};
+use crate::text::names::counted;
+use episodes::{Stage, Victim};
+use schedule::{Episode, Schedule};
+use states::Situation;
+
+/// The last decision of a class's most revealing case.
+pub const FIRST_CASE: &str = "first case";
+
+/// A run without faults. Under a saturating load, the first ones are shorter.
+const CALM_MS: u64 = 8_000;
+/// Another episode is added to a sequence that is shorter.
+const SEQUENCE_MS_MIN: u64 = 10_000;
+const EPISODES_MAX: usize = 200;
+const LOADS: [Load; 4] = [Load::Light, Load::Modest, Load::Usual, Load::Heavy];
+
+/// Writes the sequence of one run.
+pub struct Sequences<'a> {
+    pub space: &'a Space,
+    pub lessons: &'a Lessons,
+    pub seed: u64,
+}
+
+/// Which options get a value that makes rare work frequent.
+#[derive(Clone, Copy, PartialEq)]
+enum Stress {
+    All,
+    Some,
+    None,
+}
+
+const STRESS: [(&str, Stress); 3] = [
+    ("all stress settings", Stress::All),
+    ("some stress settings", Stress::Some),
+    ("no stress settings", Stress::None),
+];
+
+impl Sequences<'_> {
+    fn stage(&self, class: ClassId, nodes: usize) -> Stage<'_> {
+        Stage {
+            space: self.space,
+            lessons: self.lessons,
+            main: class,
+            topology: self.space.target.topology(nodes),
+        }
+    }
+
+    fn rng(&self, stream: u64) -> ChaCha8Rng {
+        Seed(self.seed).stream("campaign", stream)
+    }
+
+    /// The run that is most likely to show whether the store survives a class of faults. Each
+    /// further try strikes later, because a slow store may not have acknowledged a write yet.
+    /// `choice` ends with the class.
+    pub fn first_case(&self, class: ClassId, choice: &Choice<'_>) -> Option<Draft> {
+        let space = self.space;
+        let rng = &mut self.rng(0);
+        let mut sizes = space.sizes().into_iter();
+        let (nodes, episode) =
+            sizes.find_map(|it| Some((it, self.stage(class, it).first_case(rng)?)))?;
+        let workload = space.matrix.workloads.first()?;
+        let mut schedule = Schedule::new(space, nodes, rng);
+        schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(choice.runs_with(FIRST_CASE) as u32));
+        schedule.add(&episode);
+        let draft = Draft {
+            settings: space.full_stress(workload),
+            ..Draft::new(Strategy::Swarm, workload, nodes)
+        };
+        let choice = choice.with(episode.victim()).with(FIRST_CASE);
+        Some(self.finish(draft, class, schedule, &choice))
+    }
+
+    /// `choice` ends with the strategy.
+    pub fn next(&self, choice: &Choice<'_>) -> Option<Draft> {
+        let classes = &self.space.classes;
+        let is_calm = |id: ClassId| [known::LOAD, known::MAINTENANCE].contains(&classes[id].name);
+        let open = classes.ids().filter(|it| !self.lessons.closed.contains(it));
+        let open = open.filter(|it| is_calm(*it) || classes[*it].is_drawn());
+        let offers = open.map(|it| classes.offer(it));
+        choice.among(offers).into_iter().find_map(|class| {
+            let is_new = class.choice.runs() == 0 && self.lessons.untested.contains(&class.value);
+            match class.value {
+                id if is_calm(id) => self.calm(id, class.choice),
+                id if is_new => self.first_case(id, &class.choice),
+                id => self.of_faults(id, class.choice),
+            }
+        })
+    }
+
+    /// As many calls as the store can take, or frequent maintenance.
+    fn calm(&self, class: ClassId, mut choice: Choice<'_>) -> Option<Draft> {
+        let space = self.space;
+        let rng = &mut self.rng(0);
+        let runs = choice.runs() as u64;
+        let is_of_load = space.classes[class].name == known::LOAD;
+        let mut workloads = Vec::from_iter(&space.matrix.workloads);
+        workloads.retain(|it| is_of_load || !space.maintenance(it).is_empty());
+        // Races show best in transactions, and maintenance in what a watch gets.
+        let best = if is_of_load { "list-append" } else { "watch" };
+        workloads.sort_by_key(|it| *it != best);
+        workloads.truncate(if runs == 0 { 1 } else { usize::MAX });
+        let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
+        let nodes = space.sizes()[0];
+        // Stress slows a store down.
+        let stress = if is_of_load && runs == 0 { Stress::None } else { Stress::Some };
+        let draft = Draft {
+            settings: self.settings(workload, stress, rng),
+            load: if is_of_load { Load::Saturating } else { *LOADS.choose(rng)? },
+            // Some races need calls that really run at the same time. One such run is affordable.
+            is_exclusive: is_of_load && runs == 0 && !space.target.is_library(),
+            ..Draft::new(Strategy::Swarm, workload, nodes)
+        };
+        let mut schedule = Schedule::new(space, nodes, rng);
+        schedule.at_ms = if is_of_load { CALM_MS / 2 * (1 + runs).min(4) } else { CALM_MS };
+        if !is_of_load {
+            schedule.maintain(workload, 1.0);
+        }
+        Some(self.finish(draft, class, schedule, &choice))
+    }
+
+    fn of_faults(&self, class: ClassId, mut choice: Choice<'_>) -> Option<Draft> {
+        let space = self.space;
+        let rng = &mut self.rng(0);
+        let victims = |nodes: usize| self.stage(class, nodes).victims();
+        let mut all: Vec<Victim> = Vec::new();
+        for victim in space.sizes().into_iter().flat_map(victims) {
+            all.extend((!all.contains(&victim)).then_some(victim));
+        }
+        let victim = choice.pick(all.into_iter().map(|it| Offer::new(it.clone(), it)))?;
+        let mut sizes = space.sizes();
+        sizes.retain(|it| victims(*it).contains(&victim));
+        let nodes = choice.pick(sizes.iter().map(|it| Offer::new(counted(*it, "node"), *it)))?;
+        let stage = self.stage(class, nodes);
+        let episode = stage.chosen(&victim, &mut choice, rng)?;
+        let workloads = self.workloads(class).into_iter();
+        let workload = choice.pick(workloads.map(|it| Offer::new(it, it)))?;
+        // A node needs a copy of the data only after a snapshot.
+        let absence = (self.lessons.absence).filter(|_| episode.situation == Situation::FarBehind);
+        let stress = STRESS
+            .iter()
+            .take(if absence.is_some() { 1 } else { STRESS.len() });
+        let stress = choice.pick(stress.map(|(label, it)| Offer::new(label, *it)))?;
+        let is_slowed = nodes > 1 && space.allows("delay") && rng.random_bool(0.2);
+        let draft = Draft {
+            settings: self.settings(workload, stress, rng),
+            load: absence.map_or(*LOADS.choose(rng)?, |it| it.load),
+            network: (is_slowed && absence.is_none()).then(slow_network),
+            ..Draft::new(Strategy::Swarm, workload, nodes)
+        };
+        let times = &mut self.rng(1);
+        let mut schedule = Schedule::new(space, nodes, times);
+        schedule.long_wait_ms = absence.map_or(0, |it| it.ms);
+        extend(&mut schedule, episode, &stage, rng);
+        schedule.maintain(workload, 0.4);
+        Some(self.finish(draft, class, schedule, &choice))
+    }
+
+    /// A fault that can lose data needs a workload that reads it all.
+    fn workloads(&self, class: ClassId) -> Vec<&String> {
+        let all = self.space.matrix.workloads.iter();
+        let can_lose = self.space.classes[class].nature.trace != Trace::Nothing;
+        let best = Vec::from_iter(
+            all.clone()
+                .filter(|it| FIRST_WORKLOADS.contains(&it.as_str())),
+        );
+        if can_lose && !best.is_empty() { best } else { all.collect() }
+    }
+
+    fn settings(&self, workload: &str, stress: Stress, rng: &mut ChaCha8Rng) -> Vec<OptionValue> {
+        let matrix = &self.space.matrix;
+        let mut settings = match stress {
+            Stress::All => self.space.full_stress(workload),
+            Stress::Some => self.space.stress(workload, rng),
+            Stress::None => Vec::new(),
+        };
+        for (name, option) in matrix.options.iter().filter(|_| stress == Stress::Some) {
+            // What a value adds to `survives` is tested by its classes.
+            let is_free = option.stress.is_empty() && option.survives.is_empty();
+            if let Some(value) = matrix.others(name, workload).choose(rng)
+                && is_free
+                && rng.random()
+            {
+                settings.push(OptionValue::new(name, value));
+            }
+        }
+        settings
+    }
+
+    fn finish(
+        &self,
+        mut draft: Draft,
+        class: ClassId,
+        schedule: Schedule<'_>,
+        choice: &Choice<'_>,
+    ) -> Draft {
+        draft.length_ms = self.space.length_ms(schedule.at_ms);
+        draft.schedule = schedule.finish(draft.length_ms, self.seed);
+        let families = draft.schedule.entries.iter().map(|it| it.request.family());
+        let families = Vec::from_iter(BTreeSet::from_iter(families));
+        draft.fault = if families.is_empty() { "no fault".to_owned() } else { families.join("+") };
+        draft
+            .testing(class, self.space, self.lessons)
+            .picked(choice)
+    }
+}
+
+/// Adds episodes until the run is long enough, or a node may be gone for good.
+fn extend(schedule: &mut Schedule<'_>, first: Episode, stage: &Stage<'_>, rng: &mut ChaCha8Rng) {
+    let mut next = Some(first);
+    for _ in 0..EPISODES_MAX {
+        let Some(episode) = next else {
+            return;
+        };
+        schedule.add(&episode);
+        let mut strikes = episode.overlapping.iter().chain([&episode.strike]);
+        if strikes.any(|it| it.nature.trace == Trace::Wound)
+            || schedule.at_ms >= stage.space.length_ms(SEQUENCE_MS_MIN)
+        {
+            return;
+        }
+        next = stage.drawn(rng);
+    }
+}
+
+/// The only network conditions that a campaign chooses.
+pub fn slow_network() -> Conditions {
+    let delay = Delay {
+        mean_us: 5_000,
+        jitter_us: 5_000,
+        distribution: Distribution::Uniform,
+    };
+    Conditions {
+        delay: Some(delay),
+        ..Conditions::default()
+    }
+}
+
+#[cfg(test)]
+pub mod tests;

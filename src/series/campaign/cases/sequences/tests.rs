@@ -1,0 +1,311 @@
+//! Draws sequences without running them, and tests what they cover.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::plan::Plan;
+use crate::series::campaign::cases::classes::Cluster;
+use crate::series::campaign::cases::lessons::Absence;
+use crate::series::campaign::ledger::Ledger;
+
+fn lessons(space: &Space) -> Lessons {
+    let classes = &space.classes;
+    Lessons {
+        closed: BTreeSet::from_iter(classes.ids().filter(|it| classes[*it].obstacle.is_some())),
+        absence: Some(Absence {
+            load: Load::Saturating,
+            ms: 9_000,
+        }),
+        ..Lessons::default()
+    }
+}
+
+/// The runs that the ledger picks if all take equally long. Their seeds count from 0.
+fn picked<'a>(space: &'a Space, lessons: &'a Lessons) -> impl Iterator<Item = Draft> {
+    let mut ledger = Ledger::default();
+    (0..).map(move |at| {
+        let seed = at as u64;
+        let sequences = Sequences {
+            space,
+            lessons,
+            seed,
+        };
+        let draft = sequences.next(&ledger.choice()).unwrap();
+        ledger.begin(at, &draft.path);
+        ledger.end(at, 1.0, false);
+        draft
+    })
+}
+
+pub fn drafts(space: &Space, count: usize) -> Vec<Draft> {
+    picked(space, &lessons(space)).take(count).collect()
+}
+
+fn with_upgrades() -> Space {
+    let newer = std::env::current_exe().unwrap();
+    Space::of_options(
+        &[
+            "--target=etcd",
+            &format!("--upgrade-to=etcd={}", newer.display()),
+        ],
+        &["upgrade"],
+    )
+}
+
+/// The faults of a draft with their classes, without the cost of a whole plan.
+fn faults(space: &Space, draft: &Draft, seed: u64) -> Vec<(ClassId, std::ops::Range<u64>)> {
+    let topology = &space.target.topology(draft.nodes);
+    let members = crate::faults::in_place::Members {
+        nodes: topology,
+        leaderless: false,
+    };
+    let load = std::time::Duration::from_millis(draft.length_ms);
+    let cluster = Cluster {
+        topology,
+        options: &BTreeMap::new(),
+    };
+    let planned = draft.schedule.faults(members, load, Seed(seed)).unwrap();
+    let classified = planned.iter().filter(|it| it.when.is_none()).map(|it| {
+        (
+            space.classes.of_fault(it, None, &cluster).unwrap(),
+            it.start_ms..it.end_ms,
+        )
+    });
+    classified.collect()
+}
+
+#[test]
+fn every_class_has_a_first_case_without_other_unpromised_faults() {
+    let space = with_upgrades();
+    let classes = &space.classes;
+    assert_eq!(
+        Vec::from_iter(classes.iter().filter_map(|it| it.obstacle.as_ref())),
+        [""; 0]
+    );
+    for id in classes.ids().filter(|it| classes[*it].is_drawn()) {
+        let sequences = Sequences {
+            space: &space,
+            lessons: &lessons(&space),
+            seed: 1,
+        };
+        let draft = sequences
+            .first_case(id, &Ledger::default().choice())
+            .unwrap();
+        draft.outline(&space, 1);
+        let drawn = Vec::from_iter(
+            faults(&space, &draft, 1)
+                .into_iter()
+                .map(|(class, _)| class),
+        );
+        assert!(
+            drawn.contains(&id),
+            "{}: {}",
+            classes[id].name,
+            draft.schedule
+        );
+        assert!(
+            drawn.iter().all(|it| *it == id || classes[*it].is_promised),
+            "{}",
+            draft.schedule
+        );
+    }
+}
+
+#[test]
+fn every_pair_of_classes_that_can_overlap_does() {
+    let space = with_upgrades();
+    let classes = &space.classes;
+    let lessons = lessons(&space);
+    let mut missing = BTreeSet::new();
+    for a in classes.ids() {
+        let others = classes
+            .ids()
+            .filter(|b| a < *b && classes[a].can_overlap(&classes[*b]));
+        missing.extend(others.map(|b| (a, b)));
+    }
+    assert!(missing.len() > 130, "{}", missing.len());
+    let mut ledger = Ledger::default();
+    for (seed, class) in (0..6000).zip(classes.ids().filter(|it| classes[*it].is_drawn()).cycle()) {
+        let sequences = Sequences {
+            space: &space,
+            lessons: &lessons,
+            seed,
+        };
+        let draft = sequences.of_faults(class, ledger.choice()).unwrap();
+        ledger = if seed % 50 == 0 { Ledger::default() } else { ledger };
+        ledger.begin(0, &draft.path);
+        let faults = faults(&space, &draft, seed);
+        for (a, first) in &faults {
+            for (b, _) in faults.iter().filter(|(_, it)| first.contains(&it.start)) {
+                missing.remove(&(*a.min(b), *a.max(b)));
+            }
+        }
+        let wounding = faults
+            .iter()
+            .filter(|(it, _)| classes[*it].nature.trace == Trace::Wound);
+        let wounding = Vec::from_iter(wounding.map(|(it, _)| classes[*it].name));
+        assert!(
+            wounding.len() <= 1 || wounding.iter().all(|it| *it == known::UPGRADE),
+            "{wounding:?}"
+        );
+        if missing.is_empty() {
+            return;
+        }
+    }
+    let names = missing
+        .iter()
+        .map(|(a, b)| [classes[*a].name, classes[*b].name]);
+    panic!("{:?}", Vec::from_iter(names));
+}
+
+#[test]
+fn every_draft_is_a_plan_and_together_they_vary() {
+    for target in ["etcd", "raft"] {
+        let space = Space::of_built_in(target);
+        let mut seen = BTreeSet::new();
+        for (seed, draft) in (0..).zip(drafts(&space, 80)) {
+            let faults = draft.outline(&space, seed).faults;
+            seen.extend(faults.iter().map(|it| it.fault.family().to_owned()));
+            seen.extend([
+                draft.nodes.to_string(),
+                format!("{:?}", draft.load),
+                draft.fault,
+            ]);
+            seen.extend(draft.settings.iter().map(OptionValue::to_string));
+        }
+        for expected in "1,3,5,Light,Saturating,no fault,kill,restart,power".split(',') {
+            assert!(
+                seen.contains(expected),
+                "{target} lacks {expected}: {seen:?}"
+            );
+        }
+        assert!(!seen.contains("upgrade") && !seen.contains("reads=serializable"));
+    }
+}
+
+#[test]
+fn each_class_hits_each_victim_before_any_twice() {
+    for (target, kill) in [("etcd", 3), ("seaweedfs", 5)] {
+        let space = Space::of_built_in(target);
+        let mut victims = BTreeMap::<String, Vec<String>>::new();
+        for draft in drafts(&space, 120).iter().filter(|it| it.path.len() > 2) {
+            let own = victims.entry(draft.path[0].clone()).or_default();
+            own.push(draft.path[1].clone());
+        }
+        let distinct = |all: &[String]| BTreeSet::from_iter(all).len();
+        for all in victims.values() {
+            assert_eq!(distinct(&all[..distinct(all)]), distinct(all), "{all:?}");
+        }
+        let killed = &victims["kills, pauses and restarts"];
+        assert!(distinct(killed) >= kill.min(killed.len()), "{killed:?}");
+    }
+}
+
+/// The first run of kills on this many nodes that the ledger picks for a situation.
+fn kills_in(situation: Situation, nodes: &str) -> Plan {
+    let space = Space::of_options(&["--target=etcd", "--nodes", nodes], &[]);
+    let kill = space.classes.named(known::KILL);
+    let partition = space.classes.named(known::PARTITION);
+    let lessons = Lessons {
+        closed: BTreeSet::from_iter(
+            space
+                .classes
+                .ids()
+                .filter(|it| ![kill, partition].contains(it)),
+        ),
+        ..lessons(&space)
+    };
+    let is_it =
+        |it: &Draft| it.path[0] == space.classes[kill].title && it.path[3] == situation.name();
+    let (seed, draft) = (0..200)
+        .zip(picked(&space, &lessons))
+        .find(|(_, it)| is_it(it))
+        .unwrap();
+    draft.outline(&space, seed)
+}
+
+#[test]
+fn a_node_is_struck_about_every_second() {
+    let plan = kills_in(Situation::Restarting, "3");
+    let brief = plan
+        .faults
+        .iter()
+        .filter(|it| it.end_ms - it.start_ms == 100);
+    let starts = Vec::from_iter(brief.map(|it| it.start_ms));
+    assert!(
+        starts.len() >= 9 && starts[8] - starts[0] < 12_000,
+        "{starts:?}"
+    );
+}
+
+#[test]
+fn several_nodes_fall_behind_by_different_amounts() {
+    let plan = kills_in(Situation::Straggling, "5");
+    let mut starts = BTreeMap::<u64, BTreeSet<u64>>::new();
+    for fault in &plan.faults {
+        starts
+            .entry(fault.end_ms)
+            .or_default()
+            .insert(fault.start_ms);
+    }
+    assert!(starts.values().any(|it| it.len() == 3), "{starts:?}");
+}
+
+#[test]
+fn a_class_that_keeps_failing_stays_out_of_the_runs_of_others() {
+    let space = Space::of_built_in("etcd");
+    let kill = space.classes.named(known::KILL);
+    let lessons = Lessons {
+        broken: [kill].into(),
+        avoided: [kill].into(),
+        ..lessons(&space)
+    };
+    let others = picked(&space, &lessons).take(80);
+    for draft in others.filter(|it| it.path[0] != space.classes[kill].title) {
+        let mut families = draft.schedule.entries.iter().map(|it| it.request.family());
+        let is_free = families.all(|it| it != "pause" && it != "restart");
+        assert!(is_free && !draft.has_sequel, "{draft:?}");
+    }
+}
+
+#[test]
+fn faults_are_drawn_within_the_users_time_limit() {
+    let space = Space::of_options(&["--target=etcd", "--time-limit=5s"], &[]);
+    for (seed, draft) in (0..).zip(drafts(&space, 40)) {
+        let plan = draft.outline(&space, seed);
+        assert_eq!(plan.setting.time_limit_ms, 5_000);
+        assert!(
+            !plan.faults.is_empty() || draft.load == Load::Saturating,
+            "{seed}"
+        );
+    }
+}
+
+#[test]
+fn sequences_reach_every_role() {
+    let space = Space::of_built_in("seaweedfs");
+    let drafts = (0..).zip(drafts(&space, 40));
+    let plans = Vec::from_iter(drafts.map(|(seed, it)| it.outline(&space, seed)));
+    let faults = plans.iter().flat_map(|it: &Plan| &it.faults);
+    let kills = faults.filter(|it| it.fault.family() == "kill");
+    let roles = BTreeSet::from_iter(kills.filter_map(|it| it.fault.on.within()));
+    assert_eq!(roles, ["filer", "master", "volume"].into());
+}
+
+#[test]
+fn only_the_first_run_has_the_machine_to_itself() {
+    let space = Space::of_built_in("raft");
+    let drafts = drafts(&space, 20);
+    assert!(drafts[0].is_exclusive && drafts[1..].iter().all(|it| !it.is_exclusive));
+}
+
+#[test]
+fn excluded_faults_are_never_drawn() {
+    let mut space = Space::of_built_in("etcd");
+    space.excluded = vec!["power", "partition"];
+    space.find_obstacles();
+    for draft in drafts(&space, 60) {
+        let mut families = draft.schedule.entries.iter().map(|it| it.request.family());
+        assert!(families.all(|it| space.allows(it)), "{draft:?}");
+    }
+}

@@ -1,0 +1,91 @@
+//! What a campaign has made the target do. A campaign without findings proves only that much.
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs;
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::backend::cluster::log;
+use crate::series::record::Record;
+use crate::targets::description::LogPatterns;
+use crate::text::pattern::{message, occurs_in};
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+
+/// The number of lines that are read from the start of each log.
+const LINES_MAX: usize = 50_000;
+const MESSAGES_MAX: usize = 100_000;
+
+/// The fault families that end a node's processes and start them again.
+const RESTARTING: [&str; 7] = [
+    "kill",
+    "power",
+    "strict-power",
+    "restart",
+    "rolling-restart",
+    "replace",
+    "lose-disk",
+];
+
+#[derive(Default, Serialize)]
+pub struct Exercised {
+    /// The successful calls.
+    pub calls: u64,
+    /// The faults and the maintenance that took effect, by family.
+    pub faults: BTreeMap<&'static str, u64>,
+    /// The changes of leader after a fault.
+    pub elections: u64,
+    pub restarts: u64,
+    /// The lines that the target file counts.
+    pub log_counts: BTreeMap<String, u64>,
+    /// The number of distinct log messages after each run.
+    pub log_messages: Vec<usize>,
+    #[serde(skip)]
+    messages: HashSet<String>,
+}
+
+impl Exercised {
+    pub(crate) fn add(&mut self, run: &Record, results: &Results, patterns: &LogPatterns) {
+        self.calls += run.ok_ops;
+        self.elections += run.service.as_ref().map_or(0, |service| service.failovers);
+        for fault in &results.faults {
+            if fault.observed() {
+                *self.faults.entry(fault.family).or_default() += 1;
+            }
+            if fault.was_injected() && RESTARTING.contains(&fault.family) {
+                self.restarts += fault.nodes.len() as u64;
+            }
+        }
+        for name in patterns.counts.keys() {
+            self.log_counts.entry(name.clone()).or_default();
+        }
+        let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten();
+        let nodes = entries(&RunDir::open(Path::new(&results.dir)).nodes());
+        for file in nodes.flat_map(|node| Vec::from_iter(entries(&node.path()))) {
+            let name = file.file_name().to_string_lossy().into_owned();
+            if name.ends_with("stdout.log") || name.ends_with("stderr.log") {
+                log::lines(&file.path())
+                    .take(LINES_MAX)
+                    .for_each(|line| self.read(&line, patterns));
+            }
+        }
+        self.log_messages.push(self.messages.len());
+    }
+
+    fn read(&mut self, line: &str, patterns: &LogPatterns) {
+        for (pattern, count) in patterns.counts.values().zip(self.log_counts.values_mut()) {
+            *count += u64::from(occurs_in(pattern, line));
+        }
+        if self.messages.len() < MESSAGES_MAX {
+            self.messages.insert(message(line));
+        }
+    }
+
+    /// The number of distinct log messages after each quarter of the runs, if there are any.
+    pub fn messages_by_quarter(&self) -> Option<[usize; 4]> {
+        let runs = self.log_messages.len();
+        let after = |quarter: usize| self.log_messages[(runs * quarter).div_ceil(4) - 1];
+        (!self.messages.is_empty()).then(|| [1, 2, 3, 4].map(after))
+    }
+}

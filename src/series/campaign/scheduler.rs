@@ -1,0 +1,414 @@
+//! Runs what the judge needs and what the ledger picks, while time remains.
+
+mod learning;
+mod needs;
+mod picking;
+mod pruning;
+pub(super) mod resume;
+pub(super) mod shrinking;
+mod time;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
+
+use rand::Rng;
+
+use super::cases::crash_points::Rounds;
+use super::cases::space::{Draft, Space};
+use super::ledger::Ledger;
+use super::{Campaign, Strategy};
+use crate::backend::RunError;
+use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
+use crate::faults::trigger::Event;
+use crate::host::machine::Headroom;
+use crate::plan::Plan;
+use crate::plan::schedule::PlannedFault;
+use crate::seed::Seed;
+use crate::series::gate::file::Case;
+use crate::series::judge::{Contrast, Need, Removal};
+use crate::series::record::{Record, record_of};
+use crate::series::{Ending, Job, Next, Ran, Series, Source, contrast};
+use learning::Seen;
+use picking::Single;
+use pruning::Pruning;
+use resume::{Earlier, Worker};
+use time::{SHRINKING_SHARE, TimeLeft};
+
+/// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
+const FAILED_STARTS_MAX: usize = 3;
+
+/// A campaign stops after this many harness failures in a row, as when the disk is full.
+const BROKEN_RUNS_MAX: usize = 10;
+
+/// Runs a campaign while time remains.
+pub struct Exploration<'a> {
+    pub campaign: &'a mut Campaign,
+    pub space: &'a Space,
+    pub strategies: &'a [Strategy],
+    /// Single faults run with each seed. The first also seeds the other strategies.
+    pub seeds: &'a [u64],
+    /// How often to go through the swarm's runs and the crash points; `None` until the time is up.
+    pub passes: Option<usize>,
+    /// Whether to stop at the first finding.
+    pub until_fails: bool,
+    /// Called after each run.
+    pub watch: &'a mut dyn FnMut(&Campaign, &Record) -> Result<(), RunError>,
+    /// If set, a run joins those in progress only while the machine has room for it.
+    pub headroom: Option<Headroom>,
+    pub started: Instant,
+    pub time_limit: Duration,
+    /// Whether to leave time for shrinking the findings.
+    pub shrinks: bool,
+    pub worker: Worker,
+}
+
+/// A run that is due or in progress.
+struct Attempt {
+    /// The position of its combination.
+    at: usize,
+    case: Case,
+    seed: u64,
+    is_repeat: bool,
+    is_exclusive: bool,
+    rounds: Option<Rounds>,
+    /// The failed combination from which it takes one crash.
+    part_of: Option<usize>,
+    /// Runs in place of the plan that its options make.
+    plan: Option<Plan>,
+    /// The faults to leave out of either plan.
+    without: Vec<Removal>,
+    contrast: Option<Contrast>,
+}
+
+pub(super) struct Search<'a> {
+    of: Exploration<'a>,
+    /// The time since this process began.
+    elapsed: Box<dyn Fn() -> Duration + 'a>,
+    /// A run was left out for lack of time, so no other is drawn.
+    is_time_up: bool,
+    /// What the judge has asked for, and has got or is about to get.
+    met: BTreeSet<Need>,
+    /// The last line of its journal.
+    last: Option<Record>,
+    ledger: Ledger,
+    /// The single faults that have not had their turn.
+    singles: Box<dyn Iterator<Item = Single> + 'a>,
+    /// `None` if the user keeps all data.
+    pruning: Option<Pruning>,
+    /// The parts of failed runs, and a run that waits to have the machine to itself.
+    due: VecDeque<Attempt>,
+    running: Vec<Attempt>,
+    broken_in_a_row: usize,
+    /// How long the campaign had searched before it was resumed.
+    earlier_s: f64,
+}
+
+impl<'a> Exploration<'a> {
+    /// Continues after the `earlier` runs that had the same options.
+    pub fn carry_out(self, series: &mut Series, earlier: Earlier) -> Result<Ending, RunError> {
+        let started = self.started;
+        let mut search = self.search(earlier, move || started.elapsed());
+        search.pruning = (!series.options.keep_data).then(Pruning::default);
+        let ending = series.run(&mut search)?;
+        search
+            .last_line(ending)
+            .iter()
+            .try_for_each(|it| series.append(it))?;
+        Ok(search.end(ending))
+    }
+
+    /// Takes in the runs of shards, and makes none.
+    pub fn sum_up(self, mut shards: Earlier) {
+        shards.is_final = true;
+        self.campaign.is_merged = true;
+        self.campaign.interrupted_shards = shards.interrupted_shards();
+        self.search(shards, || Duration::ZERO);
+    }
+
+    pub(super) fn search(
+        self,
+        earlier: Earlier,
+        elapsed: impl Fn() -> Duration + 'a,
+    ) -> Search<'a> {
+        let all = &self.campaign.combinations;
+        let shard = self.campaign.shard;
+        let mut order = Vec::from_iter(0..all.len());
+        order.sort_by_key(|at| self.campaign.memory.tries_of(&all[*at].case.name));
+        let singles = self
+            .seeds
+            .iter()
+            .flat_map(move |&seed| order.clone().into_iter().map(move |at| Single { at, seed }));
+        let singles = singles.skip(shard.position(0)).step_by(shard.count());
+        let mut search = Search {
+            elapsed: Box::new(elapsed),
+            is_time_up: false,
+            met: BTreeSet::new(),
+            last: earlier.journal.last().cloned(),
+            ledger: Ledger::default(),
+            earlier_s: 0.0,
+            pruning: None,
+            of: self,
+            singles: Box::new(singles),
+            due: VecDeque::new(),
+            running: Vec::new(),
+            broken_in_a_row: 0,
+        };
+        search.resume(earlier);
+        search
+    }
+}
+
+impl Search<'_> {
+    /// A shard that was not interrupted says so by repeating its last line, with a mark.
+    pub(super) fn last_line(&mut self, ending: Ending) -> Option<Record> {
+        let is_due = self.of.campaign.shard.count() > 1 && ending != Ending::Interrupted;
+        self.last
+            .take()
+            .filter(|_| is_due)
+            .and_then(Worker::mark_end)
+    }
+
+    /// Takes the ending of the series, which does not know of the time limit.
+    pub(super) fn end(self, ending: Ending) -> Ending {
+        let is_late = self.is_time_up
+            || self.of.passes.is_none()
+                && self.time_left() < TimeLeft::Enough
+                && !self.of.campaign.has_named_faults;
+        let is_time_up = ending == Ending::Finished && is_late && !self.of.campaign.has_ended_early;
+        if is_time_up && self.will_shrink() {
+            let percent = 100.0 * SHRINKING_SHARE;
+            self.of.campaign.stopped = Some(format!(
+                "the last {percent} % of --time-limit are for shrinking."
+            ));
+        }
+        let combinations = &mut self.of.campaign.combinations;
+        combinations.retain(|it| !it.is_drawn() || !it.runs.is_empty());
+        if is_time_up { Ending::TimeIsUp } else { ending }
+    }
+
+    /// The position of a run among those in progress.
+    fn position(&self, run: &Record) -> usize {
+        let is_its = |it: &Attempt| it.case.name == run.case && it.seed == run.seed;
+        self.running
+            .iter()
+            .position(is_its)
+            .expect("each run was started")
+    }
+
+    /// Why the search must end after this run. `is_oldest` says that no earlier one is in progress.
+    fn reason_to_stop(&mut self, run: &Record, is_repeat: bool, is_oldest: bool) -> Option<String> {
+        let campaign = &*self.of.campaign;
+        if self.of.until_fails && campaign.findings.has_promised() {
+            return Some("--until-fails, at the first finding.".to_owned());
+        }
+        self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
+        if self.broken_in_a_row == BROKEN_RUNS_MAX {
+            return Some(format!(
+                "{BROKEN_RUNS_MAX} runs in a row failed. {}",
+                run.problem()
+            ));
+        }
+        // The first runs double as a smoke test, so no separate probe is needed. A failure may well
+        // come sooner than the success of an earlier run.
+        let is_due = |it: &Need| matches!(it, Need::Retry { .. }) && !self.met.contains(it);
+        let is_waiting = self.running.iter().any(|it| it.is_repeat)
+            || campaign.judgement.needs.iter().any(is_due);
+        let own = campaign
+            .tests()
+            .filter(|it| it.replays.is_none())
+            .flat_map(|it| &it.runs);
+        let has_failed = own.count() >= FAILED_STARTS_MAX && (is_repeat || !is_waiting);
+        let has_served = campaign.runs().any(|run| run.ok_ops > 0);
+        let is_hopeless = (has_failed || !run.harness.is_empty()) && !has_served && is_oldest;
+        is_hopeless.then(|| "no operation succeeded. Try `faultbench probe`.".to_owned())
+    }
+
+    /// The seed of the next combination that is added.
+    fn next_seed(&self) -> u64 {
+        let number = self
+            .of
+            .campaign
+            .shard
+            .position(self.of.campaign.combinations.len()) as u64;
+        let mut seeds = Seed(self.of.seeds[0]).stream("run", number);
+        // The runs of a resumed campaign may have had other positions.
+        let drawn = self
+            .of
+            .campaign
+            .combinations
+            .iter()
+            .filter(|it| it.is_drawn() && it.replays.is_none());
+        loop {
+            let seed = seeds.random::<u32>().into();
+            if !drawn.clone().any(|it| it.case.seeds.has(seed)) {
+                return seed;
+            }
+        }
+    }
+
+    /// Whether the faults of a draft fit together with the next seed.
+    fn fits(&self, draft: &Draft) -> bool {
+        let seed = self.next_seed();
+        let spec = self.of.space.combination(draft, 0, seed).case.spec;
+        spec.outline(seed).is_ok()
+    }
+
+    /// The number in the name of the next combination that is drawn.
+    fn next_number(&self) -> usize {
+        let campaign = &*self.of.campaign;
+        let drawn = campaign.combinations.iter().filter(|it| it.is_drawn());
+        campaign.shard.position(drawn.count()) + 1
+    }
+
+    fn add(&mut self, draft: &Draft, rounds: Option<Rounds>) -> Attempt {
+        let seed = self.next_seed();
+        let combination = self.of.space.combination(draft, self.next_number(), seed);
+        let at = self.of.campaign.combinations.len();
+        self.of.campaign.combinations.push(combination);
+        Attempt {
+            is_exclusive: draft.is_exclusive,
+            ..self.attempt(at, seed, rounds)
+        }
+    }
+
+    fn attempt(&self, at: usize, seed: u64, rounds: Option<Rounds>) -> Attempt {
+        Attempt {
+            at,
+            case: self.of.campaign.combinations[at].case.clone(),
+            seed,
+            is_repeat: false,
+            is_exclusive: false,
+            without: Vec::new(),
+            contrast: None,
+            part_of: None,
+            plan: None,
+            rounds,
+        }
+    }
+
+    /// What the judge needs comes first. Once the time is up, only a contrast run can begin.
+    fn next_attempt(&mut self) -> Option<Attempt> {
+        let left = self.time_left();
+        let is_urgent = |it: &Need| {
+            matches!(
+                it,
+                Need::Contrast {
+                    is_optional: false,
+                    ..
+                }
+            )
+        };
+        let urgent = self.needed(|it| is_urgent(it) && left > TimeLeft::None);
+        if urgent.is_some() || self.is_time_up {
+            return urgent;
+        }
+        // The parts of a run take turns, because one that fails makes the others needless.
+        let is_free = |due: &Attempt| {
+            let mut running = self.running.iter();
+            due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
+        };
+        let due = self.due.iter().position(is_free);
+        let attempt = self.needed(|_| true).or_else(|| self.due.remove(due?));
+        let attempt = attempt.or_else(|| self.pick())?;
+        self.is_time_up = left < TimeLeft::OneRun;
+        if attempt.is_exclusive && self.of.headroom.is_some() && !self.running.is_empty() {
+            self.due.push_front(attempt);
+            return None;
+        }
+        Some(attempt).filter(|_| !self.is_time_up)
+    }
+
+    /// Tries each crash of a failed run by itself, until one of them fails too.
+    fn separate(&mut self, at: usize, rounds: &Rounds, seen: &Seen) {
+        let is_crash = |it: &&PlannedFault| match &it.when {
+            Some(trigger) => trigger.event != Event::Error,
+            None => it.fault.family() == CORRUPT_FILE.name,
+        };
+        let has_fired = |it| record_of(it, seen.results.as_ref()?).filter(|it| it.was_injected());
+        let crashes = rounds.apart().zip(seen.faults.iter().filter(is_crash));
+        let fired = crashes.filter(|(_, it)| rounds.crashes.len() > 1 && has_fired(it).is_some());
+        for (alone, _) in fired {
+            let draft = Draft {
+                reason: "one of the crashes of a run that has failed".to_owned(),
+                ..alone.written()
+            };
+            let attempt = self.add(&draft, None);
+            let part_of = Some(at);
+            self.due.push_back(Attempt { part_of, ..attempt });
+        }
+    }
+}
+
+impl Source for Search<'_> {
+    fn next(&mut self) -> Option<Job> {
+        let running = self.running.len();
+        let is_taken = self.running.iter().any(|it| it.is_exclusive);
+        let headroom = self.of.headroom.as_mut();
+        if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
+            return None;
+        }
+        let mut attempt = self.next_attempt()?;
+        self.of.headroom.iter_mut().for_each(Headroom::note_start);
+        let path = &self.of.campaign.combinations[attempt.at].picked;
+        self.ledger.begin(attempt.at, path);
+        let plan = attempt.plan.take();
+        let spec = attempt.case.spec.clone();
+        let without = std::mem::take(&mut attempt.without);
+        let job = Job::drawn(attempt.case.run_id(attempt.seed), move |seed| {
+            Ok(contrast::without(
+                plan.map_or_else(|| spec.plan(seed), Ok)?,
+                &without,
+            ))
+        });
+        self.running.push(attempt);
+        Some(job)
+    }
+
+    fn annotate(&mut self, ran: &mut Ran) {
+        let attempt = &self.running[self.position(&ran.record)];
+        let note = self.note(attempt, ran);
+        ran.record.contrast.clone_from(&attempt.contrast);
+        ran.record.campaign = serde_json::to_value(note).ok();
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        let at = self.position(&ran.record);
+        let attempt = self.running.remove(at);
+        if ran.is_void() {
+            self.ledger.end(attempt.at, 0.0, false);
+            return Ok(ControlFlow::Continue(()));
+        }
+        let seen = Seen::from(self.note(&attempt, &ran));
+        self.last = Some(ran.record.clone());
+        let run = Record {
+            campaign: None,
+            ..ran.record
+        };
+        if run.is_finding() && attempt.part_of.is_some() {
+            self.due.retain(|other| other.part_of != attempt.part_of);
+        }
+        self.learn(attempt.at, run.clone(), &seen);
+        self.of.campaign.judge();
+        if self.settle(attempt.at, &run, &seen)
+            && let Some(rounds) = &attempt.rounds
+        {
+            self.separate(attempt.at, rounds, &seen);
+        }
+        let campaign = &mut *self.of.campaign;
+        self.pruning
+            .iter_mut()
+            .for_each(|it| it.after(&run, campaign));
+        (self.of.watch)(campaign, &run)?;
+        self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);
+        self.of.campaign.has_ended_early = self.of.campaign.stopped.is_some();
+        Ok(match self.of.campaign.stopped {
+            Some(_) => ControlFlow::Break(()),
+            None => ControlFlow::Continue(()),
+        })
+    }
+
+    fn needs_order(&self) -> bool {
+        false
+    }
+}

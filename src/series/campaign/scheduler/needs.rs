@@ -1,0 +1,168 @@
+//! Makes the runs that the judge needs: contrast runs, second tries and replays.
+
+use super::{Attempt, Search};
+use crate::backend::{self, RunError};
+use crate::plan::{Plan, Setting};
+use crate::series::campaign::cases::space::REPEAT_FACTOR;
+use crate::series::campaign::outcome::memory::Remembered;
+use crate::series::campaign::{Combination, Space, Strategy};
+use crate::series::gate::file::Case;
+use crate::series::judge::{Contrast, Lack, Need};
+use crate::series::spec::RunSpec;
+use crate::text::names::joined;
+
+impl Space {
+    /// The options of a finding's run, with today's files. Fails if they no longer fit the target.
+    pub(crate) fn replay(&self, earlier: &Remembered) -> Result<RunSpec, RunError> {
+        let stored = RunSpec::parse(&earlier.args);
+        let mut stored = stored.map_err(|error| RunError::Refused(error.to_string()))?;
+        stored.binaries.clear();
+        stored.images.clear();
+        let spec = self.given.clone().over(stored);
+        backend::check_faults(&spec.outline(earlier.seed)?).map(|()| spec)
+    }
+}
+
+/// The finding's smallest plan, with the files that `spec` names.
+fn smallest(earlier: &Remembered, spec: &RunSpec) -> Option<Plan> {
+    let mut plan = Plan::read(earlier.smallest.as_ref()?.as_bytes()).ok()?;
+    let today = spec.outline(earlier.seed).ok()?.setting;
+    let old = plan.setting;
+    plan.setting = Setting {
+        nodes: old.nodes,
+        network: old.network,
+        nemesis: old.nemesis,
+        time_limit_ms: old.time_limit_ms,
+        virtual_time: old.virtual_time,
+        origin: old.origin,
+        asked: Vec::new(),
+        ..today
+    };
+    (plan.setting.roles == old.roles && backend::check(&plan).is_ok()).then_some(plan)
+}
+
+impl Search<'_> {
+    /// The first run that is wanted and has not begun.
+    pub(super) fn needed(&mut self, is_wanted: impl Fn(&Need) -> bool) -> Option<Attempt> {
+        loop {
+            let mut needs = self.of.campaign.judgement.needs.iter();
+            let need = needs
+                .find(|it| is_wanted(it) && !self.met.contains(it))?
+                .clone();
+            self.met.insert(need.clone());
+            let attempt = match need {
+                Need::Contrast { run, contrast, .. } => self.contrast(run, contrast),
+                Need::Retry { run, lack } => self.retry(run, lack),
+                Need::Replay {
+                    earlier,
+                    tries_before,
+                } => self.replay(earlier, tries_before),
+                Need::Aims { .. } => None,
+            };
+            if attempt.is_some() {
+                return attempt;
+            }
+        }
+    }
+
+    /// Another run of the plan that a run has had.
+    fn again(&self, run: usize) -> Option<Attempt> {
+        let campaign = &*self.of.campaign;
+        let account = &campaign.accounts[run];
+        let record = &account.record;
+        let mut attempt = self.attempt(account.combination, record.seed, None);
+        if attempt.case.args != record.args {
+            let spec = RunSpec::parse(&record.args).ok()?;
+            attempt.case = Case::new(record.case.clone(), spec, &[record.seed]);
+        }
+        let origin = campaign.origin_of(run);
+        if account.has_smallest_plan {
+            attempt.plan = Some(smallest(origin.replayed?, &attempt.case.spec)?);
+        }
+        attempt.without = origin.without;
+        Some(attempt)
+    }
+
+    fn contrast(&mut self, run: usize, contrast: Contrast) -> Option<Attempt> {
+        let mut attempt = self.again(run)?;
+        let number = self.next_number();
+        let campaign = &mut *self.of.campaign;
+        let faults = campaign.evidence[run].facts.faults.iter();
+        let removed = faults.filter(|it| contrast.without.iter().any(|gone| gone.fault == it.id));
+        let mut words = Vec::from_iter(removed.map(|it| it.word.as_str()));
+        words.sort_unstable();
+        words.dedup();
+        let failed = &campaign.combinations[attempt.at];
+        let fault = format!("{} without {}", failed.fault, joined(&words)?);
+        attempt.case.name = format!("#{number} {}, {fault}", failed.workload);
+        campaign.combinations.push(Combination {
+            setting: failed.setting.clone(),
+            reason: "the judge needs a failed plan without these faults".to_owned(),
+            ..Combination::of(Strategy::Contrast, fault, attempt.case.clone())
+        });
+        attempt.at = campaign.combinations.len() - 1;
+        attempt.without.extend(&contrast.without);
+        attempt.contrast = Some(contrast);
+        Some(attempt)
+    }
+
+    /// With more calls, or more time to start. What the user has chosen stays as it is. For other
+    /// bad luck, a new run is worth as much.
+    fn retry(&self, run: usize, lack: Lack) -> Option<Attempt> {
+        let mut attempt = self.again(run).filter(|it| it.plan.is_none())?;
+        let space = self.of.space;
+        let mut spec = attempt.case.spec;
+        // A store may be unable to serve with another number of nodes than its usual one.
+        let is_usual = spec.nodes.is_none_or(|it| it == space.sizes()[0]);
+        let has_served = self.of.campaign.evidence[run].counts.ok > 0;
+        match lack {
+            Lack::Start | Lack::Overload if is_usual && !has_served => {
+                let longer = spec
+                    .recovery_deadline_of(&space.target)
+                    .saturating_mul(REPEAT_FACTOR);
+                spec.recovery_deadline = space.given.recovery_deadline.or(Some(longer));
+            }
+            Lack::Calls if space.given.rate.is_none() => {
+                spec.rate = Some(spec.rate?.saturating_mul(REPEAT_FACTOR));
+            }
+            _ => return None,
+        }
+        attempt.case = Case::new(attempt.case.name, spec, &[attempt.seed]);
+        attempt.is_repeat = true;
+        Some(attempt)
+    }
+
+    /// The first replay has the finding's smallest plan. The others have the whole run, which
+    /// depends less on the details of the code.
+    fn replay(&mut self, at: usize, tries_before: usize) -> Option<Attempt> {
+        let campaign = &mut *self.of.campaign;
+        let earlier = &campaign.memory.findings[at];
+        let spec = self.of.space.replay(earlier).ok()?;
+        let plan = (tries_before == 0)
+            .then(|| smallest(earlier, &spec))
+            .flatten();
+        let seed = earlier.seed;
+        let without = earlier.without.clone();
+        let name = format!("replay {} of earlier finding {}", tries_before + 1, at + 1);
+        let settings = spec
+            .options
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        campaign.combinations.push(Combination {
+            setting: Some(Vec::from_iter(settings).join(" ")).filter(|it| !it.is_empty()),
+            replays: Some(at),
+            reason: "an earlier campaign has found this".to_owned(),
+            ..Combination::of(
+                Strategy::Replay,
+                "replay".to_owned(),
+                Case::new(name, spec, &[seed]),
+            )
+        });
+        let position = campaign.combinations.len() - 1;
+        Some(Attempt {
+            plan,
+            without,
+            ..self.attempt(position, seed, None)
+        })
+    }
+}

@@ -1,0 +1,223 @@
+//! Picks the next case: a promised class without an answer, or else what the ledger's rule says.
+
+use std::collections::BTreeSet;
+
+use super::time::TimeLeft;
+use super::{Attempt, Search};
+use crate::seed::Seed;
+use crate::series::campaign::cases::classes::ClassId;
+use crate::series::campaign::cases::crash_points::{Drawn, Scope};
+use crate::series::campaign::cases::lessons::Lessons;
+use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
+use crate::series::campaign::cases::space::Draft;
+use crate::series::campaign::ledger::{Choice, Ledger, Offer};
+use crate::series::campaign::{Answer, Strategy, cores};
+
+/// The most sequences that are written for one run, to find one whose faults fit together.
+const DRAWS_MAX: u64 = 8;
+/// The most first cases of a class.
+const FIRST_CASES_MAX: usize = 3;
+
+/// A single fault with one of its seeds.
+#[derive(Clone, Copy)]
+pub struct Single {
+    /// The position of its combination.
+    pub at: usize,
+    pub seed: u64,
+}
+
+impl<'s> Search<'s> {
+    pub(super) fn pick(&mut self) -> Option<Attempt> {
+        let lessons = self.lessons();
+        let ledger = std::mem::take(&mut self.ledger);
+        let attempt = self.pick_from(&ledger, &lessons);
+        self.ledger = ledger;
+        attempt
+    }
+
+    fn pick_from(&mut self, ledger: &Ledger, lessons: &Lessons) -> Option<Attempt> {
+        let root = ledger.choice();
+        let is_promised = |it: &ClassId| self.of.space.classes[*it].is_promised;
+        if let Some(draft) = self.first_case(&root, lessons, is_promised) {
+            return Some(self.add(&draft, None));
+        }
+        let offer = |strategy: &Strategy| {
+            let tries = match strategy {
+                Strategy::Single => self.single_tries(),
+                it if it.has_points() => self
+                    .of
+                    .campaign
+                    .crash_points
+                    .tries(&self.scope(*it, lessons)),
+                _ => 0,
+            };
+            Offer::new(strategy, *strategy).tried(tries)
+        };
+        let strategies = root.among(self.of.strategies.iter().map(offer));
+        strategies.into_iter().find_map(|it| {
+            let draft = match it.value {
+                Strategy::Single => return self.single(&it.choice),
+                Strategy::Swarm => self.sequence(&root, lessons, &it.choice),
+                Strategy::CrashStates => self.states(lessons, &it.choice),
+                strategy => {
+                    let Drawn { draft, rounds } = self.crashes(strategy, lessons, &it.choice)?;
+                    return Some(self.add(&draft, rounds));
+                }
+            };
+            Some(self.add(&draft?, None))
+        })
+    }
+
+    fn lessons(&self) -> Lessons {
+        let campaign = &*self.of.campaign;
+        let classes = &self.of.space.classes;
+        let row = |id: &ClassId| &campaign.tolerance.0[id.0];
+        let has_failed =
+            |id: &ClassId| [Answer::Fails, Answer::Hidden, Answer::Open].contains(&row(id).answer);
+        let is_last_run = self.time_left() == TimeLeft::OneRun;
+        let is_closed = |id: &ClassId| {
+            let is_spare = match self.of.passes {
+                // A pass need not go on with what the store is known not to survive.
+                Some(_) => !row(id).is_promised && has_failed(id),
+                // No time would be left for a contrast run.
+                None => is_last_run && (!row(id).is_promised || has_failed(id)),
+            };
+            row(id).obstacle.is_some() || is_spare
+        };
+        let broken = BTreeSet::from_iter(classes.ids().filter(has_failed));
+        let is_wasteful = |id: &&ClassId| self.ledger.is_wasteful(&classes[**id].title);
+        let measures = self.of.strategies.contains(&Strategy::CrashPoints);
+        Lessons {
+            settings: campaign.settings_to_avoid(),
+            closed: classes.ids().filter(is_closed).collect(),
+            untested: campaign.tolerance.untested(classes),
+            avoided: broken.iter().filter(is_wasteful).copied().collect(),
+            broken,
+            absence: campaign.crash_points.phases.absence(measures),
+        }
+    }
+
+    /// How often each fault of the single ones has run, whatever the workload.
+    fn single_tries(&self) -> u32 {
+        let singles = self
+            .of
+            .campaign
+            .combinations
+            .iter()
+            .filter(|it| !it.is_drawn());
+        let runs = singles.map(|it| it.runs.len()).sum::<usize>();
+        (runs / self.of.space.matrix.faults.len().max(1)) as u32
+    }
+
+    fn single(&mut self, choice: &Choice<'_>) -> Option<Attempt> {
+        let campaign = &mut *self.of.campaign;
+        let Single { at, seed } = self.singles.find(|it| {
+            let next = &campaign.combinations[it.at];
+            next.case.seeds.has(it.seed)
+                && next.runs.iter().all(|run| run.seed != it.seed)
+                && !campaign.is_settled(next)
+        })?;
+        let combination = &mut campaign.combinations[at];
+        combination.picked.clone_from(&choice.path);
+        combination.reason = choice.reason();
+        Some(self.attempt(at, seed, None))
+    }
+
+    /// The first case of a wanted class that has no answer, and no run in progress.
+    fn first_case(
+        &self,
+        root: &Choice<'_>,
+        lessons: &Lessons,
+        is_wanted: impl Fn(&ClassId) -> bool,
+    ) -> Option<Draft> {
+        let sequences = self.sequences(lessons, 0);
+        let due = lessons.untested.iter().filter(|it| {
+            is_wanted(it)
+                && self.of.strategies.contains(&Strategy::Swarm)
+                && self.of.campaign.shard.has(it.0)
+                && !lessons.closed.contains(it)
+        });
+        due.copied().find_map(|id| {
+            let choice = root
+                .with(Strategy::Swarm)
+                .with(&self.of.space.classes[id].title);
+            let is_due = !choice.is_running() && choice.runs_with(FIRST_CASE) < FIRST_CASES_MAX;
+            is_due.then(|| sequences.first_case(id, &choice))?
+        })
+    }
+
+    fn sequences<'a>(&'a self, lessons: &'a Lessons, draw: u64) -> Sequences<'a> {
+        Sequences {
+            space: self.of.space,
+            lessons,
+            seed: self.next_seed() + draw,
+        }
+    }
+
+    /// A pass has a first case for each class, and as many other sequences as single faults.
+    fn sequence(&self, root: &Choice<'_>, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        let campaign = &*self.of.campaign;
+        let singles = campaign
+            .combinations
+            .iter()
+            .filter(|it| !it.is_drawn())
+            .count();
+        let most = (self.of.passes).map(|it| (it * singles).div_ceil(campaign.shard.count()));
+        if most.is_some_and(|most| choice.runs() - choice.runs_with(FIRST_CASE) >= most) {
+            return self.first_case(root, lessons, |_| true);
+        }
+        let mut drafts = (0..DRAWS_MAX).filter_map(|it| self.sequences(lessons, it).next(choice));
+        drafts.find(|it| self.fits(it))
+    }
+
+    /// Such a run of a library keeps one core busy, so they leave half of the cores to the others.
+    fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        let campaign = &*self.of.campaign;
+        let strategy = |it: &Attempt| campaign.combinations[it.at].strategy;
+        let running = self
+            .running
+            .iter()
+            .filter(|it| strategy(it) == Strategy::CrashStates);
+        let at_once = cores().div_ceil(2) + if self.of.strategies.len() > 1 { 0 } else { cores() };
+        if running.count() >= at_once && self.of.space.target.is_library() {
+            return None;
+        }
+        let states = &campaign.crash_states;
+        states.next(
+            self.of.space,
+            lessons,
+            choice,
+            self.of.passes,
+            self.next_seed(),
+        )
+    }
+
+    fn scope<'a>(&self, strategy: Strategy, lessons: &'a Lessons) -> Scope<'a>
+    where
+        's: 'a,
+    {
+        let campaign = &*self.of.campaign;
+        let points = &campaign.crash_points;
+        // A shard cannot see whether the others still have untried points.
+        let has_tried_all = campaign.shard.count() == 1
+            || campaign.memory.has_tried_all_points && points.untried(&campaign.tolerance) == 0;
+        let is_in_pass = |passes| points.crashes() < points.tried() * passes;
+        Scope {
+            space: self.of.space,
+            lessons,
+            strategy,
+            may_repeat: has_tried_all && self.of.passes.is_none_or(is_in_pass),
+        }
+    }
+
+    fn crashes(
+        &mut self,
+        strategy: Strategy,
+        lessons: &Lessons,
+        choice: &Choice<'_>,
+    ) -> Option<Drawn> {
+        let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
+        let scope = self.scope(strategy, lessons);
+        self.of.campaign.crash_points.next(&scope, choice, rng)
+    }
+}

@@ -1,0 +1,114 @@
+//! How a campaign on the model store divides its time, and which phases it finds.
+
+use std::collections::BTreeMap;
+
+use super::night::{Night, Process};
+use super::{expect, loss};
+use crate::series::campaign::{Campaign, Strategy};
+use crate::series::tests::model::{Store, known};
+use crate::verdict::Exit;
+
+fn for_seconds(time_limit_s: u64) -> Process {
+    Process {
+        time_limit_s,
+        ..Process::default()
+    }
+}
+
+fn correct() -> Store {
+    Store::new(Vec::new(), 0.0, 1)
+}
+
+/// The seconds of each alternative at one depth of the paths that begin with `above`.
+fn seconds(campaign: &Campaign, above: &[&str]) -> BTreeMap<String, f64> {
+    let mut all = BTreeMap::new();
+    for it in &campaign.combinations {
+        if it.picked.len() > above.len() && it.picked[..above.len()] == *above {
+            let own = it.runs.iter().map(|run| run.seconds).sum::<f64>();
+            *all.entry(it.picked[above.len()].clone()).or_default() += own;
+        }
+    }
+    all
+}
+
+#[test]
+fn endless_strategies_share_the_time_and_say_why() {
+    let campaign = Night::new(1, &["power"]).search(&correct(), for_seconds(400));
+    let spent = seconds(&campaign, &[]);
+    assert!(
+        (spent["swarm"] - spent["crash-states"]).abs() < 20.0,
+        "{spent:?}"
+    );
+    assert!(spent["single"] < spent["swarm"], "{spent:?}");
+    let last = campaign
+        .combinations
+        .iter()
+        .rfind(|it| it.strategy == Strategy::Swarm);
+    let line = crate::report::campaign::ended(&campaign, &last.unwrap().runs[0]);
+    assert!(line.contains("\n  picked: swarm (1 of 4, had "), "{line}");
+}
+
+#[test]
+fn a_known_finding_takes_time_from_its_class() {
+    let clock = |bugs: Vec<_>| {
+        let mut night = Night::new(1, &[]);
+        night.selection.strategies = vec![Strategy::Swarm];
+        night.selection.known = known(&bugs);
+        let campaign = night.search(&Store::new(bugs, 0.0, 1), for_seconds(400));
+        assert_eq!(campaign.exit(), Exit::Valid);
+        seconds(&campaign, &["swarm"])["clock faults"]
+    };
+    assert!(3.0 * clock(vec![loss(&["clock"])]) < clock(Vec::new()));
+}
+
+#[test]
+fn a_resumed_campaign_and_the_next_one_go_on_to_other_cases() {
+    let paths = |campaign: &Campaign| {
+        Vec::from_iter(
+            campaign
+                .combinations
+                .iter()
+                .filter(|it| it.is_drawn())
+                .map(|it| it.picked.clone()),
+        )
+    };
+    let mut night = Night::new(3, &[]);
+    night.selection.strategies = vec![Strategy::Swarm];
+    let first = paths(&night.search(&correct(), for_seconds(60)));
+    let both = paths(&night.search(&correct(), for_seconds(60)));
+    let is_repeat = |it: &Vec<String>| it.len() > 3 && first.contains(it);
+    assert!(
+        both.len() > first.len() && !both[first.len()..].iter().any(is_repeat),
+        "{both:?}"
+    );
+    night.begin_next();
+    let next = paths(&night.search(&correct(), for_seconds(60)));
+    assert_ne!(next, first);
+}
+
+#[test]
+fn the_absence_doubles_until_a_node_gets_a_snapshot() {
+    for (log_calls, absences, line) in [
+        (10, 2, "catch-up by snapshot (about 204 writes behind)"),
+        (
+            99,
+            3,
+            "catch-up by log (no file operation was seen), catch-up by snapshot (about",
+        ),
+    ] {
+        let mut store = correct();
+        store.log_calls = log_calls;
+        let mut night = Night::new(3, &[]);
+        night.selection.strategies = vec![Strategy::CrashPoints];
+        let campaign = night.search(&store, for_seconds(9_000));
+        expect(&campaign, Exit::Valid, &[line]);
+        let recordings = campaign
+            .combinations
+            .iter()
+            .filter(|it| it.fault.ends_with("absence"));
+        assert_eq!(recordings.count(), absences);
+        let mut points = campaign.crash_points.all.iter();
+        let is_hit = points.any(|it| it.during == "partition" && it.crashes > 0);
+        assert_eq!(is_hit, log_calls == 10);
+    }
+}
