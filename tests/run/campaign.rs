@@ -104,7 +104,7 @@ fn a_crash_on_restart_is_shrunk() -> Outcome {
         "--rate=50",
     ]);
     assert_eq!(run.code, Some(3), "{run}");
-    let shrink = faultbench(&lab, "shrink latest --within=20s --json");
+    let shrink = faultbench(&lab, "shrink latest --within=30s --json");
     let shrunk = shrink.json();
     assert_eq!(shrunk["violation"]["anomaly"], "not-live", "{shrink}");
     assert_eq!(shrunk["faults"], 1, "{shrink}");

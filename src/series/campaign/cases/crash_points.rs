@@ -290,7 +290,7 @@ impl CrashPoints {
         // A store may be unable to serve with this number of nodes.
         if run.ok_ops > 0 {
             recording.add_to(&mut self.all);
-            self.count_phases();
+            self.mark_common();
         }
     }
 
@@ -351,17 +351,15 @@ impl CrashPoints {
         }
     }
 
-    fn count_phases(&mut self) {
-        let key = |point: &CrashPoint| (point.alone, point.event.to_string());
-        let mut phases = BTreeMap::<_, BTreeSet<String>>::new();
-        for point in &self.all {
-            phases
-                .entry(key(point))
-                .or_default()
-                .insert(point.during.clone());
-        }
-        for point in &mut self.all {
-            point.phases = phases[&key(point)].len();
+    fn mark_common(&mut self) {
+        let key = |it: &CrashPoint| (it.alone, it.role.clone(), it.event.to_string());
+        let of_load = self
+            .all
+            .iter()
+            .filter(|it| it.during == LOAD && it.on_leader.is_none());
+        let of_load = BTreeSet::from_iter(of_load.map(key));
+        for point in self.all.iter_mut().filter(|it| it.during != LOAD) {
+            point.is_common = point.after_rare.is_none() && of_load.contains(&key(point));
         }
     }
 }

@@ -93,7 +93,7 @@ fn the_absence_doubles_until_a_node_gets_a_snapshot() {
         (
             99,
             3,
-            "catch-up by log (no file operation was seen), catch-up by snapshot (about",
+            "catch-up by log (no file operation was seen), catch-up by snapshot (no sign",
         ),
     ] {
         let mut store = correct();

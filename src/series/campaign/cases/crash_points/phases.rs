@@ -199,7 +199,9 @@ impl Phases {
         ];
         if absentee(space).is_some() {
             let joins = seen.contains(REPLACE.name) || seen.contains(LOSE_DISK.name);
-            let behind = (self.behind > 0).then(|| format!("about {} writes behind", self.behind));
+            let sign = if self.found().is_some() { "" } else { "no sign of it at " };
+            let behind =
+                (self.behind > 0).then(|| format!("{sign}about {} writes behind", self.behind));
             all.extend([
                 during("catch-up by log", PAUSE.name),
                 Phase {

@@ -78,9 +78,9 @@ pub struct CrashPoint {
     /// The count at which it first follows a rare operation.
     #[serde(skip)]
     pub(super) after_rare: Option<u32>,
-    /// The number of phases that have its event.
+    /// The load has its event too, and it follows no rare operation here.
     #[serde(skip)]
-    pub(super) phases: usize,
+    pub(super) is_common: bool,
     /// It was seen in a run without stress settings.
     #[serde(skip)]
     pub(super) is_plain: bool,
@@ -190,25 +190,17 @@ impl CrashPoint {
         self.drawn == self.misses && self.misses < MISSES_MAX
     }
 
-    /// A point that seldom reveals a bug counts as tried once.
+    /// A point that seldom reveals a bug counts as tried once, and so does a common one.
     pub(super) fn tries(&self) -> u32 {
-        self.drawn + u32::from(!self.is_telling)
+        self.drawn + u32::from(!self.is_telling) + u32::from(self.is_common)
     }
 
     /// The least tried first, and among them the rarest. A rename comes early, because it usually
     /// puts new data in force.
     pub(super) fn order(&self) -> impl Ord + use<> {
         let is_rename = matches!(&self.event, Event::File(it) if it.operation == Operation::Rename);
-        let phases = if self.after_rare.is_some() { 1 } else { self.phases };
         let count = self.counts.values().copied().max();
-        (
-            self.drawn,
-            self.earlier,
-            !self.is_telling,
-            phases,
-            !is_rename,
-            count,
-        )
+        (self.drawn, self.earlier, self.tries(), !is_rename, count)
     }
 
     /// Its next fault, in a run with this rate of calls.

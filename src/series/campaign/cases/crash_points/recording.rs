@@ -142,7 +142,7 @@ impl Recording<'_> {
             counts: BTreeMap::new(),
             after_rare: None,
             beside: None,
-            phases: 1,
+            is_common: false,
             is_plain: self.is_plain,
         }
     }
@@ -174,6 +174,9 @@ impl Recording<'_> {
                 }
                 _ => self.class(&fault, seen.role.as_deref()),
             };
+            // What a held operation adds to crash states shows best under load.
+            let is_crash = !matches!(moment.blow, Blow::Fail(_));
+            let is_spare = has_states && is_crash && !is_start_up && seen.during != LOAD;
             let event = FileEvent {
                 side: moment.side,
                 operation: moment.operation,
@@ -182,7 +185,7 @@ impl Recording<'_> {
             points.extend(class.map(|class| CrashPoint {
                 role: seen.role.clone(),
                 during: seen.during.clone(),
-                is_telling: moment.is_telling && !is_marker(&seen.files, all),
+                is_telling: moment.is_telling && !is_marker(&seen.files, all) && !is_spare,
                 counts: [(self.results.setting.rate_per_s, seen.count)].into(),
                 after_rare: seen.after_rare,
                 ..self.point(class, fault, Event::File(event))

@@ -40,7 +40,7 @@ fn point(space: &Space, class: &str, fault: &str) -> CrashPoint {
         counts: BTreeMap::new(),
         after_rare: None,
         beside: None,
-        phases: 1,
+        is_common: false,
         is_plain: true,
     }
 }
