@@ -1,12 +1,14 @@
 //! Checks that everything enqueued is dequeued, in any order.
 //!
-//! Based on Jepsen's `total-queue` checker. Every successfully enqueued element must be dequeued
-//! before the history ends. Every dequeued element must come from an enqueue that may have
-//! succeeded. Duplicates are counted but allowed, because at-least-once queues produce them.
+//! Based on Jepsen's `total-queue` checker. An element whose enqueue succeeded before a successful
+//! drain began must be dequeued; any other may still be queued. Every dequeued element must come
+//! from an enqueue that may have succeeded. Duplicates are counted but allowed, because
+//! at-least-once queues produce them.
 //!
 //! The verdict is `unknown` if dequeues with unknown outcomes could account for all missing
 //! elements, or if every drain failed.
 
+use rustc_hash::FxHashMap;
 use serde_json::json;
 
 use crate::check::budget::Budget;
@@ -16,13 +18,16 @@ use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::by_int::slot;
-use crate::history::intern::Interner;
+use crate::history::intern::{Interner, ValueId};
+use crate::history::plural::counted;
 use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
 
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
 
 const ELEMENTS_LISTED_MAX: usize = 20;
+const LOST: &str = "was enqueued successfully but never dequeued";
+const UNPROVEN: &str = "was never dequeued, but nothing proves that the queue lost it";
 const HINT: &str = "; if the queue keeps its order, --model queue may decide";
 
 /// Checks a queue. `enqueue` takes an element. `dequeue` returns the removed element or nil, and
@@ -31,11 +36,35 @@ const HINT: &str = "; if the queue keeps its order, --model queue may decide";
 pub struct TotalQueue {
     elements: Interner,
     counts: Vec<Counts>,
+    keys: Interner,
+    queues: FxHashMap<ValueId, Queue>,
+    /// For each pending dequeue or drain, how many enqueues had succeeded when it began.
+    open: FxHashMap<usize, usize>,
+}
+
+/// The queue of one key.
+#[derive(Default)]
+struct Queue {
+    /// The elements, in the order in which their enqueues succeeded.
+    acknowledged: Vec<ValueId>,
+    /// How many of them preceded a successful drain. `None` if there is no such drain.
+    drained: Option<usize>,
+    /// How many preceded a dequeue that found nothing, and after which no element came out.
+    exhausted: usize,
+    has_drain: bool,
     /// The number of dequeues with an unknown outcome. Each may have removed an element.
     unseen_dequeues: u64,
     unseen_drains: u64,
-    drains: u64,
-    answered_drains: u64,
+}
+
+/// The elements that never came out, by what may have become of them.
+#[derive(Default)]
+struct Missing {
+    lost: u64,
+    taken: u64,
+    /// Those of queues whose drains all failed.
+    undrained: u64,
+    queued: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -45,6 +74,8 @@ struct Counts {
     refused: u64,
     acknowledged: u64,
     dequeued: u64,
+    /// How many of the acknowledged enqueues are proven lost.
+    lost: u64,
     /// The time of the element's last dequeue. Falls back to the last acknowledged enqueue.
     at: Moment,
 }
@@ -61,7 +92,12 @@ impl TotalQueue {
         slot(&mut self.counts, self.elements.intern(element) as usize)
     }
 
-    fn complete(&mut self, op: &Op) -> Result<(), OpError> {
+    fn queue(&mut self, op: &Op) -> &mut Queue {
+        let key = self.keys.intern(keys::of(op));
+        self.queues.entry(key).or_default()
+    }
+
+    fn complete(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         let taken: &[Value] = match (op.f.as_ref(), op.kind) {
             ("drain", OpType::Ok) => op
                 .value
@@ -71,11 +107,22 @@ impl TotalQueue {
             ("dequeue", OpType::Ok) if !op.value.is_nil() => std::slice::from_ref(&op.value),
             _ => &[],
         };
-        if op.kind != OpType::Info {
-            self.unseen_dequeues -= u64::from(op.f == "dequeue");
-            self.unseen_drains -= u64::from(op.f == "drain");
+        let preceding = self.open.remove(&call.number);
+        let queue = self.queue(op);
+        if op.kind != OpType::Info && preceding.is_some() {
+            queue.unseen_dequeues = queue
+                .unseen_dequeues
+                .saturating_sub((op.f == "dequeue").into());
+            queue.unseen_drains = queue.unseen_drains.saturating_sub((op.f == "drain").into());
         }
-        self.answered_drains += u64::from(op.f == "drain" && op.kind == OpType::Ok);
+        match (op.f.as_ref(), op.kind, taken) {
+            ("drain", OpType::Ok, _) => queue.drained = queue.drained.max(preceding),
+            ("dequeue", OpType::Ok, []) => {
+                queue.exhausted = queue.exhausted.max(preceding.unwrap_or(0));
+            }
+            ("dequeue", OpType::Ok, _) => queue.exhausted = 0,
+            _ => {}
+        }
         for element in taken {
             let counts = self.count(&keys::with(op, element));
             counts.dequeued += 1;
@@ -85,13 +132,42 @@ impl TotalQueue {
             self.count(&keys::with(op, &op.value)).refused += 1;
         }
         if op.f == "enqueue" && op.kind == OpType::Ok {
-            let counts = self.count(&keys::with(op, &op.value));
+            let element = self.elements.intern(&keys::with(op, &op.value));
+            self.queue(op).acknowledged.push(element);
+            let counts = slot(&mut self.counts, element as usize);
             counts.acknowledged += 1;
             if counts.dequeued == 0 {
                 counts.at = Moment::of(op);
             }
         }
         Ok(())
+    }
+
+    /// Finds out what may have become of each missing element, and marks those that are lost.
+    fn account(&mut self) -> Missing {
+        let mut missing = Missing::default();
+        let mut out = Vec::from_iter(self.counts.iter().map(|it| it.dequeued));
+        for queue in self.queues.values() {
+            // Such a queue may seem empty for a while, so a dequeue only stands in for a drain.
+            let owed = if queue.has_drain { queue.drained } else { Some(queue.exhausted) };
+            let mut gone = Vec::new();
+            for (place, element) in queue.acknowledged.iter().enumerate() {
+                match (&mut out[*element as usize], owed) {
+                    (left @ 1.., _) => *left -= 1,
+                    (_, None) => missing.undrained += 1,
+                    (_, Some(owed)) if place < owed => gone.push(*element as usize),
+                    _ => missing.queued += 1,
+                }
+            }
+            let count = gone.len() as u64;
+            if queue.unseen_drains > 0 || count <= queue.unseen_dequeues {
+                missing.taken += count;
+            } else {
+                missing.lost += count;
+                gone.into_iter().for_each(|it| self.counts[it].lost += 1);
+            }
+        }
+        missing
     }
 
     /// Sums `count` over all elements. Also returns a finding about elements with a nonzero count.
@@ -125,22 +201,25 @@ impl TotalQueue {
 }
 
 impl Checker for TotalQueue {
-    fn take(&mut self, _: CallId, op: &Op) -> Result<(), OpError> {
+    fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
         if op.kind != OpType::Invoke {
-            return self.complete(op);
+            return self.complete(call, op);
         }
-        match op.f.as_ref() {
-            "enqueue" => self.count(&keys::with(op, &op.value)).attempts += 1,
-            "dequeue" => self.unseen_dequeues += 1,
-            _ => {
-                self.drains += 1;
-                self.unseen_drains += 1;
-            }
+        if op.f == "enqueue" {
+            self.count(&keys::with(op, &op.value)).attempts += 1;
+            return Ok(());
         }
+        let queue = self.queue(op);
+        queue.unseen_dequeues += u64::from(op.f == "dequeue");
+        queue.unseen_drains += u64::from(op.f == "drain");
+        queue.has_drain |= op.f == "drain";
+        let preceding = queue.acknowledged.len();
+        self.open.insert(call.number, preceding);
         Ok(())
     }
 
-    fn finish(self: Box<Self>, _budget: &Budget) -> Report {
+    fn finish(mut self: Box<Self>, _budget: &Budget) -> Report {
+        let missing = self.account();
         let mut report = Report::new("total-queue", "a queue without lost or unexpected elements");
         let sum = |count: fn(&Counts) -> u64| self.counts.iter().map(count).sum::<u64>();
         report.figure("attempts", sum(|c| c.attempts));
@@ -148,12 +227,11 @@ impl Checker for TotalQueue {
         report.figure("ok", sum(|c| c.attempts.min(c.dequeued)));
         let recovered = |c: &Counts| c.attempts.min(c.dequeued).saturating_sub(c.acknowledged);
         report.figure("recovered", sum(recovered));
-        let (lost, loss) = self.finding(
-            "lost",
-            "Lost write",
-            "was enqueued successfully but never dequeued",
-            |c| c.acknowledged.saturating_sub(c.dequeued),
-        );
+        let absent = |c: &Counts| c.acknowledged.saturating_sub(c.dequeued);
+        let (_, loss) = match missing.lost {
+            0 => self.finding("lost", "Missing element", UNPROVEN, absent),
+            _ => self.finding("lost", "Lost write", LOST, |c| c.lost),
+        };
         let (unexpected, invention) = self.finding(
             "unexpected",
             "Unexpected element",
@@ -170,34 +248,52 @@ impl Checker for TotalQueue {
                 if c.is_unexpected() { 0 } else { c.dequeued.saturating_sub(c.attempts) }
             },
         );
-        report.figure("lost", lost);
+        // As in Jepsen, this counts all that never came out.
+        report.figure("lost", sum(absent));
         report.figure("unexpected", unexpected);
         report.figure("duplicated", duplicated);
         report.warnings.extend((duplicated > 0).then(|| {
             "this model allows duplicates; to forbid them, pass --model unordered-queue".to_owned()
         }));
-        let was_left = self.drains > 0 && self.answered_drains == 0;
-        let may_be_taken = self.unseen_drains > 0 || lost <= self.unseen_dequeues;
-        let is_proven = lost > 0 && !may_be_taken && !was_left;
-        // A loss that is not proven must not pass for the reason of a violation.
-        let findings = match is_proven {
-            true => [loss, invention, repetition],
-            false => [invention, loss, repetition],
+        // A loss that is not proven must not pass for a violation, or for the reason of one.
+        let findings = match missing.lost {
+            0 => [invention, loss.filter(|_| unexpected > 0), repetition],
+            _ => [loss, invention, repetition],
         };
         report.findings = findings.into_iter().flatten().collect();
-        let elements = if lost == 1 { "element is" } else { "elements are" };
-        if unexpected > 0 || is_proven {
+        if unexpected > 0 || missing.lost > 0 {
             report.validity = Validity::Invalid;
-        } else if lost > 0 && was_left {
+        }
+        missing.tell(&mut report);
+        report
+    }
+}
+
+impl Missing {
+    /// Names the missing elements that are not proven lost.
+    fn tell(&self, report: &mut Report) {
+        let are_missing = |count: u64| {
+            let are = if count == 1 { "is" } else { "are" };
+            format!("{} {are} missing", counted(count, "element"))
+        };
+        if self.undrained > 0 {
             report.doubt(format!(
-                "{lost} {elements} missing but may still be queued, because no drain succeeded{HINT}"
+                "{} but may still be queued, because no drain succeeded{HINT}",
+                are_missing(self.undrained)
             ));
-        } else if lost > 0 {
+        } else if self.taken > 0 {
             report.doubt(format!(
-                "{lost} {elements} missing but may have been removed by unanswered dequeues{HINT}"
+                "{} but may have been removed by unanswered dequeues{HINT}",
+                are_missing(self.taken)
             ));
         }
-        report
+        if self.queued > 0 {
+            report.warnings.push(format!(
+                "the loss of {} was not judged: what is enqueued with no successful drain after it \
+                 may still be queued",
+                counted(self.queued, "element")
+            ));
+        }
     }
 }
 

@@ -294,3 +294,18 @@ fn renaming_opaque_values_changes_no_verdict() {
         Some(format!("{} {claim:?} differs for{renamed}", kind.name))
     });
 }
+
+#[test]
+fn what_passes_a_stronger_checker_breaks_no_weaker_one() {
+    holds_for_all(|kind, sample, disturbance| {
+        let weaker = model_named(samples::weaker_checker(kind.name)?).unwrap();
+        let calls = sample.disturbed(disturbance);
+        (1..=calls.len()).find_map(|end| {
+            let history = written(kind, &calls[..end], USUAL_NAMES);
+            // The weaker one may be unknown, because it cannot tell what an unanswered call took.
+            let is_breach = verdict(kind, None, &history) == Some(Valid)
+                && verdict(weaker, None, &history) == Some(Invalid);
+            is_breach.then(|| format!("{} holds, but not {} in{history}", kind.name, weaker.name))
+        })
+    });
+}

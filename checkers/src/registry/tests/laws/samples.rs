@@ -137,3 +137,14 @@ pub fn idle_update(model: &str) -> Option<&'static str> {
         _ => return None,
     })
 }
+
+/// Another checker of the same calls, which promises less.
+pub fn weaker_checker(model: &str) -> Option<&'static str> {
+    Some(match model {
+        "queue" => "unordered-queue",
+        "unordered-queue" => "total-queue",
+        "counting-register" => "versioned-register",
+        "storage" => "buffered-storage",
+        _ => return None,
+    })
+}
