@@ -3,6 +3,7 @@
 //! A *put* inserts an element, and a *take* removes one. A take returns the removed element, or nil
 //! if the container was empty. A take with an unknown outcome may have removed the next element.
 
+mod stock;
 mod unknown;
 
 use std::collections::BTreeSet;
@@ -11,8 +12,8 @@ use std::marker::PhantomData;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::Op;
-use crate::check::OpError;
 use crate::check::budget::{Exhausted, Meter};
+use crate::check::{Checker, OpError, Params};
 use crate::history::intern::Interner;
 use crate::linearizable::model::{Interval, Model};
 use crate::linearizable::models::gaps::unexplained;
@@ -168,6 +169,10 @@ impl<D: Discipline> Vocabulary for Containers<D> {
             ContainerOp::Put(element) => ContainerOp::Put(*element),
             _ => ContainerOp::TakeAny,
         })
+    }
+
+    fn before_sequential(&self, _params: &Params) -> Option<Box<dyn Checker>> {
+        Some(Box::new(stock::Stock::new(&D::FUNCTIONS[..D::PUTS])))
     }
 
     fn describe(&self, op: &ContainerOp) -> String {
