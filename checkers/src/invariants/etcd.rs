@@ -8,16 +8,17 @@
 //! - every watched change comes from a request with that revision, or from an unanswered request;
 //! - each [watch](watches) gets all changes of its keys, once and in order;
 //! - no answer or watch contradicts the [compactions] or the [leases];
-//! - each answer's revision is at least as new as any that a client saw before the request began.
+//! - each answer's [revision](revisions) is at least as new as any that a client saw before the
+//!   request began.
 //!
-//! The check takes O(n log n) for n requests and changes. Reads at a past revision are exempt from
-//! the last rule, because their answers show older keys. If nothing shows the changes of some
+//! The check takes O(n log n) for n requests and changes. If nothing shows the changes of some
 //! revision, the replay ends there, and later values are only traced to their [sources].
 
 mod compactions;
 mod leases;
 mod replay;
 mod request;
+mod revisions;
 mod sources;
 mod store;
 #[cfg(test)]
@@ -36,7 +37,6 @@ use crate::check::{Checker, OpError};
 use crate::history::CallId;
 use crate::history::events::RECORDS_COMPACTIONS;
 use crate::history::intern::Interner;
-use crate::history::sorting::sort_by_number;
 use crate::{Op, OpType, Value};
 use compactions::{Loss, is_compacted};
 use replay::{EMPTY, Replay};
@@ -58,6 +58,8 @@ const OTHER_REVISIONS: &str = "the revisions in the answers to lease grants, com
                                defragmentations were not judged";
 const PARTIAL: &str = ". There are more revisions than updates, so check a directory with the \
                        files of all clients";
+const UNREACHED: &str = "a request names a revision that the report's updates cannot have made, so \
+                         it may lack a client; that revision was not judged";
 const OLD_REVISION: &str = "old-revision";
 const WATCHES_DISAGREE: &str = "watches-disagree";
 
@@ -126,7 +128,7 @@ impl Call {
     fn rank(&self) -> Option<(i64, bool)> {
         let answer = self.answer.as_ref()?;
         self.request
-            .is_ordered()
+            .is_ordered(answer)
             .then(|| (answer.revision, !self.request.changes(answer)))
     }
 }
@@ -205,8 +207,8 @@ impl Checker for Etcd {
         for changes in self.watched.values_mut() {
             changes.sort_unstable();
         }
-        self.find_old_revisions();
         let mut found = std::mem::take(&mut self.found);
+        revisions::judge(&self, &mut found);
         let mut losses = std::mem::take(&mut self.losses);
         let replayed = Replay::new(&self).run(&mut found);
         let last = self.last_possible();
@@ -224,6 +226,13 @@ impl Checker for Etcd {
                 .warnings
                 .extend(self.find_unasked(losses, &mut found));
             leases::judge(&self.calls, &mut found);
+        }
+        let expiries = &replayed.expiries;
+        let assumed = leases::judge_expiries(&self.calls, expiries, last.is_some(), &mut found);
+        report.warnings.extend(assumed);
+        let is_unreached = last.is_none_or(|last| self.has_compacted_above(last));
+        if is_unreached && replayed.gap.is_none() && found.first().is_empty() {
+            report.warnings.push(UNREACHED.to_owned());
         }
         if let Some(gap) = replayed.gap {
             sources::judge(&self, gap, last.is_some(), &mut found);
@@ -293,49 +302,5 @@ impl Etcd {
             Finding::new(WATCHES_DISAGREE, summary, &[Moment::of(op)], details)
                 .with_title("Conflicting events")
         });
-    }
-
-    /// Finds answers whose revision was already outdated when the request began.
-    fn find_old_revisions(&mut self) {
-        let mut ends: Vec<&Call> = self
-            .calls
-            .iter()
-            .filter(|call| call.rank().is_some())
-            .collect();
-        let mut begins = ends.clone();
-        sort_by_number(&mut ends, |call| call.ended.into());
-        sort_by_number(&mut begins, |call| call.began.into());
-        let mut ended = ends.into_iter().peekable();
-        let mut newest: Option<&Call> = None;
-        for call in begins {
-            while let Some(before) = ended.next_if(|before| before.ended < call.began) {
-                if newest.is_none_or(|newest| before.rank() > newest.rank()) {
-                    newest = Some(before);
-                }
-            }
-            let Some(known) = newest.filter(|newest| newest.rank() > call.rank()) else {
-                continue;
-            };
-            self.found.add(OLD_REVISION, || {
-                let revision = |call: &Call| call.rank().map_or(0, |(revision, _)| revision);
-                let summary = format!(
-                    "the {} by process {} returned revision {}, though process {} had seen \
-                     revision {} before that request began",
-                    call.request.name(),
-                    call.process,
-                    revision(call),
-                    known.process,
-                    revision(known)
-                );
-                let details = json!({ "revision": revision(call), "known": revision(known) });
-                Finding::new(
-                    OLD_REVISION,
-                    summary,
-                    &[known.end, call.begin, call.end],
-                    details,
-                )
-                .with_title("Stale revision")
-            });
-        }
     }
 }

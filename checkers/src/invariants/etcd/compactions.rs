@@ -50,6 +50,11 @@ impl Etcd {
         })
     }
 
+    pub(super) fn has_compacted_above(&self, revision: i64) -> bool {
+        self.compactions()
+            .any(|it| it.call.answer.is_some() && it.revision > revision)
+    }
+
     /// Finds requests that were served although an acknowledged compaction had preceded them.
     pub(super) fn find_forgotten(&self, found: &mut Found) {
         let mut done = Vec::from_iter(self.compactions().filter(|it| it.call.answer.is_some()));

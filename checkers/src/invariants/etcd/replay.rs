@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use super::request::{Action, ActionResult, Answer, Change, Request, Row};
+use super::request::{Action, ActionResult, Answer, Change, Lease, Request, Row};
 use super::store::{Effects, Store, StoredKey};
 use super::{Call, Etcd, Found, Sighting};
 use crate::check::report::Finding;
@@ -16,7 +16,7 @@ use crate::history::value::Text;
 const TWO_CHANGES: &str = "two-changes";
 pub(super) const WRONG_ANSWER: &str = "wrong-answer";
 const FUTURE: &str = "future-read";
-const UNASKED: &str = "unasked-change";
+pub(super) const UNASKED: &str = "unasked-change";
 
 /// The revision of a store in which nothing was ever written.
 pub(super) const EMPTY: i64 = 1;
@@ -30,10 +30,21 @@ pub(super) struct Made {
     pub before: BTreeMap<Text, Option<StoredKey>>,
 }
 
+/// The deletion of a leased key that no request explains.
+pub(super) struct Expiry {
+    pub lease: Lease,
+    /// What the key held.
+    pub put: Change,
+    pub revision: i64,
+    /// The position in the event order by which it had happened.
+    pub known: u32,
+}
+
 pub(super) struct Replayed {
     pub made: BTreeMap<i64, Made>,
     /// The revision whose changes nothing shows, if the replay had to stop at one.
     pub gap: Option<i64>,
+    pub expiries: Vec<Expiry>,
 }
 
 #[derive(Debug, Default)]
@@ -57,6 +68,7 @@ pub(super) struct Replay<'a> {
     revocations: Vec<u32>,
     /// `(revision, event)` pairs, sorted by revision. See [`Replay::known_by`].
     first_known: Vec<(i64, u32)>,
+    expiries: Vec<Expiry>,
 }
 
 impl<'a> Replay<'a> {
@@ -72,6 +84,7 @@ impl<'a> Replay<'a> {
             unanswered: FxHashMap::default(),
             revocations: Vec::new(),
             first_known: Vec::new(),
+            expiries: Vec::new(),
         };
         for (call, number) in calls.iter().zip(0u32..).filter(|(it, _)| !it.has_failed) {
             replay.place(call, number);
@@ -141,7 +154,12 @@ impl<'a> Replay<'a> {
                 self.judge(*number, revision, found);
             }
         }
-        Replayed { made, gap }
+        let expiries = self.expiries;
+        Replayed {
+            made,
+            gap,
+            expiries,
+        }
     }
 
     /// Runs the request that created a revision. Returns its changes, if it was answered.
@@ -179,12 +197,21 @@ impl<'a> Replay<'a> {
             return Vec::new();
         }
         // An expiring lease deletes its keys without any request.
-        let is_expiry = seen.iter().all(|change| {
-            let held = self.store.keys.get(&change.key);
-            change.value.is_none() && held.is_some_and(|held| held.lease != 0)
-        });
-        if let Some(change) = seen.first().filter(|_| !is_expiry) {
-            unasked(revision, change, self.values, found);
+        let expiry = |change: &Change| {
+            let held = self.store.keys.get(&change.key)?;
+            (change.value.is_none() && held.lease != 0).then(|| Expiry {
+                lease: held.lease,
+                put: Change {
+                    key: change.key.clone(),
+                    value: Some(held.value),
+                },
+                revision,
+                known: self.seen_by(revision),
+            })
+        };
+        match seen.iter().map(expiry).collect::<Option<Vec<Expiry>>>() {
+            Some(expiries) => self.expiries.extend(expiries),
+            None => unasked(revision, &seen[0], self.values, found),
         }
         let mut outcome = Effects::default();
         self.store.before.clear();
@@ -216,11 +243,7 @@ impl<'a> Replay<'a> {
     /// An exact match is preferred. A request with extra changes also matches, because clients may
     /// watch only some keys. An unanswered request may take effect at any time after it starts.
     fn explain(&mut self, revision: i64, seen: &[Change]) -> bool {
-        let watched = self
-            .first_watched
-            .get(&revision)
-            .map_or(u32::MAX, |it| it.position);
-        let known = self.known_by(revision).min(watched);
+        let known = self.seen_by(revision);
         let key = seen.first().map(|change| &change.key);
         let by_key = key.and_then(|key| self.unanswered.get(key));
         let candidates = by_key.into_iter().flatten().chain(&self.revocations);
@@ -241,6 +264,13 @@ impl<'a> Replay<'a> {
             }
         }
         false
+    }
+
+    /// The position by which an answer or a watch had shown that this revision exists.
+    fn seen_by(&self, revision: i64) -> u32 {
+        let watched = self.first_watched.get(&revision);
+        self.known_by(revision)
+            .min(watched.map_or(u32::MAX, |it| it.position))
     }
 
     /// The position of the first answer that reported this revision or a later one.

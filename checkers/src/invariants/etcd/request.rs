@@ -238,10 +238,11 @@ impl Request {
         }
     }
 
-    /// Whether the answer must have the latest revision. Historical reads and server-local requests
-    /// such as defragmentation are exempt.
-    pub fn is_ordered(&self) -> bool {
-        self.has_keys() && !matches!(self, Request::Range { revision: 1.., .. })
+    /// Whether the answer must have the latest revision. Server-local requests such as
+    /// defragmentation are exempt, and so is a read at a past revision whose answer names none.
+    pub fn is_ordered(&self, answer: &Answer) -> bool {
+        let is_past = matches!(self, Request::Range { revision: 1.., .. });
+        self.has_keys() && (!is_past || answer.revision > 0)
     }
 
     /// Whether the request created `answer.revision`. Always false for a lease revocation, because

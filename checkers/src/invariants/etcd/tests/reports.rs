@@ -213,3 +213,72 @@ fn the_file_of_one_client_is_not_blamed_for_what_others_did() {
         &["wrong-answer"],
     );
 }
+
+#[test]
+fn a_revocation_needs_a_lease_that_exists() {
+    let grant = || lease("leaseGrant");
+    let revoke = || lease("leaseRevoke");
+    expect(&text(&[grant(), revoke()], SILENT), &[]);
+    expect(&text(&[revoke().answered(TIMEOUT)], SILENT), &[]);
+    expect(&text(&[revoke()], SILENT), &["missing-lease"]);
+    let twice = [grant(), revoke(), revoke()];
+    expect(&text(&twice, SILENT), &["missing-lease"]);
+}
+
+/// Lease 7 holds the key from revision 4 on. A watch gets its deletion in revision 5 at `time`.
+fn deleted(later: &[Request], time: i64) -> String {
+    let requests = [&[lease("leaseGrant"), put(4, 7)], later].concat();
+    let event = r#""Events":[{"Type":"delete-operation","Key":"k","Revision":5}]"#;
+    text(&requests, event)
+        .replace(r#""Revision":3,"WithPrevKV":true"#, r#""Revision":5"#)
+        .replace("9000", &time.to_string())
+}
+
+#[test]
+fn a_lease_that_lives_on_has_not_expired() {
+    let revoke = || lease("leaseRevoke").answered(r#""Revision":5"#);
+    expect(&deleted(&[revoke()], 470), &["unasked-change"]);
+    expect(&deleted(&[put(6, 7)], 9000), &["unasked-change"]);
+    let overlapping = check(&deleted(&[revoke()], 520));
+    assert_eq!(overlapping.validity, Validity::Valid);
+    assert!(!overlapping.warnings.concat().contains("expiry"));
+    for later in [
+        vec![],
+        vec![revoke().answered(TIMEOUT)],
+        vec![lease("leaseGrant"), put(6, 7)],
+    ] {
+        let report = check(&deleted(&later, 470));
+        assert_eq!(report.validity, Validity::Valid, "{report:?}");
+        assert!(report.warnings.concat().contains("expiry of a lease"));
+    }
+}
+
+#[test]
+fn a_read_at_a_past_revision_names_the_latest_one() {
+    let old = |revision| range(2, "v2 2 1", revision);
+    expect(&text(&[old(3)], SILENT), &[]);
+    expect(&text(&[old(0)], SILENT), &[]);
+    expect(&text(&[old(2)], SILENT), &["old-revision"]);
+    expect(&text(&[old(99), put(4, 0)], SILENT), &["old-revision"]);
+    assert!(check(&text(&[old(99)], SILENT)).warnings[0].contains("cannot have made"));
+    expect(&text(&[range(9, "v3 3 2", 3)], SILENT), &["future-read"]);
+}
+
+#[test]
+fn a_compaction_needs_a_revision_that_the_store_has_reached() {
+    expect(&text(&[compact(9), put(4, 0)], SILENT), &["old-revision"]);
+    let refused = compact(9).answered(TIMEOUT);
+    expect(&text(&[refused, put(4, 0)], SILENT), &[]);
+    let early = compact(9).answered(r#""Revision":3"#);
+    expect(&text(&[early], SILENT), &["future-read"]);
+    assert!(check(&text(&[compact(9)], SILENT)).warnings[0].contains("cannot have made"));
+}
+
+#[test]
+fn a_read_is_as_new_as_what_a_watch_got_before_it_began() {
+    let event = r#""Events":[{"Type":"put-operation","Key":"k","Value":"v4","Revision":4}]"#;
+    let requests = [put(4, 0).answered(TIMEOUT), range(0, "v3 3 2", 3)];
+    let text = text(&requests, event).replace(r#"3,"WithPrevKV":true"#, "4");
+    expect(&text.replace("9000", "420"), &[]);
+    expect(&text.replace("9000", "370"), &["old-revision"]);
+}
