@@ -4,6 +4,7 @@
 //! resumed watch continues where it stopped. An event is *known* if an acknowledged update returned
 //! its revision, or if any stream contains it. A delete counts as a write of nil.
 
+mod real_time;
 mod revisions;
 mod streams;
 
@@ -21,6 +22,7 @@ use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
 use crate::history::intern::{Interner, ValueId};
 use crate::{Op, OpType, Value};
+use real_time::Updates;
 use revisions::Revisions;
 use streams::{Event, Stream, Streams, Watcher};
 
@@ -38,6 +40,7 @@ pub struct Watch {
     known: BTreeMap<(ValueId, i64), Event>,
     streams: Streams,
     revisions: Revisions,
+    updates: Updates,
     /// The attempted updates, indexed by key and value.
     attempts: Attempts<(ValueId, ValueId)>,
     /// How many updates of each key and value were attempted.
@@ -53,6 +56,7 @@ impl Watch {
         let value = if op.f == "delete" { &Value::Nil } else { &op.value };
         let asked = (key, self.values.intern(value));
         self.attempts.begin(call, op, asked);
+        self.updates.begin(call);
         *self.times_written.entry(asked).or_default() += 1;
     }
 
@@ -73,8 +77,10 @@ impl Watch {
             }
         };
         let (value, at) = (self.values.intern(value), Moment::of(op));
+        let asked = self.attempts.asked(call).map_or(value, |(_, it)| it);
         self.attempts.end(call, op, (key, value));
         let revision = revision.filter(|_| is_ok);
+        self.updates.end(call, op, key, asked, revision);
         if let Some(revision) = revision {
             let event = Event {
                 revision,
@@ -276,9 +282,19 @@ impl Checker for Watch {
             }
         }
         // A revision that went back comes first, because it also makes the streams look wrong.
+        let keeps_real_time = self.revisions.is_store_wide;
         let mut found = std::mem::take(&mut self.revisions).finish();
         let mut judged = streams.iter();
         let judged = judged.try_for_each(|stream| self.judge(stream, &mut found, budget));
+        if judged.is_ok()
+            && found.first().is_empty()
+            && let Some(breach) = real_time::breach(&self, &streams)
+        {
+            match keeps_real_time {
+                true => found.add(breach.anomaly, || breach.finding),
+                false => report.warnings.push(breach.warning()),
+            }
+        }
         let events: usize = streams.iter().map(|stream| stream.events.len()).sum();
         report.figure("streams", streams.len());
         report.figure("events", events);

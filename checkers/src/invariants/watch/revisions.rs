@@ -20,7 +20,7 @@ pub(super) struct Revisions {
     /// For each pending call, the value of `highest` when it began.
     floors: FxHashMap<usize, Reported>,
     changes: FxHashMap<i64, Reported>,
-    is_store_wide: bool,
+    pub is_store_wide: bool,
     found: Found,
 }
 

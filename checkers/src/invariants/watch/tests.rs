@@ -227,3 +227,37 @@ fn concurrent_changes_have_different_revisions_in_any_order() {
     assert_eq!(answered([8, 7]), [""; 0]);
     assert_eq!(answered([8, 8]), ["two-changes"]);
 }
+
+/// Writes of 1, 2 and 3 without revisions, and one watch.
+fn unrevised(overlap: bool, seen: &[(i64, i64)]) -> Recording {
+    let mut recording = Recording::default();
+    recording.invoke(0, "write", 1);
+    if overlap {
+        recording.call(1, "write", 2);
+    }
+    recording.ok(0, "write", 1);
+    if !overlap {
+        recording.call(1, "write", 2);
+    }
+    recording.call(0, "write", 3);
+    recording.invoke(2, "watch", Value::Nil);
+    recording.ok(2, "watch", events(seen));
+    recording
+}
+
+#[test]
+fn the_real_time_order_of_writes_is_judged_with_a_revision_call_and_else_named() {
+    for (seen, anomaly) in [
+        (&[(2, 1), (4, 3)][..], "lost-event"),
+        (&[(2, 2), (3, 1)], "old-revision"),
+    ] {
+        let report = unrevised(false, seen).check("watch");
+        assert_eq!(report.validity, Validity::Valid);
+        assert!(report.warnings[0].contains("real-time order"));
+        assert_eq!(with_revision(unrevised(false, seen), 9), [anomaly]);
+        assert_eq!(with_revision(unrevised(true, seen), 9), [""; 0]);
+    }
+    for seen in [&[(2, 1), (3, 2), (4, 3)][..], &[(2, 1)], &[(4, 3)]] {
+        assert_eq!(unrevised(false, seen).check("watch").warnings, [""; 0]);
+    }
+}
