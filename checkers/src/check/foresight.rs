@@ -276,7 +276,13 @@ fn convict(report: &mut Report, finding: Finding, is_broken: impl Fn(&str) -> bo
         claim.validity = Validity::Invalid;
     }
     if is_news {
-        report.add_violations([finding]);
+        // What a model allows, such as a duplicate, must not pass for the reason of the violation.
+        let was_invalid = report.validity == Validity::Invalid;
+        let allowed =
+            report
+                .findings
+                .split_off(if was_invalid { report.findings.len() } else { 0 });
+        report.add_violations([finding].into_iter().chain(allowed));
         report.unknown = None;
     }
 }

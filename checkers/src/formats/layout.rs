@@ -297,7 +297,9 @@ impl Layout {
             Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
             Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),
             Meaning::Absent | Meaning::Fail => (OpType::Fail, argument),
-            Meaning::No | Meaning::Info | Meaning::Invoke => (OpType::Info, argument),
+            Meaning::No | Meaning::Info | Meaning::Invoke => {
+                (OpType::Info, data.drained_so_far(&call).unwrap_or(argument))
+            }
         };
         let fields = (&self.table, &self.roles);
         let time = match self.roles.are_events {

@@ -355,6 +355,13 @@ impl Data<'_> {
         }
     }
 
+    /// The elements that a drain with an unknown outcome lists.
+    pub fn drained_so_far(&self, call: &Call) -> Option<Value> {
+        let is_drain = self.functions[call.f as usize].name == "drain";
+        let result = is_drain.then(|| self.result(call, &Value::Nil).ok())??;
+        result.as_items().is_some().then_some(result)
+    }
+
     /// The flag that answers a call, if its function has one.
     fn flag(&self, call: &Call) -> Option<bool> {
         let column = self.habits[call.f as usize].flags.first()?;
