@@ -259,3 +259,38 @@ fn a_value_inside_an_error_is_named() {
         );
     }
 }
+
+#[test]
+fn a_whole_call_may_list_what_a_drain_got_before_it_timed_out() {
+    let calls = |element: i64| {
+        format!(
+            "client,op,arg,output,status,start_ns,end_ns\n0,enqueue,4,,ok,1000,2000\n\
+             1,drain,,[{element}],timeout,3000,4000\n2,drain,,[],ok,5000,6000\n"
+        )
+    };
+    expect(&[], &calls(4), 0, "valid");
+    expect(&[], &calls(77), 1, "element 77");
+}
+
+#[test]
+fn a_bank_says_that_its_transfers_are_not_judged() {
+    let transfer = r#"{"from":0,"to":1,"amount":3}"#;
+    let ignored = events(&[
+        (0, "read", "null", "[5,5]"),
+        (0, "transfer", transfer, transfer),
+        (0, "read", "null", "[5,5]"),
+    ]);
+    expect(&[], &ignored, 0, "--consistency strict-serializable");
+    let (exit, text) = super::check(&["--consistency", "strict-serializable", "-"], &ignored);
+    assert!(exit == 1 && !text.contains("not judged"), "{text}");
+}
+
+#[test]
+fn an_allowed_duplicate_is_not_shown_as_the_reason_of_a_violation() {
+    let early = events(&[
+        (1, "drain", "null", "[4]"),
+        (0, "enqueue", "4", "4"),
+        (1, "drain", "null", "[4]"),
+    ]);
+    expect(&[], &early, 1, "Read from the future: process 1");
+}

@@ -294,7 +294,7 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         () if seen.functions == ["read"] => match read().next() {
             Some(Value::Map(_)) => Detected::of("bank"),
             Some(Value::Set(_)) => Detected::of("set"),
-            Some(Value::List(_)) => Detected::of("log-agreement"),
+            Some(Value::List(_)) => Detected::of(lists_alone(seen)),
             _ => Detected::of("cas-register"),
         },
         () if seen.fits("etcd") => Detected::of("etcd"),
@@ -337,6 +337,16 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         () if seen.fits("kv") => Detected::of("kv"),
         () => return None,
     })
+}
+
+/// Picks the model for a history that only reads lists.
+fn lists_alone(seen: &Sample<'_>) -> &'static str {
+    let mut items = seen.returned("read").filter_map(Value::as_items).flatten();
+    match items.next() {
+        None => "set",
+        Some(row) if row.get("balance").is_some() => "bank",
+        Some(_) => "log-agreement",
+    }
 }
 
 /// Whether some value is added twice and no read returned a result. Such a history must come from a

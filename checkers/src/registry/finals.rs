@@ -5,12 +5,19 @@ use super::survey::Survey;
 use super::understand::Understood;
 use crate::formats::{Format, Map};
 
+const TRANSFERS_UNJUDGED: &str = "a bank whose balances must add up; the effect of each transfer is \
+                                  not judged, unless you pass --consistency strict-serializable";
+
 /// The models in which a mark changes what a read must return.
 const CONVERGING: [&str; 3] = ["counter", "counter-bounds", "set"];
 
 impl Survey {
     /// Adds the readings in which each client's last read is final, if the file leaves that open.
+    /// Call it only if no consistency model is asked for: it also notes what a bank then ignores.
     pub fn doubt_finals(&self, understood: &mut Understood, format: &Format, map: &Map) {
+        if understood.model.name == "bank" && self.sample().iter().any(|op| op.f == "transfer") {
+            understood.notes.push(TRANSFERS_UNJUDGED.to_owned());
+        }
         let has_marks = map.finals().is_some() || self.sample().iter().any(|op| op.is_final);
         if has_marks || !CONVERGING.contains(&understood.model.name) {
             return;

@@ -103,6 +103,14 @@ fn read_only_histories_are_detected_from_values() {
         (Value::Map(Vec::new()), "bank"),
         (Value::Set(vec![Value::Int(1)]), "set"),
         (ints(&[1]), "log-agreement"),
+        (ints(&[]), "set"),
+        (
+            Value::List(vec![Value::Map(vec![(
+                Value::keyword("balance"),
+                5.into(),
+            )])]),
+            "bank",
+        ),
         (Value::Int(1), "cas-register"),
     ] {
         let mut recording = Recording::default();
