@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 
+use faultbench::host::sandbox::is_ignored;
 use faultbench::results::Results;
 use nix::sys::signal::Signal;
 
@@ -73,9 +74,14 @@ done
 
 fn stops(command: &str, moments: &[Moment]) -> Outcome {
     let is_full = std::env::var_os("FAULTBENCH_FULL_MATRIX").is_some();
+    let mut heeded = SIGNALS.to_vec();
+    if is_ignored(Signal::SIGHUP) {
+        eprintln!("skipped: SIGHUP was inherited as ignored, probably from nohup");
+        heeded.retain(|it| *it != Signal::SIGHUP);
+    }
     for (at, moment) in moments.iter().enumerate() {
-        let signals = SIGNALS.iter().cycle().skip(command.len() + at);
-        for signal in signals.take(if is_full { SIGNALS.len() } else { 1 }) {
+        let signals = heeded.iter().cycle().skip(command.len() + at);
+        for signal in signals.take(if is_full { heeded.len() } else { 1 }) {
             stop(&Lab::new()?, command, *moment, *signal);
         }
     }
