@@ -13,7 +13,7 @@ use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket as new_socket,
 };
 
-pub(super) use interfaces::{IfReq, VethEnd, interface_index};
+pub(super) use interfaces::{IfReq, VethEnd, interface_index, is_running};
 pub(super) use nftables::Step;
 pub(super) use queues::{QueueCounters, RATE_MAX, class};
 

@@ -4,6 +4,7 @@
 //! any port unchanged.
 
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 
@@ -19,6 +20,8 @@ pub(super) const PORT_MAC: Mac = [0x02, 0x66, 0x62, 0, 0, 1];
 
 /// From linux/ethtool.h: enables or disables transmit checksum offload.
 const ETHTOOL_STXCSUM: u32 = 0x17;
+
+const CARRIER_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) struct Veths {
     /// The nodes' namespaces, followed by the hub's namespace.
@@ -67,7 +70,24 @@ pub(super) fn connect(links: &Links, far_mac: Mac) -> Result<Veths, Refused> {
         )?;
     }
     up.send(&middle.netlink, meaning)?;
+    for (port, namespace) in namespaces.iter().enumerate() {
+        await_carrier(namespace, links.interface(port))?;
+    }
     Ok(Veths { namespaces, middle })
+}
+
+/// The end that came up first drops what it sends until a worker of the kernel has seen its peer.
+fn await_carrier(namespace: &Namespace, interface: &str) -> Result<(), Refused> {
+    let deadline = Instant::now() + CARRIER_WITHIN;
+    while !netlink::is_running(&namespace.netlink, interface)? {
+        if Instant::now() > deadline {
+            let meaning = "a node's veth interface got no carrier";
+            let call = "ioctl(SIOCGIFFLAGS)";
+            return Err(Refused::new(call, Errno::ETIMEDOUT, meaning));
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    Ok(())
 }
 
 /// Disables transmit offloads if `as_on_a_wire` is true, and enables them otherwise. With offloads,

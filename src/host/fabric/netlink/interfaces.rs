@@ -49,6 +49,18 @@ pub(in super::super) fn interface_index(socket: &OwnedFd, name: &str) -> Result<
     }
 }
 
+/// Whether the kernel has seen the carrier of an interface in the namespace of the socket.
+pub(in super::super) fn is_running(socket: &OwnedFd, name: &str) -> Result<bool, Refused> {
+    let mut request = IfReq::named(name);
+    // SAFETY: SIOCGIFFLAGS reads and writes an ifreq, and sets its flags on success.
+    unsafe {
+        let result = libc::ioctl(socket.as_raw_fd(), libc::SIOCGIFFLAGS, &raw mut request.0);
+        Errno::result(result)
+            .map(|_| i32::from(request.0.ifr_ifru.ifru_flags) & libc::IFF_RUNNING != 0)
+            .map_err(|errno| Refused::new("ioctl(SIOCGIFFLAGS)", errno, "an interface is missing"))
+    }
+}
+
 pub(in super::super) struct VethEnd<'a> {
     pub name: &'a str,
     pub mac: [u8; 6],
