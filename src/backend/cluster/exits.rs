@@ -39,13 +39,17 @@ impl Cluster {
             state
                 .finished
                 .extend(finished.iter().map(|exit| exit.process));
+            // Once the lock is free, another thread may start the node, which clears this.
+            let disk = self.disks.of(node);
+            let has_met_error = disk.is_some_and(|it| it.health().has_failed());
             drop(state);
             for exit in exits {
                 let logs = self.logs(node, exit.process);
                 let panic = log::panic_lines(&logs, exit.log_starts);
                 let has_succeeded = exit.status.as_ref().is_ok_and(|it| it.success());
                 let is_restarted = self.takes_restart(node, has_succeeded);
-                let is_excused = self.is_excused(node, &exit, panic.is_some(), is_restarted);
+                let is_excused =
+                    self.is_excused(node, &exit, panic.is_some(), is_restarted, has_met_error);
                 let advice = kind.filter(|_| has_succeeded).map(|kind| {
                     format!(
                         " (if it is meant to, set `once = true` in [role.{}])",
@@ -138,6 +142,7 @@ impl Cluster {
         exit: &Exit,
         has_panicked: bool,
         is_restarted: bool,
+        has_met_error: bool,
     ) -> bool {
         let signal = exit.status.as_ref().ok().and_then(ExitStatusExt::signal);
         let disk = self.report_disk(node);
@@ -150,7 +155,7 @@ impl Cluster {
             return true;
         }
         let is_retrying = is_restarted && self.started_in.lock().is_zero();
-        let may_exit = disk.is_failing || disk.has_failed || !self.is_member(node) || is_retrying;
+        let may_exit = disk.is_failing || has_met_error || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
     }
 
