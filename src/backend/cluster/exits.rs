@@ -16,6 +16,14 @@ use crate::verdict::logs::failure::FailureOutput;
 /// Per node. One with `restart` may crash over and over.
 const CRASHES_KEPT_MAX: usize = 10;
 
+/// The injected I/O errors that a node has met since it started.
+#[derive(Clone, Copy)]
+struct MetErrors {
+    any: bool,
+    /// If that read was for a memory map, the kernel has reported its error with SIGBUS.
+    of_a_read: bool,
+}
+
 impl Cluster {
     /// Records the processes that have ended by themselves, and warns of crashes.
     pub fn watch(&self) {
@@ -40,16 +48,14 @@ impl Cluster {
                 .finished
                 .extend(finished.iter().map(|exit| exit.process));
             // Once the lock is free, another thread may start the node, which clears this.
-            let disk = self.disks.of(node);
-            let has_met_error = disk.is_some_and(|it| it.health().has_failed());
+            let met = self.met_errors(node);
             drop(state);
             for exit in exits {
                 let logs = self.logs(node, exit.process);
                 let panic = log::panic_lines(&logs, exit.log_starts);
                 let has_succeeded = exit.status.as_ref().is_ok_and(|it| it.success());
                 let is_restarted = self.takes_restart(node, has_succeeded);
-                let is_excused =
-                    self.is_excused(node, &exit, panic.is_some(), is_restarted, has_met_error);
+                let is_excused = self.is_excused(node, &exit, panic.is_some(), is_restarted, met);
                 let advice = kind.filter(|_| has_succeeded).map(|kind| {
                     format!(
                         " (if it is meant to, set `once = true` in [role.{}])",
@@ -142,26 +148,26 @@ impl Cluster {
         exit: &Exit,
         has_panicked: bool,
         is_restarted: bool,
-        has_met_error: bool,
+        met: MetErrors,
     ) -> bool {
         let signal = exit.status.as_ref().ok().and_then(ExitStatusExt::signal);
         let disk = self.report_disk(node);
         let may_panic =
-            disk.may_refuse_to_run() || self.gives_up(node, exit.process, exit.log_starts);
+            disk.may_refuse_to_run() || self.gives_up(node, exit.process, exit.log_starts, met);
         if may_panic && signal.is_none_or(|it| it == libc::SIGABRT) {
             return true;
         }
-        if signal == Some(libc::SIGBUS) && self.has_failed_a_read(node) {
+        if signal == Some(libc::SIGBUS) && met.of_a_read {
             return true;
         }
         let is_retrying = is_restarted && self.started_in.lock().is_zero();
-        let may_exit = disk.is_failing || has_met_error || !self.is_member(node) || is_retrying;
+        let may_exit = disk.is_failing || met.any || !self.is_member(node) || is_retrying;
         self.members[node.0].lock().starved || may_exit && !has_panicked && signal.is_none()
     }
 
     /// Whether the process has met an injected I/O error, and says that it ends because of it.
-    fn gives_up(&self, node: NodeId, process: usize, log_starts: [u64; 2]) -> bool {
-        if !self.report_disk(node).has_failed {
+    fn gives_up(&self, node: NodeId, process: usize, log_starts: [u64; 2], met: MetErrors) -> bool {
+        if !met.any {
             return false;
         }
         let logs = self.logs(node, process);
@@ -171,18 +177,18 @@ impl Cluster {
         if outputs.iter().any(has_panic) {
             outputs.retain(has_panic);
         }
-        let has_bus_error =
-            |output| self.has_failed_a_read(node) && deliberate::is_bus_error(output);
+        let has_bus_error = |output| met.of_a_read && deliberate::is_bus_error(output);
         outputs
             .iter()
             .any(|it| deliberate::blames_io_error(it) || has_bus_error(it))
     }
 
-    /// If that read was for a memory map, the kernel has reported its error with SIGBUS.
-    fn has_failed_a_read(&self, node: NodeId) -> bool {
-        self.disks
-            .of(node)
-            .is_some_and(|it| it.health().has_failed_a_read())
+    fn met_errors(&self, node: NodeId) -> MetErrors {
+        let health = self.disks.of(node).map(|it| it.health());
+        MetErrors {
+            any: health.is_some_and(|it| it.has_failed()),
+            of_a_read: health.is_some_and(|it| it.has_failed_a_read()),
+        }
     }
 
     /// For a process that has ended. Keeps its panic from the search of its logs.
@@ -200,7 +206,7 @@ impl Cluster {
     pub(super) fn excuse_threads(&self, node: NodeId) {
         let log_starts = self.members[node.0].lock().log_starts.clone();
         for (process, starts) in log_starts.into_iter().enumerate() {
-            if self.gives_up(node, process, starts) {
+            if self.gives_up(node, process, starts, self.met_errors(node)) {
                 self.excuse_panic(node, process, starts);
             }
         }
