@@ -387,7 +387,7 @@ impl Plan {
         if plan.setting.whole_disk {
             plan.setting.disk_model = DiskModel::LATEST;
         }
-        plan.setting.sequel |= plan.setting.nodes == 1;
+        plan.setting.sequel |= plan.setting.nodes == 1 || plan.records_a_cluster();
         plan.setting.sequel &= plan.may_have_sequel();
         plan.validate().map(|()| plan)
     }

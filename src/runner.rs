@@ -3,6 +3,7 @@
 //! The phases are setup, load with faults, heal, recover, final reads and final updates. The runner
 //! writes the history and returns [`RunFacts`]. It does not check the history.
 
+pub(crate) mod after_crash;
 mod answers;
 pub mod checks;
 pub mod client;
@@ -59,7 +60,6 @@ use driver::CallDriver;
 use faults::FaultRecord;
 use feed::Feed;
 pub use final_updates::RefusedUpdate;
-use load::Loaded;
 use overload::CpuMeter;
 use recorder::Recorder;
 pub(crate) use sequel::live::Taken;
@@ -156,6 +156,15 @@ impl RunContext {
         moment
             .saturating_duration_since(self.recorder.zero())
             .as_nanos() as i64
+    }
+
+    /// Does the work, unless a client turns out to be broken. Then says how.
+    async fn unless_broken(&self, work: impl Future<Output = ()>) -> Option<String> {
+        tokio::select! {
+            biased;
+            how = self.trouble.until_broken() => Some(how),
+            () = work => None,
+        }
     }
 
     fn new_process(&self) -> i64 {
@@ -295,11 +304,13 @@ const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// and makes the final reads. Aborts immediately if a client is broken.
 pub async fn run(context: &Arc<RunContext>) -> RunFacts {
     let mut facts = RunFacts::default();
-    let broken = tokio::select! {
-        biased;
-        how = context.trouble.until_broken() => Some(how),
-        () = go_through_phases(context, &mut facts) => None,
-    };
+    let phases = go_through_phases(context, &mut facts);
+    let broken = context.unless_broken(phases).await;
+    sum_up(context, facts, broken)
+}
+
+/// Adds what the tasks of the run have noted.
+fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> RunFacts {
     if broken.is_some() {
         facts.heal_failure = context.heal_all().err();
     }
@@ -383,15 +394,23 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     if !context.lacks_majority() {
         recovery::wait(context, facts).await;
     }
-    finish(context, facts, &loaded).await;
+    facts.calls_planned = loaded.calls.max(loaded.planned);
+    let harmed = |facts: &RunFacts| sequel::live::harmed(context, facts);
+    finish(context, facts, loaded.calls, harmed).await;
 }
 
-/// Reads the final state, runs the checks, and then changes the state once more.
-async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded) {
+/// Reads the final state, runs the checks, and then changes the state once more. `harmed` picks the
+/// nodes for the sequel.
+async fn finish(
+    context: &Arc<RunContext>,
+    facts: &mut RunFacts,
+    issued: u64,
+    harmed: impl FnOnce(&RunFacts) -> Option<Vec<NodeId>>,
+) {
     let had_recovered = facts.has_recovered();
     let meter = CpuMeter::start(&*context.system, &context.topology);
     enter(context, Phase::FinalReads);
-    facts.final_reads_missing = final_reads::make(context, loaded.calls, facts).await;
+    facts.final_reads_missing = final_reads::make(context, issued, facts).await;
     // Skip the checks if the store is down, because their errors would look like violations.
     if had_recovered && !context.lacks_majority() {
         context.driver.note_recovery(context);
@@ -403,11 +422,11 @@ async fn finish(context: &Arc<RunContext>, facts: &mut RunFacts, loaded: &Loaded
     }
     if facts.has_recovered() && !facts.interrupted && !context.lacks_majority() {
         enter(context, Phase::FinalUpdates);
-        let planned = loaded.calls.max(loaded.planned);
-        facts.calls_planned = planned;
-        facts.sequel = sequel::live::take(context, facts, loaded.calls).await;
+        if let Some(nodes) = harmed(facts) {
+            facts.sequel = sequel::live::take(context, facts, issued, nodes).await;
+        }
         if facts.has_recovered() {
-            facts.updates_refused = final_updates::make(context, planned).await;
+            facts.updates_refused = final_updates::make(context, facts.calls_planned).await;
         }
     }
     if had_recovered && !facts.has_recovered() {

@@ -16,6 +16,7 @@ mod first_start;
 pub mod hosts;
 pub mod log;
 mod member;
+pub(super) mod modes;
 mod network;
 mod nodes;
 mod probe;
@@ -43,7 +44,6 @@ use super::images::Images;
 use super::log_search::LogSearch;
 use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
-use crate::faults::testbed::StartMode;
 use crate::host::disk::Disk;
 use crate::host::fabric::Fabric;
 use crate::host::process::{Spawn, User};
@@ -55,14 +55,12 @@ use crate::targets::Target;
 use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement, Probe};
 use crate::targets::location::{ClientLocation, Network};
-use crate::targets::template::Template;
 use crate::text::shell::Output;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use crate::verdict::logs::failure::FailureOutput;
 
 use clocks::Clocks;
-use command::NodeTask;
 use containers::Containers;
 use disks::Disks;
 use member::Member;
@@ -221,6 +219,9 @@ impl Cluster {
             Some((command, inside)) => (command, Some(inside)),
             None => (self.target.start_command(kind, &place, state.mode)?, None),
         };
+        let is_last = process + 1 == self.target.description.processes(node).len();
+        let mode = state.mode;
+        state.modes.note_start(mode, is_last);
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
         if let Some(disk) = self.disks.of(node) {
@@ -455,46 +456,5 @@ impl Deployment for Cluster {
             crashes: crashes.into_iter().map(|it| it.message).collect(),
             damage: None,
         }
-    }
-}
-
-impl Nodes for Cluster {
-    const STATUS_WITHIN: Duration = Duration::from_millis(300);
-
-    fn target(&self) -> &Target {
-        &self.target
-    }
-
-    fn monitor(&self, node: NodeId) -> ClientLocation {
-        self.location(node, &self.watch)
-    }
-
-    fn is_member(&self, node: NodeId) -> bool {
-        let state = self.members[node.0].lock();
-        state.mode != StartMode::Removed && !state.disk.is_left_out
-    }
-
-    async fn output(
-        &self,
-        node: NodeId,
-        argv: &[Template],
-        within: Duration,
-    ) -> Result<Output, String> {
-        let mut task = self.task(node, argv)?;
-        task.within = within;
-        task.in_background(NodeTask::output).await?
-    }
-
-    async fn run_command(
-        &self,
-        node: NodeId,
-        argv: &[Template],
-        env: &[(&str, &str)],
-    ) -> Result<(), String> {
-        let mut task = self.task(node, argv)?;
-        for (name, value) in env {
-            task.set_env(name, value);
-        }
-        task.run_async().await.map_err(|failed| failed.why)
     }
 }

@@ -1,8 +1,8 @@
 //! Tries the crash states of a run that has ended.
 //!
-//! `search` picks the states, and `trial` recovers the store on one of them. Its `story` is the
-//! history up to the crash, followed by the calls after it. If a state fails, its story becomes the
-//! run's history, so that the verdict, the page and shrinking treat it like any power cut.
+//! `search` picks the states, and `trial` recovers the store on a `snapshot` of one. Its `story` is
+//! the history up to the crash, followed by the calls after it. If a state fails, its story becomes
+//! the run's history, so that the verdict, the page and shrinking treat it like any power cut.
 
 mod account;
 mod agenda;
@@ -10,6 +10,7 @@ mod found;
 mod kept;
 mod search;
 mod session;
+mod snapshot;
 mod story;
 mod trial;
 
@@ -22,17 +23,17 @@ use super::cluster::Cluster;
 use super::outcome::FinishedRun;
 use crate::faults::crash_states::{CrashStates, FAMILY, Flaw, Variant};
 use crate::faults::evidence::Evidence;
-use crate::faults::{LOSE_DISK, POWER, STRICT_POWER, UPGRADE, corrupt_file};
-use crate::plan::{Plan, Setting};
+use crate::faults::{GROW, LOSE_DISK, POWER, SHRINK, STRICT_POWER, UPGRADE, corrupt_file};
+use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
 use crate::runner::stop::Stop;
 use crate::runner::{Malformed, sequel};
 use crate::targets::description::Description;
-use crate::topology::node::NodeId;
 use crate::verdict::analysis::Limits;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 use found::Found;
 use search::{Recorded, Search};
+use snapshot::Traces;
 use story::Story;
 use trial::{Problem, Trials};
 
@@ -50,16 +51,22 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
     };
     let workload = plan.setting.workload().map_err(|error| error.to_string())?;
     let mut faults = plan.faults.iter().map(|it| &it.fault);
-    let changing = [
+    let is_cluster = plan.setting.nodes > 1;
+    let mut changing = vec![
         &POWER,
         &STRICT_POWER,
         &LOSE_DISK,
         &corrupt_file::FAMILY,
-        &UPGRADE,
-    ]
-    .map(|it| it.name);
-    let problem = if plan.setting.nodes > 1 {
-        "a single node; pass --nodes 1".to_owned()
+        &SHRINK,
+        &GROW,
+    ];
+    changing.extend((!is_cluster).then_some(&UPGRADE));
+    let changing = Vec::from_iter(changing.iter().map(|it| it.name));
+    let problem = if is_cluster && !target.role.is_empty() {
+        "a single node, or a cluster without roles".to_owned()
+    } else if is_cluster && asked.variant == Variant::Controls {
+        "a single node for its controls, since peers make up for a lost sync; pass --nodes 1"
+            .to_owned()
     } else if target.defines(FAMILY.name) {
         "its name, which the target file has taken; rename that fault or maintenance".to_owned()
     } else if target.has_containers() {
@@ -80,7 +87,7 @@ pub struct Recording {
     pub asked: CrashStates,
     /// It has stopped.
     pub cluster: Arc<Cluster>,
-    pub setting: Setting,
+    pub plan: Plan,
     pub dir: RunDir,
     pub limits: Limits,
     /// See [`Options::replayed`](super::Options::replayed).
@@ -100,7 +107,7 @@ impl Recording {
             && facts.malformed.is_none()
             && facts.unprovoked.is_none()
             && !facts.interrupted;
-        let Some((trace, zero)) = self.cluster.take_trace().zip(facts.zero) else {
+        let Some(zero) = facts.zero else {
             return Ok(run);
         };
         let ids = facts.faults.iter().map(|it| it.id + 1);
@@ -110,7 +117,11 @@ impl Recording {
             ids.max().unwrap_or(0),
             &facts.faults,
             self.asked.variant,
+            self.plan.setting.topology(),
         );
+        let Some(traces) = Traces::take(&self.cluster, &facts.faults, &story) else {
+            return Ok(run);
+        };
         let sequel = facts.sequel.clone().unwrap_or_default();
         let trials = Trials::new(&self, &sequel, facts.calls_planned)?;
         let is_sound = is_sound && !trials.is_violated(&story)?;
@@ -120,7 +131,7 @@ impl Recording {
             return Ok(run);
         };
         let mut search = Search::new(&self, trials, run.facts.faults.clone());
-        let recorded = Recorded::new(&trace, &story, load, &sequel);
+        let recorded = Recorded::new(&traces, &story, load, &sequel);
         tokio::select! {
             biased;
             () = self.stop.requested() => run.facts.interrupted = true,
@@ -148,7 +159,7 @@ impl Recording {
             run.crashes = ending.crashes;
             run.failure_output = ending.failure_output;
         }
-        // This uncovers the node's directory.
+        // This uncovers the nodes' directories.
         drop(trials);
         tally.ended_early |= run.facts.interrupted;
         let doubt = doubt.filter(|_| found.is_empty());
@@ -184,11 +195,11 @@ impl Recording {
     fn adopt(&self, found: Found, run: &mut FinishedRun) -> Result<(), String> {
         let Found {
             failure,
-            image,
+            snapshot,
             faults: earlier,
             ..
         } = found;
-        self.cluster.put_files(&image)?;
+        snapshot.put_into(&self.cluster)?;
         let history = self.dir.history();
         let replaced = fs::rename(&history, self.dir.recording())
             .and_then(|()| fs::write(&history, failure.story.lines()));
@@ -215,7 +226,8 @@ impl Recording {
                 what: crash.what.clone(),
                 begin_ns: Some(crash.at_ns),
                 end_ns: Some(crash.at_ns),
-                stopped: vec![NodeId(0)],
+                nodes: vec![snapshot.victim],
+                stopped: self.cluster.all().collect(),
                 discarded: Vec::from_iter(crash.discarded.clone()),
                 ..own.clone()?
             })
@@ -226,8 +238,16 @@ impl Recording {
         run.facts.injections.retain(|it| Some(it.end) < crash_ns);
         run.facts.sequel = None;
         run.times.recovery = None;
+        if let Some(after) = failure.facts {
+            run.facts.recovery = after.recovery;
+            run.facts.unsettled = after.unsettled;
+            run.facts.final_reads_missing = after.final_reads_missing;
+            run.facts.sequel = after.sequel;
+            run.facts.updates_refused = after.updates_refused;
+            run.facts.overload = after.overload;
+        }
         match failure.problem {
-            Problem::Violation => {}
+            Problem::Violation | Problem::NoRecovery(_) => {}
             Problem::Malformed(first) => run.facts.malformed = Some(Malformed { count: 1, first }),
             Problem::Crash(ending) => {
                 run.crashes = ending.crashes;

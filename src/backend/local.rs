@@ -168,7 +168,7 @@ pub(super) fn record(
     let recording = crash_states::asked(&plan).map(|asked| Recording {
         asked,
         cluster: Arc::clone(&cluster),
-        setting: plan.setting.clone(),
+        plan: plan.clone(),
         dir: dir.clone(),
         limits: options.limits,
         replayed: options.replayed.clone(),
@@ -176,7 +176,7 @@ pub(super) fn record(
         stop: stop.clone(),
     });
     if recording.is_some() {
-        let begun = cluster.begin_trace();
+        let begun = cluster.begin_traces();
         begun.map_err(|why| format!("crash-states needs a virtual disk: {why}"))?;
     }
     let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);

@@ -1,6 +1,7 @@
 //! Crash states: a power cut at every point of the load. The fault leaves the load alone. The disk
 //! is recorded, and afterwards the local backend recovers the store on each state.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -13,6 +14,10 @@ use super::testbed::Testbed;
 use super::{Action, Family, KILL, Mode, POWER, POWER_TORN, STRICT_POWER, Scope, Strength};
 
 const USUAL_STATES: u32 = 1_000;
+/// In a cluster, one kind of state rejoins its peers for so many that start alone.
+pub(crate) const STARTS_PER_REJOIN: u32 = 8;
+/// A store that names its files after keys has any number of kinds.
+const KINDS_MAX: usize = 1_000;
 
 macro_rules! mode {
     ($variant:expr, $about:literal) => {
@@ -34,7 +39,7 @@ macro_rules! mode {
 
 pub const FAMILY: Family = Family {
     name: "crash-states",
-    about: "record a lone node's disk, then recover it from the states that a power cut could leave",
+    about: "record the disks, then recover from the states that a power cut of one node could leave",
     strikes: Scope::Nodes,
     modes: &[
         mode!(Variant::Usual, ""),
@@ -78,6 +83,12 @@ pub struct StatesTried {
     pub distinct: u64,
     /// Those that have a verdict.
     pub tried: u64,
+    /// Those on which a member of a cluster was started without its peers, to pick suspects.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) started_alone: u64,
+    /// For each kind of state, whether one of it has a verdict.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) kinds: BTreeMap<String, bool>,
     /// Those of the tried ones that a second crash leaves, in a recovery or after it.
     pub of_second_crashes: u64,
     /// Those of the tried ones that have had the sequel, and the time that they took.
@@ -99,8 +110,8 @@ pub struct StatesTried {
     /// The time for all but the controls.
     pub took_ms: u64,
     /// For each class of file, whether some state failed when its syncs were ignored.
-    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
-    pub controls: std::collections::BTreeMap<String, bool>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub controls: BTreeMap<String, bool>,
     /// The sentences about the state that the verdict is of.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
@@ -144,7 +155,39 @@ fn may_have() -> bool {
     true
 }
 
+fn is_zero(count: &u64) -> bool {
+    *count == 0
+}
+
 impl StatesTried {
+    pub(crate) fn note_kind(&mut self, kind: String, is_tried: bool) {
+        if self.kinds.len() < KINDS_MAX || self.kinds.contains_key(&kind) {
+            *self.kinds.entry(kind).or_default() |= is_tried;
+        }
+    }
+
+    /// How many kinds have a verdict, in all and by phase; `None` if the results do not say.
+    pub(crate) fn kinds_in_words(&self) -> Option<String> {
+        let share =
+            |all: &[bool]| format!("{} of {}", all.iter().filter(|it| **it).count(), all.len());
+        let mut phases = BTreeMap::<&str, Vec<bool>>::new();
+        for (kind, is_tried) in &self.kinds {
+            let phase = kind.split_once(": ")?.0;
+            phases.entry(phase).or_default().push(*is_tried);
+        }
+        let all = share(&Vec::from_iter(self.kinds.values().copied()));
+        let parts = Vec::from_iter(
+            phases
+                .iter()
+                .map(|(phase, own)| format!("{phase} {}", share(own))),
+        );
+        match parts.len() {
+            0 => None,
+            1 => Some(format!("{all} tried")),
+            _ => Some(format!("{all} tried: {}", parts.join(", "))),
+        }
+    }
+
     /// Whether the search has tested the store.
     pub(crate) fn evidence(&self) -> Evidence {
         match self.tried {
@@ -181,9 +224,15 @@ impl fmt::Display for StatesTried {
         } = self;
         write!(
             f,
-            "tried: {tried} of up to {distinct} distinct ones, {with_sequel} with the sequel and {of_second_crashes} \
-             after a second crash; {failed} failed"
-        )
+            "tried: {tried} of up to {distinct} distinct ones, {with_sequel} with the sequel"
+        )?;
+        if *of_second_crashes > 0 || self.started_alone == 0 {
+            write!(f, " and {of_second_crashes} after a second crash")?;
+        }
+        if self.started_alone > 0 {
+            write!(f, ", picked by {} starts without peers", self.started_alone)?;
+        }
+        write!(f, "; {failed} failed")
     }
 }
 

@@ -329,7 +329,8 @@ pub trait Events: Sync {
 }
 
 /// How a node is started.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum StartMode {
     /// With the target's normal command.
     #[default]

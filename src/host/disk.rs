@@ -41,7 +41,7 @@ pub use health::Health;
 pub use image::Image;
 use model::{Change, Model};
 pub use model::{Rules, Shape};
-pub(crate) use states::{Feature, Kind, Place};
+pub(crate) use states::{Feature, Kind, Outline, PhaseStart, Place};
 pub use states::{Recipe, State, States};
 pub use syncs::Syncs;
 pub use trace::{Conduct, Remedies, Trace};

@@ -34,6 +34,12 @@ impl Plan {
         !setting.simulated && !setting.is_maelstrom() && self.faults.iter().any(harms)
     }
 
+    /// Whether it has the crash states of several nodes.
+    pub(crate) fn records_a_cluster(&self) -> bool {
+        let records = |it: &PlannedFault| it.fault.action.crash_states().is_some();
+        self.setting.nodes > 1 && self.faults.iter().any(records)
+    }
+
     /// Whether a fault is on a link between the clients and a node.
     pub fn faults_clients(&self) -> bool {
         let mut named = self.faults.iter().flat_map(PlannedFault::nodes);

@@ -278,6 +278,7 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
             ),
         ));
     }
+    lines.extend(states.states.kinds_in_words().map(|it| ("kinds", it)));
     if let Some([a, b, c, d]) = all.messages_by_quarter() {
         let text = format!("{a}, {b}, {c} and {d} distinct ones after each quarter of the runs");
         lines.push(("log messages", text));

@@ -11,6 +11,7 @@ use super::layout::{Text, counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::{assertions, explanation, logs, service};
 pub use crate::compat::text::*;
+use crate::faults::crash_states::FAMILY;
 use crate::plan::Setting;
 use crate::text::shell::{command, quote};
 use crate::topology::node::NodeId;
@@ -106,9 +107,12 @@ fn crash_states(out: &mut Text, results: &Results) {
         return;
     };
     field(out, "crash states", &states.to_string());
+    fields(out, "kinds", states.kinds_in_words());
     fields(out, "controls", states.controls_in_words());
     if states.failed > 0 {
-        let node = results.setting.topology().name(NodeId(0));
+        let crash = results.faults.iter().find(|it| it.family == FAMILY.name);
+        let victim = crash.and_then(|it| it.nodes.first().copied());
+        let node = results.setting.topology().name(victim.unwrap_or(NodeId(0)));
         let data = RunDir::open(Path::new(&results.dir))
             .nodes()
             .join(node)

@@ -100,6 +100,11 @@ impl Answers {
         noted.nodes[node].updates_in_a_row = 0;
     }
 
+    /// For calls that were acknowledged before this run began.
+    pub(super) fn note_published(&self, elements: &[Element]) {
+        self.0.lock().published.extend(elements);
+    }
+
     pub fn note_unsupported(&self, call: &Call) {
         self.0.lock().lacks(call);
     }

@@ -150,6 +150,14 @@ impl Recorder {
         }
     }
 
+    /// Like [`Recorder::in_memory`], for the events that follow so many others, from this time on.
+    pub(crate) fn going_on(events: u64, time: Duration) -> Recorder {
+        let mut recorder = Recorder::in_memory();
+        recorder.shared.lock().next_index = events;
+        recorder.start = recorder.start.checked_sub(time).unwrap_or(recorder.start);
+        recorder
+    }
+
     /// The moment from which event times are measured.
     pub fn zero(&self) -> Instant {
         self.start

@@ -40,7 +40,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     let states = findings.facts.and_then(|it| it.crash_states.as_ref());
     if states.is_some_and(|it| it.failed > 0) {
         let is_shown = findings.report.is_some_and(|it| !it.findings.is_empty())
-            || findings.facts.is_some_and(|it| it.setup_failed.is_some())
+            || (findings.facts).is_some_and(|it| it.setup_failed.is_some() || !it.has_recovered())
             || !super::liveness::failures(findings).ok();
         let problem = "a crash state failed, but its saved history does not; please report this";
         part.add(

@@ -8,7 +8,7 @@
 pub mod listing;
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, BufReader};
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -102,12 +102,7 @@ impl RunDir {
         let source = path.display().to_string();
         let file = File::open(&path);
         let file = file.map_err(|error| format!("{source}: cannot open it: {error}"))?;
-        let options = ReadOptions {
-            format: Format::from_name("json-lines"),
-            ..ReadOptions::default()
-        };
-        let reader = formats::open(Box::new(BufReader::new(file)), &source, options);
-        reader.map_err(|error| error.to_string())
+        read_events(BufReader::new(file), &source)
     }
 
     /// The minimized plan written by `shrink`.
@@ -193,6 +188,18 @@ impl RunDir {
         let _ = self.path.parent().map(fs::remove_dir);
         Ok(())
     }
+}
+
+/// Reads a history that a run has recorded. Errors name `source`.
+pub(crate) fn read_events(
+    input: impl BufRead + Send + 'static,
+    source: &str,
+) -> Result<OpReader, String> {
+    let options = ReadOptions {
+        format: Format::from_name("json-lines"),
+        ..ReadOptions::default()
+    };
+    formats::open(Box::new(input), source, options).map_err(|error| error.to_string())
 }
 
 #[cfg(can_run)]

@@ -124,7 +124,8 @@ fn what_cannot_work_is_refused() -> Outcome {
         fs::write(lab.path("it.toml"), format!("{fields}\n{file}")).unwrap();
         expect(&lab.run(&["--target=it.toml", option]), 254, problem);
     }
-    expect(&lab.run(&["--workload=set", STATES]), 254, "pass --nodes 1");
+    let controls = ["--workload=set", "--schedule=crash-states:controls"];
+    expect(&lab.run(&controls), 254, "pass --nodes 1");
     Ok(())
 }
 

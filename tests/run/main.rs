@@ -13,6 +13,8 @@ mod campaign;
 #[cfg(target_os = "linux")]
 mod clients;
 #[cfg(target_os = "linux")]
+mod cluster_states;
+#[cfg(target_os = "linux")]
 mod compare;
 #[cfg(target_os = "linux")]
 mod containers;
@@ -109,6 +111,7 @@ fn main() -> std::process::ExitCode {
         regressions::TESTS,
         requests::TESTS,
         triggers::TESTS,
+        cluster_states::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::command::RunningCommands;
+use super::modes::Modes;
 use crate::backend::crashes::Noticed;
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
@@ -93,6 +94,7 @@ pub struct State {
     /// Its container has been seen to accept connections.
     pub has_listened: bool,
     pub mode: StartMode,
+    pub modes: Modes,
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<Crash>,
@@ -320,6 +322,11 @@ impl State {
             .map(Process::cpu_time)
             .sum::<Result<Duration, _>>()
             .map_err(|e| e.to_string())
+    }
+
+    pub fn is_busy(&self) -> bool {
+        let mut running = self.processes.iter().flatten();
+        running.any(|it| it.is_busy().unwrap_or(false))
     }
 
     pub fn cpu_use(&self) -> CpuUse {

@@ -1,23 +1,26 @@
-//! A lone node that starts on the files of a crash state.
+//! Nodes that start on the files of a crash state.
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::bring_up::Deadline;
+use super::modes::Modes;
+use super::nodes::READY_POLL;
 use super::sdk::Sdk;
 use super::{Cluster, disks};
 use crate::backend::images::Images;
 use crate::faults::Needs;
-use crate::faults::testbed::Contents;
+use crate::faults::testbed::{Contents, Processes, StartMode};
 use crate::host::disk::{Image, Trace};
 use crate::plan::Setting;
 use crate::targets::{self, library::Library};
 use crate::topology::node::NodeId;
 
-const NODE: NodeId = NodeId(0);
+/// A node that recovers is busy nearly all the time. One with fast timers is never idle for long.
+const IDLE_LOOKS: u32 = 3;
 
 fn cannot(dir: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("cannot write a crash state to {}: {error}", dir.display())
@@ -28,76 +31,112 @@ fn clear(dir: &Path) -> io::Result<()> {
 }
 
 impl Cluster {
-    pub(in crate::backend) fn node_dir(&self) -> &Path {
-        self.members[NODE.0].dir()
+    pub(in crate::backend) fn node_dir(&self, node: NodeId) -> &Path {
+        self.members[node.0].dir()
     }
 
-    /// Records the node's disk from now on. The node must not have started.
-    pub(in crate::backend) fn begin_trace(&self) -> Result<(), String> {
+    /// Records all disks from now on. No node may have started.
+    pub(in crate::backend) fn begin_traces(&self) -> Result<(), String> {
         self.disks.check_virtual()?;
-        let begun = self.disks.of(NODE).map_or(Ok(()), |it| it.begin_trace());
+        let mut disks = self.all().filter_map(|it| self.disks.of(it));
+        let begun = disks.try_for_each(|it| it.begin_trace());
         begun.map_err(|error| format!("cannot record the disk: {error}"))
     }
 
-    pub(in crate::backend) fn take_trace(&self) -> Option<Trace> {
-        self.disks.of(NODE)?.take_trace()
+    pub(in crate::backend) fn take_trace(&self, node: NodeId) -> Option<Trace> {
+        self.disks.of(node)?.take_trace()
     }
 
-    /// Empties the directory of this cluster, which has stopped, and makes a new cluster there. The
-    /// files of a store may hold its paths and addresses, so these stay the same.
+    pub(in crate::backend) fn modes(&self, node: NodeId) -> Modes {
+        self.members[node.0].lock().modes.clone()
+    }
+
+    pub(in crate::backend) fn started_in(&self) -> Duration {
+        *self.started_in.lock()
+    }
+
+    /// Empties the directories of this cluster, which has stopped, and makes a new cluster there.
+    /// The files of a store may hold its paths and addresses, so these stay the same.
     pub(in crate::backend) fn successor(
         &self,
         setting: &Setting,
         has_disk: bool,
     ) -> Result<Cluster, String> {
-        let dir = self.node_dir();
-        clear(dir).map_err(cannot(dir))?;
+        let mut dirs = self.all().map(|it| self.node_dir(it));
+        dirs.try_for_each(|dir| clear(dir).map_err(cannot(dir)))?;
         let mut target = targets::build(setting)?;
         target.run.clone_from(&self.target.run);
         let needs = Needs {
             disks: has_disk,
             ..Needs::default()
         };
-        let parent = dir.parent().unwrap_or(dir);
+        let dir = self.node_dir(NodeId(0));
         Cluster::with_sdk(
             Arc::clone(&self.fabric),
             target,
             &Images::default(),
-            parent,
+            dir.parent().unwrap_or(dir),
             needs,
             |_, _| Ok(Sdk::default()),
         )
     }
 
     /// Replaces the node's files. A virtual disk must not have been used yet.
-    pub(in crate::backend) fn put_files(&self, image: &Image) -> Result<(), String> {
-        let member = &self.members[NODE.0];
-        let mounted = self.disks.of(NODE).filter(|it| it.is_mounted());
+    pub(in crate::backend) fn put_files(
+        &self,
+        node: NodeId,
+        image: &Image,
+        mode: StartMode,
+    ) -> Result<(), String> {
+        let member = &self.members[node.0];
+        let mounted = self.disks.of(node).filter(|it| it.is_mounted());
         let dir = mounted.map_or_else(|| member.data(), |it| it.backing().to_owned());
-        (member.lock().initialised).extend(0..self.target.description.processes(NODE).len());
+        member.lock().mode = mode;
+        (member.lock().initialised).extend(0..self.target.description.processes(node).len());
         clear(&dir)
             .and_then(|()| image.save(&dir))
             .map_err(cannot(&dir))
     }
 
     /// Starts the processes that are not running. A library is opened by its first call.
-    pub(in crate::backend) async fn recover(&self, within: Duration) -> Result<(), String> {
-        let processes = 0..self.target.description.processes(NODE).len();
-        processes
-            .clone()
-            .try_for_each(|it| self.start_process(NODE, it))?;
+    pub(in crate::backend) async fn recover(
+        &self,
+        nodes: &[NodeId],
+        within: Duration,
+    ) -> Result<(), String> {
+        nodes.iter().try_for_each(|it| self.revive(*it))?;
         let deadline = Deadline::after(within);
-        for process in processes.filter(|_| self.library().is_none()) {
-            self.until_serves(NODE, process, deadline).await?;
+        for &node in nodes.iter().filter(|_| self.library().is_none()) {
+            for process in 0..self.target.description.processes(node).len() {
+                self.until_serves(node, process, deadline).await?;
+            }
         }
         Ok(())
     }
 
-    /// Stops the node as an operator would, and starts it again.
+    /// Stops the only node as an operator would, and starts it again.
     pub(in crate::backend) async fn restart_alone(&self, within: Duration) -> Result<(), String> {
         self.ended();
-        tokio::task::block_in_place(|| self.stop_node(NODE))?;
-        self.recover(within).await
+        tokio::task::block_in_place(|| self.stop_node(NodeId(0)))?;
+        self.recover(&[NodeId(0)], within).await
+    }
+
+    /// Waits until a node without peers has crashed, or has done what it can. It may never serve,
+    /// and it may sleep while it starts, so it gets the time `usual` unless its port is open.
+    pub(in crate::backend) async fn until_idle(&self, node: NodeId, usual: Duration) {
+        let began = Deadline::after(usual);
+        let mut is_awake = false;
+        let mut looks = 0;
+        while looks < IDLE_LOOKS && !self.has_crashed() {
+            tokio::time::sleep(READY_POLL).await;
+            looks += u32::from(is_awake && !self.members[node.0].lock().is_busy());
+            is_awake = is_awake || began.has_passed() || self.accepts(node).await;
+        }
+    }
+
+    async fn accepts(&self, node: NodeId) -> bool {
+        let location = self.location(node, &self.watch);
+        location.dial_tcp(location.server()).await.is_ok()
     }
 
     pub(in crate::backend) fn library(&self) -> Option<&Library> {
@@ -106,15 +145,14 @@ impl Cluster {
 
     pub(in crate::backend) fn has_crashed(&self) -> bool {
         self.ended();
-        !self.members[NODE.0].lock().crashes.is_empty()
+        self.members.iter().any(|it| !it.lock().crashes.is_empty())
     }
 
-    /// The end of each of the node's logs, by its path.
-    pub(in crate::backend) fn log_ends(&self, bytes: u64) -> Vec<(std::path::PathBuf, String)> {
-        let logs = self
-            .all_logs(NODE)
-            .filter(|it| fs::exists(it).unwrap_or(false));
-        logs.map(|it| (it.clone(), super::log::end_of(&it, bytes)))
+    /// The end of each log, by its path.
+    pub(in crate::backend) fn log_ends(&self, bytes: u64) -> Vec<(PathBuf, String)> {
+        let logs = self.all().flat_map(|it| self.all_logs(it));
+        logs.filter(|it| fs::exists(it).unwrap_or(false))
+            .map(|it| (it.clone(), super::log::end_of(&it, bytes)))
             .collect()
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::task::block_in_place;
 
+use super::command::NodeTask;
 use super::nodes::Nodes;
 use super::{Cluster, disks};
 use crate::faults::disk_fault::DiskFault;
@@ -22,6 +23,10 @@ use crate::faults::testbed::{
     Testbed,
 };
 use crate::host::files::unshare::unshare;
+use crate::targets::Target;
+use crate::targets::location::ClientLocation;
+use crate::targets::template::Template;
+use crate::text::shell::Output;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -177,6 +182,47 @@ impl Leaders for Cluster {
     }
 }
 
+impl Nodes for Cluster {
+    const STATUS_WITHIN: Duration = Duration::from_millis(300);
+
+    fn target(&self) -> &Target {
+        &self.target
+    }
+
+    fn monitor(&self, node: NodeId) -> ClientLocation {
+        self.location(node, &self.watch)
+    }
+
+    fn is_member(&self, node: NodeId) -> bool {
+        let state = self.members[node.0].lock();
+        state.mode != StartMode::Removed && !state.disk.is_left_out
+    }
+
+    async fn output(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        within: Duration,
+    ) -> Result<Output, String> {
+        let mut task = self.task(node, argv)?;
+        task.within = within;
+        task.in_background(NodeTask::output).await?
+    }
+
+    async fn run_command(
+        &self,
+        node: NodeId,
+        argv: &[Template],
+        env: &[(&str, &str)],
+    ) -> Result<(), String> {
+        let mut task = self.task(node, argv)?;
+        for (name, value) in env {
+            task.set_env(name, value);
+        }
+        task.run_async().await.map_err(|failed| failed.why)
+    }
+}
+
 impl Cluster {
     pub(super) fn stop_node(&self, node: NodeId) -> Result<Option<String>, String> {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
@@ -212,6 +258,7 @@ impl Restarts for Cluster {
 
 impl Disks for Cluster {
     fn empty_disk(&self, node: NodeId) -> Result<Contents, String> {
+        self.members[node.0].lock().modes.note_wipe();
         self.members[node.0].lock().disk.is_damaged = false;
         self.members[node.0].lock().disk.is_wiped = false;
         if let Some(replaced) = self.replace_container(node) {

@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
+use super::snapshot::{Snapshot, Victim};
 use super::story::Story;
 use super::trial::{Depth, Failure, Trials, Tried};
 use crate::faults::crash_states::Flaw;
@@ -31,6 +32,7 @@ pub struct Account {
 
 #[derive(Clone, Copy)]
 pub struct Crash<'a> {
+    pub victim: Victim<'a>,
     pub states: &'a States<'a>,
     pub recipe: &'a Recipe,
     /// The earlier states in which every write survives, in the order of their times.
@@ -62,12 +64,17 @@ pub fn are_alike(own: &[Symptom], other: &[Symptom]) -> bool {
 
 impl<'a> Crash<'a> {
     pub fn story(&self, state: &State) -> Story {
-        self.before.cut(self.recipe, &state.losses)
+        self.before
+            .cut(self.victim.node, self.recipe, &state.losses)
+    }
+
+    pub fn snapshot(&self, state: &State) -> Snapshot {
+        self.victim.snapshot(&state.image, self.recipe.at)
     }
 
     pub async fn try_on(&self, trials: &mut Trials<'_>, state: &State) -> Result<Tried, String> {
         trials
-            .examine(&state.image, &self.story(state), self.depth)
+            .examine(&self.snapshot(state), &self.story(state), self.depth)
             .await
     }
 
@@ -118,6 +125,9 @@ impl<'a> Crash<'a> {
             let lost = lost.map_or("nothing".to_owned(), Discarded::to_string);
             let _ = write!(text, "{lead} {} discarded {lost}.{place} ", crash.what);
         }
+        if self.victim.among.is_some() {
+            text += "The other nodes were killed at the same instant. ";
+        }
         text
     }
 
@@ -147,6 +157,14 @@ impl<'a> Crash<'a> {
                 account.text,
                 "Unsynced changes that survived: {named}{more}. "
             );
+        }
+        // In a cluster, the next try may take another course, which would pass for a cure.
+        if self.victim.among.is_some()
+            && !losses.is_empty()
+            && !are_alike(&self.symptoms(trials, state).await?, symptoms)
+        {
+            account.text += "A second try did not fail in this way, so the flaw is not known.";
+            return Ok(account);
         }
         let whole = self.states.shaped(self.recipe, Shape::All);
         if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {

@@ -1,16 +1,16 @@
 //! A state that has failed, with all that it takes to report it and to try it again.
 
 use super::account::Account;
+use super::snapshot::Snapshot;
 use super::story::Story;
 use super::trial::{Depth, Failure};
 use crate::faults::crash_states::Flaw;
-use crate::host::disk::Image;
 use crate::runner::faults::FaultRecord;
 use crate::verdict::results::FailedState;
 
 pub struct Found {
     pub failure: Failure,
-    pub image: Image,
+    pub snapshot: Snapshot,
     pub account: Account,
     /// It ends with the last crash.
     pub story: Story,

@@ -1,16 +1,18 @@
 //! Keeps the states that have failed in a run's directory, and tries them again for a replay.
 //!
-//! `nodes/n1/states/N/` has the files in `data`, the history up to the crash, and `state.json`.
+//! `nodes/NAME/states/N/data` has each node's files. Beside those of the first node are the history
+//! up to the crash, and `state.json`.
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::Recording;
 use super::account::{Account, are_alike};
 use super::found::Found;
+use super::snapshot::{Restored, Snapshot, Start};
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
 use crate::backend::build::build_of;
@@ -35,17 +37,22 @@ struct Kept {
     planned: u64,
     crashes: Vec<Crash>,
     faults: Vec<FaultRecord>,
+    /// Older states are of a lone node, and lack these two.
+    #[serde(default)]
+    victim: usize,
+    #[serde(default)]
+    starts: Vec<Start>,
 }
 
-fn folder(of: &Recording, run: &RunDir, number: usize) -> PathBuf {
-    let node = of.setting.topology().name(NodeId(0));
+fn folder(of: &Recording, run: &RunDir, node: NodeId, number: usize) -> PathBuf {
+    let node = of.plan.setting.topology().name(node);
     run.nodes().join(node).join(STATES).join(number.to_string())
 }
 
 pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
-    let build = found.first().and_then(|_| build_of(&of.setting).ok());
+    let build = found.first().and_then(|_| build_of(&of.plan.setting).ok());
     for (number, it) in (1..).zip(found) {
-        let dir = folder(of, &of.dir, number);
+        let dir = folder(of, &of.dir, NodeId(0), number);
         let kept = Kept {
             build: build.clone(),
             version: of.version.clone(),
@@ -55,9 +62,14 @@ pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
             planned: it.planned,
             crashes: it.story.crashes.clone(),
             faults: it.faults.clone(),
+            victim: it.snapshot.victim.0,
+            starts: it.snapshot.nodes.iter().map(|it| it.start).collect(),
         };
         let write = || -> io::Result<()> {
-            it.image.save(&dir.join(DATA))?;
+            for (node, own) in of.cluster.all().zip(&it.snapshot.nodes) {
+                own.image
+                    .save(&folder(of, &of.dir, node, number).join(DATA))?;
+            }
             fs::write(RunDir::open(&dir).history(), it.story.lines())?;
             fs::write(dir.join(STATE), serde_json::to_vec(&kept)?)
         };
@@ -78,11 +90,12 @@ pub async fn try_again(
         return Ok(());
     };
     let planned = trials.planned;
-    for dir in (1..)
-        .map(|it| folder(of, &run, it))
-        .take_while(|it| it.exists())
-    {
-        match try_one(of, &dir, like, trials).await {
+    for number in 1.. {
+        let dirs = Vec::from_iter(of.cluster.all().map(|it| folder(of, &run, it, number)));
+        let Some(dir) = dirs.first().filter(|it| it.exists()) else {
+            break;
+        };
+        match try_one(of, &dirs, like, trials).await {
             Ok(again) => found.push(again),
             Err(why) => tally
                 .warnings
@@ -102,28 +115,43 @@ pub async fn try_again(
     Ok(())
 }
 
+/// `dirs` has the state's folder for each node.
 async fn try_one(
     of: &Recording,
-    dir: &Path,
+    dirs: &[PathBuf],
     like: &Story,
     trials: &mut Trials<'_>,
 ) -> Result<Found, String> {
     let unreadable = |error: &dyn std::fmt::Display| format!("cannot be read: {error}");
+    let dir = &dirs[0];
     let text = fs::read(dir.join(STATE)).map_err(|it| unreadable(&it))?;
     let kept: Kept = serde_json::from_slice(&text).map_err(|it| unreadable(&it))?;
-    if kept.build != build_of(&of.setting).ok() || kept.version != of.version {
+    if kept.build != build_of(&of.plan.setting).ok() || kept.version != of.version {
         return Err("was left out, since another build of the store has written it".to_owned());
     }
-    let image = Image::read(&dir.join(DATA)).map_err(|it| unreadable(&it))?;
+    if kept.victim >= dirs.len() || kept.starts.len().max(1) != dirs.len() {
+        return Err("was left out, since it has another number of nodes".to_owned());
+    }
+    let restored = |(node, dir): (usize, &PathBuf)| {
+        Ok(Restored {
+            image: Image::read(&dir.join(DATA)).map_err(|it| unreadable(&it))?,
+            start: kept.starts.get(node).copied().unwrap_or_default(),
+        })
+    };
+    let nodes: Result<_, String> = dirs.iter().enumerate().map(restored).collect();
+    let snapshot = Snapshot {
+        victim: NodeId(kept.victim),
+        nodes: nodes?,
+    };
     let ops = RunDir::open(dir)
         .read_history()
         .map_err(|it| unreadable(&it))?;
     let story = Story::of_kept(ops, kept.crashes, like);
     trials.planned = kept.planned;
-    match trials.examine(&image, &story, kept.depth).await? {
+    match trials.examine(&snapshot, &story, kept.depth).await? {
         Tried::Failed(failure) if are_alike(&failure.symptoms, &kept.symptoms) => Ok(Found {
             failure: *failure,
-            image,
+            snapshot,
             account: kept.account,
             story,
             depth: kept.depth,

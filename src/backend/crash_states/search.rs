@@ -1,6 +1,7 @@
 //! Goes through the states of a recording. After a failure, it goes on without that one's cause.
 
 mod controls;
+mod members;
 
 use std::ops::Range;
 use std::time::Instant;
@@ -10,14 +11,16 @@ use rand_chacha::ChaCha8Rng;
 use super::account::{Account, Crash, are_alike};
 use super::agenda::Agenda;
 use super::found::Found;
+use super::snapshot::{Traces, Victim};
 use super::story::Story;
 use super::trial::{Depth, Failure, Problem, Trials, Tried};
 use super::{Recording, kept};
-use crate::faults::crash_states::{Flaw, StatesTried, Variant};
-use crate::host::disk::{Conduct, Recipe, Rules, Shape, State, States, Trace};
+use crate::faults::crash_states::{FAMILY, Flaw, StatesTried, Variant};
+use crate::host::disk::{Conduct, PhaseStart, Recipe, Rules, Shape, State, States, Trace};
 use crate::runner::Taken;
 use crate::runner::faults::FaultRecord;
 use crate::seed::Seed;
+use crate::topology::node::NodeId;
 use crate::verdict::analysis::Examples;
 use controls::Control;
 
@@ -35,7 +38,9 @@ const SLOW_STATES_OF_RECOVERY: usize = 4;
 const COMMIT_SIZES_MAX: usize = 3;
 
 /// A disk's changes, and the calls beside them.
+#[derive(Clone)]
 pub struct Recorded<'a> {
+    pub victim: Victim<'a>,
     pub trace: &'a Trace,
     pub story: &'a Story,
     /// The crashes come within this.
@@ -59,20 +64,47 @@ pub struct Search<'a> {
     rng: ChaCha8Rng,
 }
 
+/// The states in which every write survives, in the order of their times.
+fn kills_among(recipes: &[Recipe]) -> Vec<Recipe> {
+    let mut kills = Vec::from_iter(recipes.iter().filter(|it| it.shape == Shape::All).cloned());
+    kills.sort_by_key(|it| it.at);
+    kills
+}
+
 impl<'a> Recorded<'a> {
-    /// The load of a run, and its sequel.
+    /// The load of a run, and the sequel of a lone node.
     pub fn new(
-        trace: &'a Trace,
+        traces: &'a Traces,
         story: &'a Story,
         load: Range<Instant>,
         sequel: &Taken,
     ) -> Recorded<'a> {
+        let victim = traces.victim(NodeId(0));
+        let sequel_end = victim.among.is_none().then(|| story.at(sequel.end_ns));
         Recorded {
-            trace,
+            victim,
+            trace: traces.of(victim.node),
             story,
-            time: load.start..load.end.max(story.at(sequel.end_ns)),
+            time: load.start..load.end.max(sequel_end.unwrap_or(load.end)),
             down: sequel.down_ns.last().map(|it| story.at(*it)),
         }
+    }
+
+    fn crash(&self, states: &'a States<'a>, recipe: &'a Recipe, kills: &'a [Recipe]) -> Crash<'a> {
+        Crash {
+            victim: self.victim,
+            states,
+            recipe,
+            kills: &kills[..kills.partition_point(|it| it.at < recipe.at)],
+            before: self.story,
+            depth: Depth::Plain,
+        }
+    }
+
+    /// Those of all nodes.
+    fn traces(&self) -> impl Iterator<Item = &Trace> {
+        let peers = self.victim.among.into_iter().flat_map(Traces::all);
+        peers.chain([self.trace])
     }
 }
 
@@ -88,7 +120,7 @@ impl<'a> Search<'a> {
             control: None,
             hangs: 0,
             attempts: 0,
-            rng: Seed(of.setting.seed).stream("crash-states", 0),
+            rng: Seed(of.plan.setting.seed).stream("crash-states", 0),
         }
     }
 
@@ -102,7 +134,8 @@ impl<'a> Search<'a> {
         )
         .await?;
         let first = run.story.first_update(&*self.trials.workload);
-        let first = first.filter(|it| *it < run.time.end && run.trace.has_writes(&run.time));
+        let has_writes = run.traces().any(|it| it.has_writes(&run.time));
+        let first = first.filter(|it| *it < run.time.end && has_writes);
         let Some(first) = first.filter(|_| self.found.is_empty()) else {
             return Ok(());
         };
@@ -112,7 +145,10 @@ impl<'a> Search<'a> {
         };
         let doubt = self.note_recording(run);
         let began = Instant::now();
-        self.go_through(run).await?;
+        match run.victim.among {
+            Some(traces) => self.go_through_members(run, traces).await?,
+            None => self.go_through(run).await?,
+        }
         self.tally.took_ms = began.elapsed().as_millis() as u64;
         if self.of.asked.variant == Variant::Controls && self.found.is_empty() && !self.is_over() {
             self.try_controls(run).await?;
@@ -125,11 +161,11 @@ impl<'a> Search<'a> {
     fn note_recording(&mut self, run: &Recorded<'_>) -> Option<String> {
         let commits = run.story.acknowledgments(&*self.trials.workload);
         self.tally.commit_writes = run.trace.commonest_writes(&commits, COMMIT_SIZES_MAX);
-        let cut = run.trace.cut.as_ref().filter(|it| it.at < run.time.end);
-        let Some(cut) = cut else {
+        let cut = run.traces().flat_map(|it| &it.cut).min_by_key(|it| it.at);
+        if cut.is_none_or(|it| Some(it.at) > run.down) {
             self.keep_copy(run);
-            return None;
-        };
+        }
+        let cut = cut.filter(|it| it.at < run.time.end)?;
         let warning = format!("the recording of the disk ended early: {}", cut.why);
         self.tally.warnings.push(warning.clone());
         self.tally.ended_early = true;
@@ -142,7 +178,7 @@ impl<'a> Search<'a> {
         Conduct {
             rules: Rules {
                 is_strict: variant == Variant::Strict,
-                is_first: self.of.setting.disk_model.is_first(),
+                is_first: self.of.plan.setting.disk_model.is_first(),
             },
             ignored: None,
             are_kills: variant == Variant::Kills,
@@ -157,6 +193,26 @@ impl<'a> Search<'a> {
             || self.tally.failed >= FAILURES_MAX
             || self.hangs >= HANGS_MAX
             || self.of.limits.examples == Examples::Unseen && self.found.iter().any(is_violation)
+    }
+
+    /// All states, one of each kind before the second of any.
+    fn derive(&mut self, states: &States<'_>, recorded: &Recorded<'_>) -> Vec<Recipe> {
+        let is_first_crash = recorded.story.crashes.is_empty();
+        let faults = self.faults.iter();
+        let faults = faults.filter(|it| is_first_crash && it.family != FAMILY.name);
+        let mut phases = Vec::from_iter(faults.filter_map(|it| {
+            Some(PhaseStart {
+                at: recorded.story.at(it.begin_ns?),
+                name: it.family,
+            })
+        }));
+        phases.sort_by_key(|it| it.at);
+        let mut recipes = states.derive_in(&phases, recorded.time.clone(), &mut self.rng);
+        recipes.retain(|it| recorded.victim.can_crash(it));
+        for first in recipes.iter().filter(|it| is_first_crash && it.rank == 0) {
+            self.tally.note_kind(first.outline().to_string(), false);
+        }
+        recipes
     }
 
     /// The states to try, in order.
@@ -191,10 +247,8 @@ impl<'a> Search<'a> {
                 trace: recorded.trace,
                 conduct: self.conduct(),
             };
-            let recipes = states.derive(recorded.time.clone(), &mut self.rng);
-            let kills = recipes.iter().filter(|it| it.shape == Shape::All);
-            let mut kills = Vec::from_iter(kills.cloned());
-            kills.sort_by_key(|it| it.at);
+            let recipes = self.derive(&states, recorded);
+            let kills = kills_among(&recipes);
             let recipes = self.pick(recipes, recorded);
             let mut rest = &recipes[..];
             let mut size = STATES_PER_REPLAY_MIN;
@@ -209,13 +263,7 @@ impl<'a> Search<'a> {
                         return Ok(());
                     }
                     let owed = acknowledgments.partition_point(|it| *it < recipe.at);
-                    let mut crash = Crash {
-                        states: &states,
-                        recipe,
-                        kills: &kills[..kills.partition_point(|it| it.at < recipe.at)],
-                        before: recorded.story,
-                        depth: Depth::Plain,
-                    };
+                    let mut crash = recorded.crash(&states, recipe, &kills);
                     self.visit(&mut crash, &state, owed).await?;
                     if self.agenda.remedies != states.conduct.remedies {
                         continue 'remedied;
@@ -242,26 +290,44 @@ impl<'a> Search<'a> {
         let earlier = self.agenda.note(state.image.digest(), owed);
         self.tally.distinct -= u64::from(earlier.is_some());
         if earlier >= Some(owed) && !is_second {
+            (self.tally).note_kind(crash.recipe.outline().to_string(), true);
             return Ok(());
         }
         if !is_second {
             crash.depth = self.agenda.depth(crash.recipe, self.trials.is_slow());
         }
+        self.attempts += 1;
+        self.examine(crash, state, earlier.is_none()).await
+    }
+
+    /// Gives a state its verdict. `is_new` says that no equal one was counted.
+    async fn examine(
+        &mut self,
+        crash: &mut Crash<'_>,
+        state: &State,
+        is_new: bool,
+    ) -> Result<(), String> {
+        let is_second = !crash.before.crashes.is_empty();
+        let has_sequel = ![Depth::Plain, Depth::Reads].contains(&crash.depth);
         let began = Instant::now();
         let tried = crash.try_on(&mut self.trials, state).await?;
         let took = began.elapsed();
-        self.attempts += 1;
+        let is_decided = !matches!(tried, Tried::Undecided);
         let tally = &mut self.tally;
-        tally.undecided += u64::from(matches!(tried, Tried::Undecided));
-        if earlier.is_none() && !matches!(tried, Tried::Undecided) {
+        tally.undecided += u64::from(!is_decided);
+        if is_new && is_decided {
             tally.tried += 1;
             tally.of_second_crashes += u64::from(is_second);
-            tally.with_sequel += u64::from(crash.depth != Depth::Plain);
+            tally.with_sequel += u64::from(has_sequel);
         }
-        tally.sequels_took_ms += u64::from(crash.depth != Depth::Plain) * took.as_millis() as u64;
+        if !is_second {
+            tally.note_kind(crash.recipe.outline().to_string(), is_decided);
+        }
+        tally.sequels_took_ms += u64::from(has_sequel) * took.as_millis() as u64;
         match tried {
             Tried::Passed(Some(it)) => {
                 let recovery = Recorded {
+                    victim: crash.victim,
                     trace: &it.trace,
                     story: &it.story,
                     time: it.time.clone(),
@@ -270,7 +336,7 @@ impl<'a> Search<'a> {
                 Box::pin(self.go_through(&recovery)).await
             }
             Tried::Failed(failure) => {
-                self.hangs += u32::from(took >= self.of.setting.recovery_deadline());
+                self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
                 self.explain(*failure, crash, state).await
             }
             _ => Ok(()),
@@ -287,6 +353,14 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         self.tally.failed += 1;
+        // To explain a failure of a cluster takes as long as to try many other kinds.
+        let is_known = |it: &Found| are_alike(&it.failure.symptoms, &failure.symptoms);
+        let mut known = self.found.iter().filter(|it| is_known(it));
+        if crash.victim.among.is_some()
+            && known.any(|it| it.needs_only_kills() || !state.losses.all.is_empty())
+        {
+            return Ok(());
+        }
         crash.depth = if crash.depth == Depth::Recorded { Depth::Reopened } else { crash.depth };
         let symptoms = failure.symptoms.clone();
         let is_violation = matches!(failure.problem, Problem::Violation);
@@ -342,7 +416,7 @@ impl<'a> Search<'a> {
     fn found_in(&self, failure: Failure, crash: &Crash<'_>, state: &State) -> Found {
         Found {
             failure,
-            image: state.image.clone(),
+            snapshot: crash.snapshot(state),
             account: Account::default(),
             story: crash.story(state),
             depth: crash.depth,

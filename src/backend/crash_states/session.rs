@@ -70,7 +70,7 @@ impl<'a> Session<'a> {
         self.story
             .add(&workload.probe(), Instant::now(), down, &self.like);
         self.cluster
-            .recover(self.within)
+            .recover(&[NodeId(0)], self.within)
             .await
             .map_err(Unserved::NotReady)?;
         self.story.enter(Phase::FinalReads);

@@ -1,6 +1,7 @@
 //! A history that branches off from a run's own at a crash.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::io::Cursor;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,15 +10,19 @@ use faultbench_checkers::check::durability::RECOVERED;
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Outcome, Workload};
 
 use crate::faults::crash_states::{FAMILY, Variant};
 use crate::faults::loss::{Discarded, Losses};
 use crate::host::disk::Recipe;
+use crate::plan::PlannedOp;
 use crate::runner::faults::{FaultRecord, fault_event};
 use crate::runner::phase_event;
-use crate::runner::recorder::{completion, event, invocation};
+use crate::runner::recorder::{Recorder, completion, event, invocation};
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
+use crate::verdict::run_dir::read_events;
 
 const AFTERMATH_CALLS: usize = 6;
 
@@ -36,6 +41,7 @@ pub struct Story {
     fault_ids: [u32; 2],
     /// What a crash is called.
     noun: &'static str,
+    topology: Topology,
 }
 
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
@@ -57,6 +63,7 @@ impl Story {
         free_id: u32,
         faults: &[FaultRecord],
         variant: Variant,
+        topology: Topology,
     ) -> Story {
         ops.retain(|it| it.f != FAMILY.name);
         (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
@@ -75,6 +82,7 @@ impl Story {
             since_ns: 0,
             fault_ids: [own.map_or(free_id, |it| it.id), free_id],
             noun: if variant == Variant::Kills { "kill" } else { "power cut" },
+            topology,
         }
     }
 
@@ -171,7 +179,7 @@ impl Story {
     }
 
     /// The story until the crash, which leaves the outcome of all open calls unknown.
-    pub fn cut(&self, recipe: &Recipe, losses: &Losses) -> Story {
+    pub fn cut(&self, victim: NodeId, recipe: &Recipe, losses: &Losses) -> Story {
         let at_ns = self.time_ns(recipe.at);
         let mut story = self.clone();
         story.shared = self.run[..self.shared].partition_point(|it| it.time < Some(at_ns));
@@ -193,11 +201,15 @@ impl Story {
             .after
             .as_ref()
             .map(|it| format!(" after {}:{}", it.operation, it.file.escape_debug()));
+        let of = (self.topology.size() > 1).then(|| format!(" of {}", self.topology.name(victim)));
         let crash = Crash {
             id: self.fault_ids[self.crashes.len()],
             at_ns,
-            what: format!("{}{}", self.noun, after.unwrap_or_default()),
-            discarded: losses.of(NodeId(0)),
+            what: [Some(self.noun.to_owned()), of, after]
+                .into_iter()
+                .flatten()
+                .collect(),
+            discarded: losses.of(victim),
         };
         let [begin, end] = ["begin", "end"].map(|it| {
             event(
@@ -212,6 +224,49 @@ impl Story {
         story.crashes.push(crash);
         story.since_ns = at_ns + 1;
         story
+    }
+
+    /// The elements of the planned calls that were acknowledged, which reads may show only later.
+    pub fn published(&self, planned: &[PlannedOp]) -> Vec<Element> {
+        let calls = planned.iter().map(|it| &it.call);
+        let words = |op: &Op| format!("{} {:?} {:?}", op.f, op.key, op.value);
+        let mut open = BTreeMap::new();
+        let mut acknowledged = HashSet::new();
+        let mut publishing = Vec::from_iter(calls.filter(|it| it.publishes().is_some()));
+        for op in self.ops().take_while(|_| !publishing.is_empty()) {
+            match (op.kind, op.process.client()) {
+                (OpType::Invoke, Some(process)) => drop(open.insert(process, op)),
+                (OpType::Ok, Some(process)) => {
+                    acknowledged.extend(open.remove(&process).map(words))
+                }
+                _ => {}
+            }
+        }
+        publishing.retain(|it| acknowledged.contains(&words(&invocation(0, it))));
+        publishing.into_iter().filter_map(Call::publishes).collect()
+    }
+
+    pub fn free_process(&self) -> i64 {
+        self.process
+    }
+
+    /// For the events after the crash.
+    pub fn recorder(&self) -> Recorder {
+        let time = Duration::from_nanos(self.since_ns.unsigned_abs());
+        Recorder::going_on((self.shared + self.own.len()) as u64, time)
+    }
+
+    /// `lines` are those of [`Self::recorder`].
+    pub fn followed_by(&self, lines: Vec<u8>) -> Result<Story, String> {
+        let mut story = self.clone();
+        if !lines.is_empty() {
+            for op in read_events(Cursor::new(lines), "the history after a crash")? {
+                let op = op.map_err(|error| error.to_string())?;
+                let time_ns = op.time.unwrap_or(self.since_ns);
+                story.push(op, time_ns);
+            }
+        }
+        Ok(story)
     }
 
     /// A copy whose time goes on from now.

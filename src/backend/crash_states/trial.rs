@@ -1,7 +1,10 @@
 //! Recovers the store on one crash state, and judges what it then returns.
 
+mod member;
+
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Instant;
 
 use faultbench_checkers::check::report::{Report, Validity};
@@ -9,13 +12,15 @@ use faultbench_workloads::Workload;
 
 use super::Recording;
 use super::session::{Session, Unserved};
+use super::snapshot::Snapshot;
 use super::story::Story;
 use crate::backend::cluster::{Cluster, Deployment, Ending};
-use crate::host::disk::{Image, Trace};
+use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
-use crate::runner::Taken;
 use crate::runner::sequel::{Sequel, Step, may_lag};
+use crate::runner::{RunFacts, Taken};
 use crate::text::names::{Name, intern};
+use crate::topology::node::NodeId;
 use crate::verdict::analysis::Request;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::{Cause, Symptom};
@@ -30,6 +35,7 @@ pub enum Problem {
     Crash(Ending),
     NoStart { why: String, output: FailureOutput },
     Malformed(String),
+    NoRecovery(String),
 }
 
 impl Problem {
@@ -37,7 +43,9 @@ impl Problem {
         match self {
             Problem::Violation => report.findings.first().map(|it| it.summary.clone()),
             Problem::Crash(ending) => ending.crashes.first().cloned(),
-            Problem::NoStart { why, .. } | Problem::Malformed(why) => Some(why.clone()),
+            Problem::NoStart { why, .. } | Problem::Malformed(why) | Problem::NoRecovery(why) => {
+                Some(why.clone())
+            }
         }
         .unwrap_or_default()
     }
@@ -47,6 +55,7 @@ impl Problem {
         let output = match self {
             Problem::Crash(ending) => &ending.failure_output.lines[..],
             Problem::NoStart { output, .. } => &output.lines,
+            Problem::NoRecovery(_) => &[],
             Problem::Violation | Problem::Malformed(_) => return false,
         };
         let names_space = |line: &str| {
@@ -62,6 +71,7 @@ impl Problem {
             Problem::Crash(ending) => Symptom::of_liveness(Cause::Crashed, &ending.failure_output),
             Problem::NoStart { output, .. } => Symptom::of_liveness(Cause::SetupFailed, output),
             Problem::Malformed(_) => Symptom::MalformedReply,
+            Problem::NoRecovery(_) => Symptom::NoRecovery,
         }]
     }
 }
@@ -72,8 +82,10 @@ pub struct Failure {
     /// What the store did wrong.
     pub summary: String,
     pub story: Story,
-    /// What the node wrote to each log.
+    /// What the nodes wrote to each log.
     pub logs: Vec<(PathBuf, String)>,
+    /// Of a cluster's recovery.
+    pub facts: Option<RunFacts>,
 }
 
 /// How far a state is examined.
@@ -105,24 +117,26 @@ pub struct Recovery {
     pub time: Range<Instant>,
 }
 
-/// Stops its node when it is dropped, also after an interrupt.
-struct Node {
-    cluster: Cluster,
+/// Stops the nodes when it is dropped, also after an interrupt.
+struct Nodes {
+    cluster: Arc<Cluster>,
     states: u32,
     is_stopped: bool,
 }
 
-impl Node {
+impl Nodes {
     fn finish(&mut self) -> Ending {
         self.cluster.has_crashed();
         self.is_stopped = true;
+        self.cluster.end_commands();
         self.cluster.finish()
     }
 }
 
-impl Drop for Node {
+impl Drop for Nodes {
     fn drop(&mut self) {
         if !self.is_stopped {
+            self.cluster.end_commands();
             self.cluster.stop();
         }
     }
@@ -137,22 +151,33 @@ pub struct Trials<'a> {
     /// A number that no call of the load has.
     pub planned: u64,
     /// A driver that has closed its engine, and can open the next state.
-    idle: Option<Node>,
+    idle: Option<Nodes>,
     reuses: bool,
     pub warnings: Vec<String>,
     /// Why a pass of the states would prove nothing. This ends the search.
     pub doubt: Option<String>,
     /// A crash that no single state has repeated.
     pub stray_failure: Option<Ending>,
-    scratch: Scratch,
+    scratches: Vec<Scratch>,
 }
 
 impl<'a> Trials<'a> {
     pub fn new(of: &'a Recording, live: &Taken, planned: u64) -> Result<Trials<'a>, String> {
-        let scratch = Scratch::cover(of.cluster.node_dir());
+        let dirs = of.cluster.all().map(|it| of.cluster.node_dir(it));
+        // A cluster waits far longer for its elections than for its syncs.
+        let cover = if of.plan.records_a_cluster() {
+            Scratch::cover_on_disk
+        } else {
+            Scratch::cover
+        };
+        let scratches: Result<_, _> = dirs.map(cover).collect();
         Ok(Trials {
-            workload: of.setting.workload().map_err(|error| error.to_string())?,
-            request: Request::of_run(&of.setting, of.limits)?,
+            workload: of
+                .plan
+                .setting
+                .workload()
+                .map_err(|error| error.to_string())?,
+            request: Request::of_run(&of.plan.setting, of.limits)?,
             maintenance: live.maintenance.iter().map(|it| intern(it)).collect(),
             planned,
             idle: None,
@@ -160,8 +185,8 @@ impl<'a> Trials<'a> {
             warnings: Vec::new(),
             doubt: None,
             stray_failure: None,
-            scratch: scratch
-                .map_err(|error| format!("cannot mount a tmpfs for crash states: {error}"))?,
+            scratches: scratches
+                .map_err(|error| format!("cannot mount a directory for crash states: {error}"))?,
             of,
         })
     }
@@ -186,26 +211,29 @@ impl<'a> Trials<'a> {
     /// A failure counts only in a new process, as after a real crash.
     pub async fn examine(
         &mut self,
-        image: &Image,
+        snapshot: &Snapshot,
         story: &Story,
         depth: Depth,
     ) -> Result<Tried, String> {
+        if snapshot.nodes.len() > 1 {
+            return self.rejoin(snapshot, story, depth).await;
+        }
         let mut has_failed = false;
-        let is_fit = |it: &mut Node| depth == Depth::Plain && it.states < STATES_PER_PROCESS_MAX;
+        let is_fit = |it: &mut Nodes| depth == Depth::Plain && it.states < STATES_PER_PROCESS_MAX;
         if let Some(node) = self.idle.take_if(is_fit) {
-            match self.on(node, image, story, depth, false).await? {
+            match self.on(node, snapshot, story, depth, false).await? {
                 Tried::Failed(_) => has_failed = true,
                 other => return Ok(other),
             }
         }
-        let node = self.new_node(depth == Depth::Recorded)?;
-        let mut tried = self.on(node, image, story, depth, false).await?;
+        let node = self.new_nodes(depth == Depth::Recorded)?;
+        let mut tried = self.on(node, snapshot, story, depth, false).await?;
         if matches!(&tried, Tried::Failed(it) if matches!(it.problem, Problem::Violation))
             && self.of.cluster.library().is_none()
-            && may_lag(&self.of.setting)
+            && may_lag(&self.of.plan.setting)
         {
-            let node = self.new_node(depth == Depth::Recorded)?;
-            tried = self.on(node, image, story, depth, true).await?;
+            let node = self.new_nodes(depth == Depth::Recorded)?;
+            tried = self.on(node, snapshot, story, depth, true).await?;
         }
         if has_failed && !matches!(tried, Tried::Failed(_)) {
             self.reuses = false;
@@ -243,21 +271,21 @@ impl<'a> Trials<'a> {
 
     /// Fails if the store cannot even start without data here, as when it needs `O_DIRECT`.
     pub async fn check_scratch(&mut self) -> Result<(), String> {
-        let node = self.new_node(false)?;
+        let node = self.new_nodes(false)?;
         let started = node
             .cluster
-            .bring_up(self.of.setting.recovery_deadline())
+            .bring_up(self.of.plan.setting.recovery_deadline())
             .await;
         started.map(drop).map_err(|why| {
-            format!("crash states are tried on a tmpfs, where the store does not start even without data: {why}")
+            format!("the store does not start in the directory for crash states, even without data: {why}")
         })
     }
 
-    fn new_node(&mut self, has_disk: bool) -> Result<Node, String> {
+    fn new_nodes(&mut self, has_disk: bool) -> Result<Nodes, String> {
         self.retire();
-        let cluster = self.of.cluster.successor(&self.of.setting, has_disk)?;
-        Ok(Node {
-            cluster,
+        let cluster = self.of.cluster.successor(&self.of.plan.setting, has_disk)?;
+        Ok(Nodes {
+            cluster: Arc::new(cluster),
             states: 0,
             is_stopped: false,
         })
@@ -265,25 +293,25 @@ impl<'a> Trials<'a> {
 
     async fn on(
         &mut self,
-        mut node: Node,
-        image: &Image,
+        mut node: Nodes,
+        snapshot: &Snapshot,
         story: &Story,
         depth: Depth,
         is_patient: bool,
     ) -> Result<Tried, String> {
         let goes_on = depth == Depth::Recorded;
         node.states += 1;
-        node.cluster.put_files(image)?;
+        snapshot.put_into(&node.cluster)?;
         if goes_on {
-            node.cluster.begin_trace()?;
+            node.cluster.begin_traces()?;
         }
-        let mut session = Session::new(&node.cluster, &self.of.setting, story);
+        let mut session = Session::new(&node.cluster, &self.of.plan.setting, story);
         session.is_patient = is_patient;
         let began = Instant::now();
         let served = session
             .serve(&*self.workload, &self.steps(story, depth))
             .await;
-        let trace = node.cluster.take_trace();
+        let trace = node.cluster.take_trace(NodeId(0));
         let closed = match &served {
             Ok(_) => session.close().await,
             Err(unserved) => Err(unserved.clone()),
@@ -302,19 +330,7 @@ impl<'a> Trials<'a> {
         } else {
             self.reuses &= goes_on || problem.is_some();
             if let Some(problem) = in_light_of(node.finish(), problem) {
-                let summary = problem.summary(&report);
-                if self.scratch.is_nearly_full() || problem.blames_space(&summary) {
-                    self.doubt = Some(lack_of_space(&summary));
-                    return Ok(Tried::Undecided);
-                }
-                let logs = node.cluster.log_ends(LOG_BYTES_MAX);
-                return Ok(Tried::Failed(Box::new(Failure {
-                    symptoms: problem.symptoms(&report),
-                    summary,
-                    problem,
-                    story,
-                    logs,
-                })));
+                return Ok(self.failure(&node, problem, &report, story));
             }
         }
         let recovery = trace.zip(served.ok()).map(|(trace, end)| {
@@ -330,9 +346,31 @@ impl<'a> Trials<'a> {
             Tried::Undecided
         })
     }
+
+    /// The nodes have stopped.
+    fn failure(&mut self, nodes: &Nodes, problem: Problem, report: &Report, story: Story) -> Tried {
+        let summary = problem.summary(report);
+        if self.scratches.iter().any(Scratch::is_nearly_full) || problem.blames_space(&summary) {
+            self.doubt = Some(lack_of_space(&summary, self.of.plan.records_a_cluster()));
+            return Tried::Undecided;
+        }
+        Tried::Failed(Box::new(Failure {
+            symptoms: problem.symptoms(report),
+            summary,
+            problem,
+            story,
+            logs: nodes.cluster.log_ends(LOG_BYTES_MAX),
+            facts: None,
+        }))
+    }
 }
 
-fn lack_of_space(summary: &str) -> String {
+fn lack_of_space(summary: &str, is_on_disk: bool) -> String {
+    if is_on_disk {
+        return format!(
+            "a crash state has run out of space; free some, or pass another --store. It said: {summary}"
+        );
+    }
     format!(
         "a crash state needs more than the {} MiB of its tmpfs; lower --rate or --time-limit, or \
          test the store with `power`. It said: {summary}",

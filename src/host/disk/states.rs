@@ -3,6 +3,8 @@
 //! The model allows far too many to try, so each point gets a [`Recipe`] for a few of each
 //! [`Shape`]. One of each kind comes before the second of any. A state is made only when it is due.
 
+mod context;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,6 +21,8 @@ use super::trace::{Conduct, FileOperation, Replay, Trace};
 use crate::faults::loss::Losses;
 use crate::faults::trigger::Operation;
 use crate::text::pattern::file_class;
+use context::{Context, Made};
+pub(crate) use context::{Outline, PhaseStart};
 
 /// With more unsynced files than this, their classes no longer tell kinds apart.
 const TELLING_FILES_MAX: usize = 16;
@@ -45,7 +49,8 @@ pub struct Recipe {
     /// The operation before it, and the class of its file.
     pub(crate) place: Place,
     pub(crate) kind: Kind,
-    /// The number of states of its kind that come before it.
+    pub(crate) context: Context,
+    /// The number of states of its kind and context that come before it.
     pub rank: usize,
 }
 
@@ -117,6 +122,16 @@ fn restored(replay: &Replay<'_>, state: CrashState) -> State {
 impl States<'_> {
     /// The states of crashes within a time, in the order in which to try them. Some are equal.
     pub fn derive(&self, within: Range<Instant>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
+        self.derive_in(&[], within, rng)
+    }
+
+    /// Like [`Self::derive`]. States in different phases are of different kinds.
+    pub(crate) fn derive_in(
+        &self,
+        phases: &[PhaseStart],
+        within: Range<Instant>,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<Recipe> {
         let steps = &self.trace.steps;
         let cut = self.trace.cut.as_ref();
         let end = cut.map_or(within.end, |it| it.at.min(within.end));
@@ -126,18 +141,19 @@ impl States<'_> {
         let mut classes = Classes::default();
         let mut recipes = Vec::new();
         let mut after = None;
+        let mut made = Vec::<Made>::new();
         for point in 1..=last {
-            after = replay.step().map(Arc::new).or(after);
+            if let Some(it) = replay.step() {
+                let place = Place(Some((it.operation, classes.of(&it.file))));
+                made.push(Made { point, place });
+                after = Some(Arc::new(it));
+            }
             let next = steps.get(point).filter(|_| point < last);
             let shapes = self.shapes(&replay, next.map(|it| &it.change));
             if point < first || shapes.is_empty() {
                 continue;
             }
-            let place = Place(
-                after
-                    .as_ref()
-                    .map(|it| (it.operation, classes.of(&it.file))),
-            );
+            let place = made.last().map(|it| it.place.clone()).unwrap_or_default();
             let unsynced = Arc::new(classes.unsynced(&replay));
             let until = if replay.is_about_to_sync() { steps.get(point - 1) } else { next };
             recipes.extend(shapes.into_iter().map(|shape| Recipe {
@@ -152,9 +168,11 @@ impl States<'_> {
                     shape,
                     unsynced: if shape == Shape::All { Arc::default() } else { unsynced.clone() },
                 },
+                context: Context::default(),
                 rank: 0,
             }));
         }
+        context::add(&mut recipes, &made, phases);
         by_turns(recipes, rng)
     }
 
@@ -249,9 +267,11 @@ impl States<'_> {
 
 fn by_turns(mut all: Vec<Recipe>, rng: &mut ChaCha8Rng) -> Vec<Recipe> {
     all.shuffle(rng);
-    let mut counts = BTreeMap::<Kind, usize>::new();
+    let mut counts = BTreeMap::<(Kind, Context), usize>::new();
     for recipe in &mut all {
-        let count = counts.entry(recipe.kind.clone()).or_default();
+        let count = counts
+            .entry((recipe.kind.clone(), recipe.context.clone()))
+            .or_default();
         recipe.rank = *count;
         *count += 1;
     }
@@ -276,6 +296,7 @@ impl Recipe {
                 unsynced: Arc::default(),
             },
             place,
+            context: Context::default(),
             rank: 0,
         }
     }

@@ -139,6 +139,18 @@ impl Trace {
         synced.map(|it| file_class(&it.file)).collect()
     }
 
+    /// What a kill at this instant leaves.
+    pub(crate) fn image_at(&self, instant: Instant) -> Image {
+        let mut replay = self.replay(Conduct {
+            are_kills: true,
+            ..Conduct::default()
+        });
+        for _ in self.steps.iter().take_while(|it| it.at < instant) {
+            replay.step();
+        }
+        replay.image
+    }
+
     pub(super) fn replay(&self, conduct: Conduct) -> Replay<'_> {
         Replay {
             steps: &self.steps,

@@ -22,6 +22,11 @@ impl Process {
         Ok(times.map(Duration::from).sum())
     }
 
+    /// Whether some thread runs, or waits for a CPU or a disk.
+    pub(crate) fn is_busy(&self) -> Result<bool, ProcessError> {
+        Ok(self.scan()?.iter().any(tree::Member::is_busy))
+    }
+
     /// How long the tree's live threads have run, and how long they have waited for a CPU. Both are
     /// zero if the kernel keeps no scheduler statistics.
     pub fn scheduling(&self) -> Result<[Duration; 2], ProcessError> {

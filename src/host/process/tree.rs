@@ -54,6 +54,8 @@ pub(super) struct Member {
     stopped: usize,
     /// Threads in uninterruptible sleep.
     waiting: usize,
+    /// Threads that run, or wait for a CPU.
+    runnable: usize,
 }
 
 impl Tree {
@@ -164,7 +166,12 @@ impl Member {
             threads: states.len(),
             stopped: count('T'),
             waiting: count('D'),
+            runnable: count('R'),
         })
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.runnable + self.waiting > 0
     }
 
     /// Whether SIGSTOP has taken effect. A thread blocked in the kernel counts as stopped, because
@@ -254,6 +261,7 @@ mod tests {
                 threads,
                 stopped,
                 waiting,
+                runnable: 0,
             };
             member.is_stopped()
         };

@@ -32,7 +32,7 @@ pub(crate) struct Taken {
 }
 
 /// The nodes that are to be maintained and restarted; `None` if the run gets no sequel.
-fn harmed(context: &RunContext, facts: &RunFacts) -> Option<Vec<NodeId>> {
+pub(in crate::runner) fn harmed(context: &RunContext, facts: &RunFacts) -> Option<Vec<NodeId>> {
     let harms = facts.faults.iter().filter(|it| calls_for_sequel(it.family));
     let is_harmed = |node: &NodeId| {
         context.disk_report(*node).errors > 0 || harms.clone().any(|it| it.nodes.contains(node))
@@ -56,9 +56,9 @@ pub(in crate::runner) async fn take(
     context: &Arc<RunContext>,
     facts: &mut RunFacts,
     issued: u64,
+    nodes: Vec<NodeId>,
 ) -> Option<Taken> {
     let testbed = context.testbed.as_deref()?;
-    let nodes = harmed(context, facts)?;
     let sequel = Sequel {
         workload: &*context.workload,
         issued,
@@ -80,7 +80,13 @@ pub(in crate::runner) async fn take(
         taken: Taken::default(),
     };
     let is_cluster = context.topology.size() > 1;
-    for step in sequel.steps() {
+    // Each state of a recorded cluster gets the sequel. The run only shows that the nodes recover
+    // from their own files, which tells the failure of a state from that of a copy.
+    let steps = match context.plan.records_a_cluster() {
+        true => vec![Step::Restart, Step::Recovered],
+        false => sequel.steps(),
+    };
+    for step in steps {
         if context.stop.is_requested() || !facts.has_recovered() {
             break;
         }
@@ -150,6 +156,9 @@ impl Live<'_> {
                     self.maintain(name, node).await;
                 }
             }
+            Step::Restart if context.plan.records_a_cluster() => {
+                self.kill_all().map_err(Unserved::Unavailable)?;
+            }
             Step::Restart => {
                 for node in self.nodes.clone() {
                     self.restart(node).await.map_err(Unserved::Unavailable)?;
@@ -191,13 +200,27 @@ impl Live<'_> {
         }
     }
 
+    /// Kills all nodes, and starts them again.
+    fn kill_all(&mut self) -> Result<(), String> {
+        let began_ns = self.context.time_ns(Instant::now());
+        for node in self.context.topology.nodes() {
+            block_in_place(|| self.testbed.kill(node))?;
+        }
+        self.note_down(began_ns);
+        (self.context.topology.nodes()).try_for_each(|it| self.testbed.start(it))
+    }
+
+    fn note_down(&mut self, began_ns: i64) {
+        let down_ns = self.context.time_ns(Instant::now());
+        self.taken.down_ns.push(down_ns);
+        self.context.injections.lock().push(began_ns..down_ns);
+    }
+
     async fn restart(&mut self, node: NodeId) -> Result<(), String> {
         let restarts = self.testbed.restarts()?;
         let began_ns = self.context.time_ns(Instant::now());
         block_in_place(|| restarts.stop(node))?;
-        let down_ns = self.context.time_ns(Instant::now());
-        self.taken.down_ns.push(down_ns);
-        self.context.injections.lock().push(began_ns..down_ns);
+        self.note_down(began_ns);
         self.testbed.start(node)?;
         self.worker = Worker::new(self.context.first_server(), self.context);
         restarts.until_serves(node).await

@@ -220,7 +220,13 @@ impl Selection {
         strategies.extend(has_requests.then_some(Strategy::Requests));
         if backend.has_events() && !space.excluded.contains(&"power") {
             strategies.push(Strategy::CrashPoints);
-            match crash_states::workloads(space) {
+            let of_cluster = crash_states::check_cluster(space);
+            space.has_cluster_states = of_cluster.is_ok() && self.wants(Strategy::CrashStates);
+            let workloads = crash_states::workloads(space).or_else(|why| match of_cluster {
+                Ok(()) => Ok(Vec::new()),
+                Err(other) => Err(if space.sizes().contains(&1) { why } else { other }),
+            });
+            match workloads {
                 Ok(_) if !self.wants(Strategy::CrashStates) => {}
                 Ok(workloads) => {
                     space.with_crash_states = workloads.into_iter().map(str::to_owned).collect();

@@ -1,13 +1,14 @@
 //! Tests the test: a copy of sound files must pass, and a disk that ignores syncs should not.
 
 use super::{Recorded, STATES_PER_REPLAY_MAX, Search};
+use crate::backend::crash_states::snapshot::Snapshot;
 use crate::backend::crash_states::story::Story;
 use crate::backend::crash_states::trial::{Depth, Failure, Problem, Tried};
-use crate::host::disk::{Conduct, Image, Shape, States};
+use crate::host::disk::{Conduct, Shape, States};
 
-/// The files that the store has closed itself, and has then recovered from.
+/// The files that the store has recovered from in the run itself.
 pub struct Control {
-    image: Image,
+    snapshot: Snapshot,
     story: Story,
 }
 
@@ -24,8 +25,8 @@ impl Search<'_> {
             };
             let recipes = states.derive(down..down, &mut self.rng);
             self.control = states.make(&recipes).next().map(|(recipe, state)| Control {
-                story: run.story.cut(recipe, &state.losses),
-                image: state.image,
+                story: run.story.cut(run.victim.node, recipe, &state.losses),
+                snapshot: run.victim.snapshot(&state.image, recipe.at),
             });
         }
     }
@@ -33,7 +34,7 @@ impl Search<'_> {
     /// Whether the store takes a copy of its files for the originals. If it does not, the failure
     /// may be due to what a copy lacks, and the search ends without a verdict.
     pub(super) async fn is_copy_sound(&mut self, failure: &Failure) -> Result<bool, String> {
-        let Some(Control { image, story }) = self.control.take() else {
+        let Some(Control { snapshot, story }) = self.control.take() else {
             let may_be_tmpfs = !matches!(failure.problem, Problem::Violation);
             return if may_be_tmpfs {
                 self.trials.check_scratch().await.map(|()| true)
@@ -41,9 +42,9 @@ impl Search<'_> {
                 Ok(true)
             };
         };
-        if let Tried::Failed(other) = self.trials.examine(&image, &story, Depth::Reads).await? {
+        if let Tried::Failed(other) = self.trials.examine(&snapshot, &story, Depth::Reads).await? {
             self.trials.doubt = Some(format!(
-                "the store has recovered from its own files, but not from a copy of them on a tmpfs, \
+                "the store has recovered from its own files, but not from a copy of them, \
                  so crash states say nothing. It may rely on inode numbers, change times, FIFOs, \
                  or files outside its data directory; test it with `power`. With the copy: {}",
                 other.summary
@@ -87,12 +88,9 @@ impl Search<'_> {
                 continue;
             }
             budget -= 1;
-            let story = run.story.cut(recipe, &state.losses);
-            if let Tried::Failed(_) = self
-                .trials
-                .examine(&state.image, &story, Depth::Plain)
-                .await?
-            {
+            let story = run.story.cut(run.victim.node, recipe, &state.losses);
+            let snapshot = run.victim.snapshot(&state.image, recipe.at);
+            if let Tried::Failed(_) = self.trials.examine(&snapshot, &story, Depth::Plain).await? {
                 return Ok(true);
             }
         }

@@ -34,6 +34,11 @@ fn act() -> impl Strategy<Value = Act> {
 fn recorded(top: &std::path::Path, rules: Rules, acts: &[(u8, Act)]) -> Backing {
     let mut disk = Backing::new(&top.join("files"), &top.join("removed"), rules).unwrap();
     disk.begin_trace().unwrap();
+    carry_out(&mut disk, acts);
+    disk
+}
+
+fn carry_out(disk: &mut Backing, acts: &[(u8, Act)]) {
     let link = |name: u8| Link {
         dir: ROOT,
         name: char::from(b'x' + name).to_string().into(),
@@ -66,10 +71,20 @@ fn recorded(top: &std::path::Path, rules: Rules, acts: &[(u8, Act)]) -> Backing 
             Act::SyncDirectory => disk.record(Change::SyncDirectory(ROOT)),
         }
     }
-    disk
 }
 
 proptest! {
+    #[test]
+    fn a_peer_has_all_changes_before_an_instant_and_none_after_it(acts in vec((0..3u8, act()), 2..16), at in any::<proptest::sample::Index>()) {
+        let top = tempfile::tempdir().unwrap();
+        let (before, after) = acts.split_at(at.index(acts.len()));
+        let mut disk = recorded(top.path(), Rules::default(), before);
+        let real = Image::read(&top.path().join("files")).unwrap();
+        let instant = Instant::now();
+        carry_out(&mut disk, after);
+        prop_assert_eq!(disk.take_trace().unwrap().image_at(instant).digest(), real.digest());
+    }
+
     #[test]
     fn a_state_is_what_a_power_cut_leaves(acts in vec((0..3u8, act()), 1..16), salt in any::<u32>(), is_strict: bool, is_first: bool) {
         let rules = Rules { is_strict, is_first };
@@ -120,7 +135,7 @@ fn kinds_take_turns_and_each_recipe_makes_one_state() {
     let first = Vec::from_iter(all.iter().take_while(|it| it.rank == 0));
     assert_eq!(
         first.len(),
-        BTreeSet::from_iter(all.iter().map(|it| &it.kind)).len()
+        BTreeSet::from_iter(all.iter().map(|it| (&it.kind, &it.context))).len()
     );
     assert!(
         first

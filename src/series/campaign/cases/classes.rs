@@ -287,11 +287,14 @@ impl Classes {
         }
         let action = &planned.fault.action;
         let cut = action.crash_states().map(|it| it.variant.power_cut());
+        let mut nodes = record
+            .filter(|it| it.was_injected())
+            .map_or_else(|| planned.fault.nodes(), |it| it.nodes.clone());
+        // Each crash state cuts the power of one node.
+        nodes.truncate(if cut.is_some() { 1 } else { nodes.len() });
         let hit = Hit {
             what: cut.as_ref().map_or(action as &dyn Display, |it| it),
-            nodes: &record
-                .filter(|it| it.was_injected())
-                .map_or_else(|| planned.fault.nodes(), |it| it.nodes.clone()),
+            nodes: &nodes,
             topology: run.topology,
         };
         self.of_hit(&hit, run.options)

@@ -36,6 +36,7 @@ use point::FAR_BEHIND;
 use recording::Recording;
 pub use rounds::Rounds;
 use rounds::Timing;
+pub(super) use rounds::{AWAY_MS, FIRST_ROUND_MS};
 
 const WITH_DELETES: &str = "rw-range";
 /// The decision for a tour.
@@ -365,7 +366,7 @@ impl CrashPoints {
 }
 
 /// One node and the smallest cluster with a minority, as far as the target has them.
-fn sizes(space: &Space) -> Vec<usize> {
+pub(super) fn sizes(space: &Space) -> Vec<usize> {
     let all = space.sizes();
     let cluster = all.iter().copied().filter(|nodes| *nodes > 1);
     let cluster = cluster.min_by_key(|nodes| nodes.abs_diff(3));
@@ -376,7 +377,7 @@ fn sizes(space: &Space) -> Vec<usize> {
 }
 
 /// The workloads for a phase. The first is the best at finding lost writes.
-fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
+pub(super) fn workloads<'a>(space: &'a Space, during: &str) -> Vec<&'a str> {
     let mut all = Vec::from_iter(space.matrix.workloads.iter().map(String::as_str));
     if let Some(maintenance) = space.target.maintenance.get(during) {
         all.retain(|workload| maintenance.suits(workload));

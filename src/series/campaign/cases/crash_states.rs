@@ -1,4 +1,6 @@
-//! Generates short runs of a lone node, each of which then tries its crash states.
+//! Generates short runs, each of which then tries its crash states. Those of a cluster are `tours`.
+
+mod tours;
 
 use std::fmt;
 use std::time::Duration;
@@ -22,6 +24,7 @@ use crate::seed::Seed;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::node::NodeId;
+pub(crate) use tours::Tours;
 
 const LOAD_MS: u64 = 2_000;
 /// The number of states is chosen so that they take about this long.
@@ -29,6 +32,8 @@ const STATES_MS: u64 = 15_000;
 /// The numbers for the first run, before the speed is known.
 const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 24;
+/// The time for one state of a cluster, with its share of the rejoins, until that is measured.
+const CLUSTER_STATE_MS: u64 = 700;
 const ERRORS_PER_ROUND: u64 = 6;
 /// A library is back at once after an error, and the one operation that it mishandles may be rare.
 /// So some of its runs have many rounds of errors, with a few calls between two errors.
@@ -69,12 +74,20 @@ pub struct CrashStates {
     /// How many states the fastest run would have tried in [`STATES_MS`].
     #[serde(skip)]
     most: u64,
+    /// The time of the runs of clusters for their states.
+    #[serde(skip)]
+    clusters_took_ms: u64,
 }
 
 impl CrashStates {
-    pub(crate) fn learn(&mut self, more: &StatesTried) {
-        let sum = &mut self.states;
-        self.recordings += 1;
+    /// Those of a cluster for which there is time.
+    pub(crate) fn cluster_states_in(&self, time: Duration) -> u32 {
+        let measured_ms = self.clusters_took_ms.checked_div(self.states.started_alone);
+        let states = time.as_millis() as u64 / measured_ms.unwrap_or(CLUSTER_STATE_MS).max(1);
+        states.try_into().unwrap_or(u32::MAX)
+    }
+
+    fn learn_of_lone_node(&mut self, more: &StatesTried) {
         // The first of each kind takes far longer, but there are only so many kinds.
         let plain = more.tried - more.with_sequel;
         let speed = match plain > more.with_sequel {
@@ -82,11 +95,25 @@ impl CrashStates {
             false => more.tried * STATES_MS / more.took_ms.max(1),
         };
         self.most = self.most.max(speed);
+        if !more.commit_writes.is_empty() {
+            self.states.commit_writes.clone_from(&more.commit_writes);
+        }
+    }
+
+    pub(crate) fn learn(&mut self, more: &StatesTried, nodes: usize) {
+        match nodes {
+            1 => self.learn_of_lone_node(more),
+            _ => self.clusters_took_ms += more.took_ms,
+        }
+        self.recordings += 1;
+        let sum = &mut self.states;
+        let size = if nodes == 1 { "" } else { "cluster, " };
+        for (kind, is_tried) in &more.kinds {
+            sum.note_kind(format!("{size}{kind}"), *is_tried);
+        }
+        sum.started_alone += more.started_alone;
         sum.with_sequel += more.with_sequel;
         sum.sequels_took_ms += more.sequels_took_ms;
-        if !more.commit_writes.is_empty() {
-            sum.commit_writes.clone_from(&more.commit_writes);
-        }
         sum.distinct += more.distinct;
         sum.tried += more.tried;
         sum.of_second_crashes += more.of_second_crashes;
@@ -100,8 +127,8 @@ impl CrashStates {
         sum.warnings.dedup();
     }
 
-    /// The next run, unless the `passes` are over or nothing is left to learn. `choice` ends with
-    /// the strategy.
+    /// The next run of a lone node, unless the `passes` are over or nothing is left to learn.
+    /// `choice` ends with the size of the run.
     pub(crate) fn next(
         &self,
         space: &Space,
@@ -111,13 +138,7 @@ impl CrashStates {
         seed: u64,
     ) -> Option<Draft> {
         let is_promised = |id: &ClassId| space.classes[*id].is_promised;
-        // A failure under a promised class is no reason to stop, since the search goes past it.
-        let is_open = |turn: Turn| {
-            let is_open = |id| {
-                !lessons.closed.contains(id) && (is_promised(id) || !lessons.broken.contains(id))
-            };
-            turn.classes(space).iter().all(is_open)
-        };
+        let is_open = |turn: Turn| is_open(space, lessons, &turn.classes(space));
         let suits = |turn: &Turn| match turn {
             // A server has read its files before the load begins.
             Turn::After(Operation::Read, _) => space.target.is_library(),
@@ -163,7 +184,45 @@ impl CrashStates {
     }
 }
 
-/// The workloads that can have crash states, or else the reason why none can.
+/// A failure under a promised class is no reason to stop, since the search goes past it.
+fn is_open(space: &Space, lessons: &Lessons, classes: &[ClassId]) -> bool {
+    classes.iter().all(|id| {
+        !lessons.closed.contains(id)
+            && (space.classes[*id].is_promised || !lessons.broken.contains(id))
+    })
+}
+
+/// Those of faults on one node. Of classes for different settings, the promised one.
+fn classes_of(
+    space: &Space,
+    faults: impl IntoIterator<Item = Request>,
+    nodes: usize,
+) -> Vec<ClassId> {
+    let class = |what: Request| {
+        let hit = Hit {
+            what: &what,
+            nodes: &[NodeId(0)],
+            topology: &space.target.topology(nodes),
+        };
+        let all = space.classes.all_of(&hit).into_iter();
+        all.min_by_key(|it| !space.classes[*it].is_promised)
+    };
+    faults.into_iter().filter_map(class).collect()
+}
+
+fn check(space: &Space, draft: &Draft) -> Result<(), String> {
+    let plan = space.combination(draft, 0, 1).case.outline();
+    let plan = plan.map_err(|error| error.to_string())?;
+    backend::check_faults(&plan).map_err(|error| error.to_string())?;
+    backend::crash_states::check(&plan, &space.target)
+}
+
+/// Fails if a cluster cannot have crash states.
+pub(crate) fn check_cluster(space: &Space) -> Result<(), String> {
+    check(space, &tours::example(space)?)
+}
+
+/// The workloads in which a lone node can have crash states, or else the reason why none can.
 pub(crate) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
     let mut problem = format!("{} needs a target that can run on one node", FAMILY.name);
     let mut all = Vec::new();
@@ -174,16 +233,7 @@ pub(crate) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
         .filter(|_| space.sizes().contains(&1))
     {
         let draft = TURNS[0].draft(space, workload, &CrashStates::default(), 1);
-        let check = || -> Result<(), String> {
-            let plan = space
-                .combination(&draft, 0, 1)
-                .case
-                .outline()
-                .map_err(|error| error.to_string())?;
-            backend::check_faults(&plan).map_err(|error| error.to_string())?;
-            backend::crash_states::check(&plan, &space.target)
-        };
-        match check() {
+        match check(space, &draft) {
             Ok(()) => all.push(workload.as_str()),
             Err(why) => problem = why,
         }
@@ -221,27 +271,14 @@ impl Turn {
             )
     }
 
-    /// Of classes for different settings, the promised one.
     fn classes(self, space: &Space) -> Vec<ClassId> {
         let error =
             if let Turn::After(_, failure) = self { Some(fail_once(failure)) } else { None };
-        let class = |what: Request| {
-            let hit = Hit {
-                what: &what,
-                nodes: &[NodeId(0)],
-                topology: &space.target.topology(1),
-            };
-            space
-                .classes
-                .all_of(&hit)
-                .into_iter()
-                .min_by_key(|it| !space.classes[*it].is_promised)
-        };
-        [self.variant().power_cut()]
-            .into_iter()
-            .chain(error)
-            .filter_map(class)
-            .collect()
+        classes_of(
+            space,
+            [self.variant().power_cut()].into_iter().chain(error),
+            1,
+        )
     }
 
     fn draft(self, space: &Space, workload: &str, so_far: &CrashStates, seed: u64) -> Draft {

@@ -52,8 +52,10 @@ pub struct Space {
     pub given: RunSpec,
     /// The fault families that cannot be injected here.
     pub excluded: Vec<&'static str>,
-    /// The workloads whose crash states the campaign tries.
+    /// The workloads in which the campaign tries the crash states of a lone node.
     pub(crate) with_crash_states: Vec<String>,
+    /// Whether it tries those of a cluster.
+    pub(crate) has_cluster_states: bool,
 }
 
 /// How hard the clients work.
@@ -136,6 +138,7 @@ impl Space {
             given,
             excluded: Vec::new(),
             with_crash_states: Vec::new(),
+            has_cluster_states: false,
         }
     }
 

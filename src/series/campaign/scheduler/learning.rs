@@ -284,7 +284,7 @@ impl Search<'_> {
             campaign.exercised.add(run, results, &space.target.log);
         }
         if let Some(states) = &results.crash_states {
-            campaign.crash_states.learn(states);
+            campaign.crash_states.learn(states, results.setting.nodes);
         }
         if let Some(report) = &results.report {
             campaign.assertions.add(at, report.assertions());

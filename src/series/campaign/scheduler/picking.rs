@@ -1,12 +1,14 @@
 //! Picks the next case: a promised class without an answer, or else what the ledger's rule says.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::time::TimeLeft;
 use super::{Attempt, Search};
 use crate::seed::Seed;
 use crate::series::campaign::cases::classes::ClassId;
 use crate::series::campaign::cases::crash_points::{Drawn, Scope};
+use crate::series::campaign::cases::crash_states::Tours;
 use crate::series::campaign::cases::lessons::Lessons;
 use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
 use crate::series::campaign::cases::space::Draft;
@@ -170,8 +172,29 @@ impl<'s> Search<'s> {
         drafts.find(|it| self.fits(it))
     }
 
-    /// Such a run of a library keeps one core busy, so they leave half of the cores to the others.
+    /// Those of a cluster take long, so they are cut to half of the time that is left.
     fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        let campaign = &*self.of.campaign;
+        let time = Duration::try_from_secs_f64(self.left_s() / 2.0).unwrap_or_default();
+        let tours = Tours {
+            space: self.of.space,
+            lessons,
+            absence: campaign.crash_points.phases.found(),
+            states_max: campaign.crash_states.cluster_states_in(time),
+            passes: self.of.passes,
+        };
+        if !self.of.space.has_cluster_states {
+            return self.lone_states(lessons, choice);
+        }
+        let sizes = choice.among([Offer::new("cluster", true), Offer::new("alone", false)]);
+        sizes.into_iter().find_map(|it| match it.value {
+            true => tours.next(&it.choice),
+            false => self.lone_states(lessons, &it.choice),
+        })
+    }
+
+    /// Such a run of a library keeps one core busy, so they leave half of the cores to the others.
+    fn lone_states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
         let campaign = &*self.of.campaign;
         let strategy = |it: &Attempt| campaign.combinations[it.at].strategy;
         let running = self

@@ -28,16 +28,21 @@ impl Search<'_> {
         self.earlier_s + (self.elapsed)().as_secs_f64()
     }
 
+    /// Negative after the time limit.
+    pub(super) fn left_s(&self) -> f64 {
+        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        share * self.of.time_limit.as_secs_f64() - (self.elapsed)().as_secs_f64()
+    }
+
     /// Assumes that the next run takes no longer than nine in ten of those that passed.
     pub(super) fn time_left(&self) -> TimeLeft {
         let campaign = &*self.of.campaign;
-        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
         let passed = campaign.runs().filter(|run| run.exit() == Exit::Valid);
         let mut times = Vec::from_iter(passed.map(|run| run.seconds));
         times.sort_by(f64::total_cmp);
         let run_s = times.get(times.len() * 9 / 10).copied().unwrap_or_default();
         let overtime_s = if campaign.findings.has_promised() { 0.0 } else { OVERTIME_S_MAX };
-        match share * self.of.time_limit.as_secs_f64() - (self.elapsed)().as_secs_f64() {
+        match self.left_s() {
             left_s if left_s > 2.0 * run_s => TimeLeft::Enough,
             left_s if left_s > run_s => TimeLeft::OneRun,
             left_s if left_s > -overtime_s => TimeLeft::Overtime,

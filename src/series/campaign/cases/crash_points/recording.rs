@@ -150,8 +150,10 @@ impl Recording<'_> {
     fn of_operation(&self, seen: &FileCount) -> Vec<CrashPoint> {
         let all = &self.results.file_operations;
         let is_start_up = seen.during == START_UP;
-        let has_states =
-            self.results.setting.nodes == 1 && !self.space.with_crash_states.is_empty();
+        let has_states = match self.results.setting.nodes {
+            1 => !self.space.with_crash_states.is_empty(),
+            _ => self.space.has_cluster_states,
+        };
         let mut points = self.of_overlaps(seen);
         for moment in moments()
             .into_iter()

@@ -1,0 +1,44 @@
+//! The end of a run whose load is already recorded, on nodes that have started on a crash state.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use faultbench_checkers::history::events::Phase;
+use faultbench_workloads::closing::Element;
+
+use super::{RunContext, RunFacts, enter, finish, recovery, sum_up};
+use crate::topology::node::NodeId;
+
+/// What the run had done before the crash.
+pub(crate) struct Earlier {
+    /// The calls of the load.
+    pub issued: u64,
+    /// A number that no call of the load has.
+    pub planned: u64,
+    /// A number that no process has yet.
+    pub process: i64,
+    pub published: Vec<Element>,
+}
+
+/// Waits for recovery, reads and checks each node, and gives the `harmed` one the sequel.
+pub(crate) async fn run(
+    context: &Arc<RunContext>,
+    earlier: &Earlier,
+    harmed: Option<NodeId>,
+) -> RunFacts {
+    context
+        .next_process
+        .store(earlier.process, Ordering::Relaxed);
+    context.answers.note_published(&earlier.published);
+    let mut facts = RunFacts {
+        calls_planned: earlier.planned,
+        ..RunFacts::default()
+    };
+    enter(context, Phase::Recover);
+    let phases = async {
+        recovery::wait(context, &mut facts).await;
+        finish(context, &mut facts, earlier.issued, |_| Some(vec![harmed?])).await;
+    };
+    let broken = context.unless_broken(phases).await;
+    sum_up(context, facts, broken)
+}

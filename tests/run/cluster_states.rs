@@ -1,0 +1,127 @@
+//! The crash states of a cluster's members pass a correct store, and find a broken one.
+
+use std::fs;
+
+use crate::blame::{expect, with_disks};
+use crate::lab::{Ended, Lab, until_covered};
+use crate::real;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    [slow]
+    a_correct_cluster_passes_also_in_a_join,
+    a_file_that_is_written_in_place_fails_after_a_kill_and_replays,
+    a_missing_sync_is_named,
+    a_store_that_refuses_a_copy_is_not_accused,
+];
+
+const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/mutants/store");
+
+/// The benchmark's Raft store, with one change in a file.
+fn changed(file: &str, from: &str, to: &str) -> Result<Lab, Skipped> {
+    with_disks()?;
+    let lab = real::lab(&["python3", "bash"])?;
+    for entry in fs::read_dir(STORE)
+        .unwrap()
+        .flatten()
+        .filter(|it| it.path().is_file())
+    {
+        fs::copy(entry.path(), lab.path(entry.file_name().to_str().unwrap())).unwrap();
+    }
+    let text = fs::read_to_string(lab.path(file)).unwrap();
+    assert!(text.contains(from), "the store has no {from:?}");
+    fs::write(lab.path(file), text.replacen(from, to, 1)).unwrap();
+    Ok(lab)
+}
+
+fn run(lab: &Lab, states: &str) -> Ended {
+    until_covered(|factor| {
+        let limit = format!("--time-limit={}s", 2 * factor);
+        let schedule = format!("--schedule={states} on n3; snapshot on n3 at {factor}s");
+        lab.run(&[
+            "--target=store.toml",
+            "--workload=set",
+            "--rate=10",
+            &limit,
+            &schedule,
+        ])
+    })
+}
+
+fn a_correct_cluster_passes_also_in_a_join() -> Outcome {
+    let lab = with_disks()?;
+    let run = until_covered(|factor| {
+        let limit = format!("--time-limit={}s", 3 * factor);
+        let schedule = format!("--schedule=crash-states=24; replace on n3 at {factor}s for 1ms");
+        lab.run(&[
+            "--nodes=3",
+            "--workload=set",
+            "--rate=20",
+            &limit,
+            &schedule,
+        ])
+    });
+    expect(&run, 0, "picked by 24 starts without peers; 0 failed");
+    let results = run.results();
+    let mut kinds = results["crash_states"]["kinds"].as_object().unwrap().iter();
+    assert!(
+        kinds.any(|(kind, is_tried)| kind.starts_with("replace: ") && is_tried == true),
+        "{run}"
+    );
+    assert!(!lab.latest().join("nodes/n1/scratch").exists());
+    Ok(())
+}
+
+fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
+    let lab = changed(
+        "replica.py",
+        "TAKEN = \"taken.tmp\"",
+        "TAKEN = \"snapshot\"",
+    )?;
+    let run = run(&lab, "crash-states:kills=24");
+    expect(&run, 3, ":snapshot discarded nothing");
+    expect(&run, 3, "The other nodes were killed at the same instant");
+    assert_eq!(run.results()["failed_states"][0]["flaw"]["kind"], "kill");
+    for node in ["n1", "n2", "n3"] {
+        assert!(
+            lab.latest()
+                .join("nodes")
+                .join(node)
+                .join("states/1/data/log")
+                .is_dir()
+        );
+    }
+    let again = lab.faultbench(&["replay", "latest"]);
+    expect(&again, 3, "the earlier run has kept");
+    Ok(())
+}
+
+fn a_missing_sync_is_named() -> Outcome {
+    let lab = changed(
+        "storage.py",
+        "    write_all(descriptor, data)\n    os.fsync(descriptor)",
+        "    write_all(descriptor, data)",
+    )?;
+    let run = run(&lab, "crash-states=32");
+    assert!(matches!(run.code, Some(1 | 3)), "{run}");
+    assert!(run.stdout.contains("so a sync of it is missing"), "{run}");
+    Ok(())
+}
+
+fn a_store_that_refuses_a_copy_is_not_accused() -> Outcome {
+    let check = "if not os.path.exists('inode'):
+    os.mkdir('inode')
+    os.mkdir(f'inode/{os.stat(\"inode\").st_ino}')
+assert os.listdir('inode') == [str(os.stat('inode').st_ino)]
+HEADER_BYTES = 8";
+    let lab = changed("storage.py", "HEADER_BYTES = 8", check)?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--rate=20",
+        "--time-limit=3s",
+        "--schedule=crash-states:kills=8",
+    ]);
+    expect(&run, 4, "but not from a copy of them");
+    Ok(())
+}
