@@ -81,13 +81,36 @@ runs:
         path: ${{ runner.temp }}/${{ inputs.name }}-shards
         merge-multiple: true
 
-    - name: Restore what earlier campaigns have tried and found
+    # All shards must start from one memory, also those of a later attempt.
+    - name: Restore the memory that this run has started from
+      id: start
       if: inputs.campaign != ''
+      uses: actions/cache/restore@v5
+      with:
+        path: ${{ runner.temp }}/${{ inputs.name }}-memory
+        key: ${{ inputs.name }}-start-${{ github.run_id }}-of-memory
+
+    - name: Restore what earlier campaigns have tried and found
+      if: inputs.campaign != '' && steps.start.outputs.cache-hit != 'true'
       uses: actions/cache/restore@v5
       with:
         path: ${{ runner.temp }}/${{ inputs.name }}-memory
         key: ${{ inputs.name }}-memory-${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: ${{ inputs.name }}-memory-
+
+    - name: Create the memory
+      if: inputs.campaign != ''
+      shell: bash
+      run: mkdir -p "$RUNNER_TEMP/$INPUT_NAME-memory"
+      env:
+        INPUT_NAME: ${{ inputs.name }}
+
+    - name: Keep the memory that this run starts from
+      if: inputs.campaign != '' && inputs.shard != '' && steps.start.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ runner.temp }}/${{ inputs.name }}-memory
+        key: ${{ inputs.name }}-start-${{ github.run_id }}-of-memory
 
     - name: Run the gate or the campaign
       id: gate

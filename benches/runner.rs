@@ -63,6 +63,7 @@ fn plan() -> Plan {
         promised: None,
         custom_workload: None,
         suite: None,
+        program: None,
         model: None,
         network: Conditions::default(),
         nemesis: Vec::new(),

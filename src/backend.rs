@@ -2,7 +2,9 @@
 //! that, from the run directory to the saved verdict, is the same for all of them.
 
 pub(crate) mod build;
+pub(crate) mod bundle;
 pub mod cluster;
+pub(crate) mod control;
 pub mod crash_states;
 mod crashes;
 pub mod drive;
@@ -192,6 +194,9 @@ pub struct Options {
     /// A run whose failed crash states are tried before any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replayed: Option<PathBuf>,
+    /// The run that this one repeats. Its programs are compared with this one's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original: Option<PathBuf>,
     /// Save every file operation of a run in virtual time.
     pub traces_files: bool,
     /// Set in the guest of a run in virtual time.
@@ -225,6 +230,7 @@ impl Default for Options {
             forks: None,
             abandoned: None,
             replayed: None,
+            original: None,
             traces_files: false,
             in_guest: None,
             messages: maelstrom::options::Output::default(),
@@ -260,6 +266,12 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
             "`{trigger}` needs a local cluster or --virtual; on this backend ({}), faults can wait \
              only for `leader`, during the load",
             backend.name()
+        )));
+    }
+    if plan.setting.program.is_some() && backend.why_not_kept().is_some() {
+        let name = backend.name();
+        return Err(RunError::Refused(format!(
+            "a test program needs a local cluster, not this backend ({name})"
         )));
     }
     if plan.faults_clients() && !backend.has_packets() {

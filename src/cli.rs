@@ -14,6 +14,8 @@ mod elle_cli;
 mod exec;
 mod explain;
 #[cfg(can_run)]
+mod fault;
+#[cfg(can_run)]
 mod findings;
 mod fixture;
 mod folder;
@@ -26,6 +28,8 @@ mod input;
 mod keep;
 #[cfg(feature = "run")]
 mod list;
+#[cfg(can_run)]
+mod live_run;
 mod logs;
 #[cfg(can_run)]
 mod look;
@@ -155,6 +159,8 @@ enum Command {
     #[cfg(can_run)]
     Exec(exec::ExecArgs),
     #[cfg(can_run)]
+    Fault(fault::FaultArgs),
+    #[cfg(can_run)]
     Why(why::WhyArgs),
     New(new::NewArgs),
     Serve(serve::ServeArgs),
@@ -249,6 +255,8 @@ fn dispatch(command: Command) -> CommandResult {
         Command::Logs(args) => logs::main(&args),
         #[cfg(can_run)]
         Command::Exec(args) => exec::main(&args),
+        #[cfg(can_run)]
+        Command::Fault(args) => fault::main(args),
         #[cfg(can_run)]
         Command::Why(args) => why::main(&args),
         Command::New(args) => new::main(&args),

@@ -14,6 +14,7 @@ mod custom;
 mod disk;
 pub mod disk_fault;
 pub mod evidence;
+pub(crate) mod fate;
 pub mod in_place;
 mod kill;
 pub mod link;

@@ -3,14 +3,18 @@
 //! The same seed and options give a byte-identical plan on every machine. `faultbench plan` prints
 //! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
+mod draw;
 pub mod edit;
 pub mod file;
 mod generator;
 pub mod images;
+pub(crate) mod manifest;
 mod needs;
+pub(crate) mod on_demand;
 mod op;
 pub mod origin;
 pub mod portable;
+pub mod program;
 pub mod schedule;
 pub mod script;
 pub mod steps;
@@ -27,7 +31,6 @@ use faultbench_checkers::registry::{CUSTOM, model_named};
 use faultbench_workloads::custom::CustomWorkload;
 use faultbench_workloads::suite::Suite;
 use faultbench_workloads::{Call, Evidence, WORKLOADS, Workload, build_workload};
-use proptest::strategy::{Strategy, ValueTree};
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::plan::*;
@@ -40,9 +43,11 @@ use crate::text::names;
 use crate::text::names::counted;
 use crate::topology::node::NodeId;
 use crate::topology::{Role, Topology};
+use draw::{draw_ops, paced};
 use images::{Ids, PlannedImage};
 pub use op::PlannedOp;
 use origin::Origin;
+use program::TestProgram;
 use schedule::{FaultTiming, PlannedFault};
 use script::Script;
 use virtual_time::VirtualTime;
@@ -88,6 +93,9 @@ pub struct Setting {
     /// The test commands that this run uses, if the workload is a suite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suite: Option<Suite>,
+    /// The user's own test program, if that is the suite's only command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<TestProgram>,
     /// Overrides the workload's model with a built-in model (by name) or a program (by path).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
@@ -435,28 +443,6 @@ impl Plan {
             None => Ok(()),
             Some(node) => Err(PlanError::NoSuchNode { node, nodes }),
         }
-    }
-}
-
-fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
-    let seed = Seed(setting.seed);
-    let draw = |n: u64| {
-        let tree = workload.call(n).new_tree(&mut seed.runner("op", n));
-        let call = tree
-            .expect("workload generators use no filters, so they never reject")
-            .current();
-        paced(setting, n, call)
-    };
-    let count = setting.ops().min(workload.calls_max());
-    (0..count).map(draw).collect()
-}
-
-/// Schedules the `n`th call of the load at the configured rate.
-fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
-    PlannedOp {
-        at_us: n * 1_000_000 / u64::from(setting.rate_per_s),
-        by: None,
-        call,
     }
 }
 

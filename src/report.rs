@@ -15,6 +15,8 @@ pub mod folder;
 pub mod gate;
 pub mod html;
 pub mod index;
+#[cfg(can_run)]
+pub(crate) mod issue;
 pub mod layout;
 pub mod logs;
 pub mod markup;

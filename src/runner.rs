@@ -7,6 +7,7 @@ pub(crate) mod after_crash;
 mod answers;
 pub mod checks;
 pub mod client;
+pub mod demands;
 pub mod disks;
 mod driver;
 pub mod faults;
@@ -27,6 +28,7 @@ pub mod stop;
 mod suite;
 mod trouble;
 mod updates;
+mod waits;
 mod watch;
 mod worker;
 

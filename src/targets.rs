@@ -102,6 +102,7 @@ pub struct Target {
     pub(crate) disk_model: crate::plan::DiskModel,
     #[cfg(can_run)]
     pub(crate) suite: Option<faultbench_workloads::suite::Suite>,
+    pub(crate) program: Option<crate::plan::program::TestProgram>,
     options: Options,
     binaries: BTreeMap<String, PathBuf>,
     /// Programs to upgrade to, keyed by the name of the program they replace.
@@ -156,6 +157,9 @@ impl TargetKind {
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     description.follow_suite(setting);
+    if setting.program.is_some() && is_built_in(&setting.target) {
+        description.check.clear();
+    }
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.needs_library() && setting.concurrency > 1 {
         let name = &setting.workload;
@@ -206,6 +210,7 @@ fn built_in(name: &str) -> Option<&'static TargetKind> {
 /// Builds the target for a run. Fails if the target is unknown or does not support the settings.
 pub fn build(setting: &Setting) -> Result<Target, String> {
     let description = described(setting)?;
+    description.check_has_client()?;
     let kind = match &description.client {
         ClientKind::BuiltIn(name) => built_in(name),
         _ => built_in(&setting.target),
@@ -262,6 +267,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         disk_model: setting.disk_model,
         #[cfg(can_run)]
         suite: setting.suite.clone(),
+        program: setting.program.clone(),
         options,
         binaries: setting.binaries.clone(),
         upgrades: setting.upgrades.clone(),
@@ -440,6 +446,7 @@ impl Target {
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
         self.access(&[Ipv4Addr::LOCALHOST])?;
+        self.test_program().transpose()?;
         self.programs()
             .into_iter()
             .try_for_each(|(_, path)| path.map(drop))

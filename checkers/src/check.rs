@@ -19,6 +19,8 @@ pub(crate) mod queues;
 pub mod report;
 mod requests;
 pub mod shrink;
+#[doc(hidden)]
+pub mod spelling;
 pub mod suite;
 pub(crate) mod sums;
 pub mod times;

@@ -21,10 +21,12 @@ if [ "$INPUT_MERGE" = true ]; then
         tar xzf "$archive" --directory "$work" --one-top-level
         command+=("$work/$(basename "$archive" .tar.gz)/store")
     done
-    [ ${#command[@]} -gt 1 ] || fail "No shards of '$INPUT_NAME' found. Check 'needs' and 'name'."
+    [ ${#command[@]} -gt 2 ] || fail "No shards of '$INPUT_NAME' found. Check 'needs' and 'name'."
 elif [ -n "$INPUT_CAMPAIGN" ]; then
     [ -z "$INPUT_GATE" ] || fail "Set either 'gate' or 'campaign', not both."
     command=(campaign "$INPUT_CAMPAIGN")
+    [ -d "$memory/gate" ] || echo "::notice::This campaign starts without memory of earlier ones." \
+        "GitHub removes a cache that was not used for seven days."
     faultbench doctor || true
 else
     [ -n "$INPUT_GATE" ] || fail "'shard' requires 'gate' or 'campaign'."

@@ -27,13 +27,13 @@ GATE = '[[case]]\nworkload = "bank"\nnodes = 3\ntime-limit = "4s"\nseeds = "1-2"
 class Job:
     """Runs the action on a fresh runner. `code` is the exit code of the step that failed, or 0."""
 
-    def __init__(self, hub, ref=TAG.rpartition(".")[0], **inputs):
+    def __init__(self, hub, ref=TAG.rpartition(".")[0], run_id=None, attempt=1, **inputs):
         self.hub, self.temp, self.code = hub, Path(tempfile.mkdtemp(dir=hub)), 0
         self.context = {
             "github.action_repository": "owner/faultbench",
             "github.action_ref": ref,
-            "github.run_id": str(time.time_ns()),
-            "github.run_attempt": "1",
+            "github.run_id": run_id or str(time.time_ns()),
+            "github.run_attempt": str(attempt),
             "runner.temp": str(self.temp),
             "runner.environment": "self-hosted",
         }
@@ -124,6 +124,14 @@ def test(hub):
     for expected in "wrong-total", "(still there)":
         job = Job(hub, campaign="raft", args=f"{options} -- --bug split-transfer --rate 500 --time-limit 2s")
         assert job.code == 1 and expected in (job.temp / "summary").read_text()
+
+    # "Re-run failed jobs": the second shard has lost its runner, and a merge has failed without it.
+    again = {"campaign": "raft", "name": "again", "run_id": "7"}
+    options = "-w bank --nemesis kill --seeds 1-2 --jobs 1 -- --time-limit 4s"
+    assert Job(hub, shard="1/2", args=options, **again).code == 0
+    assert Job(hub, merge="true", **again).code != 0
+    assert Job(hub, shard="2/2", args=options, attempt=2, **again).code == 0
+    assert Job(hub, merge="true", attempt=2, **again).code != 254
 
     (release / "SHA256SUMS").write_text(f"{'0' * 64}  {TARBALL.name}\n")
     assert Job(hub).code == 1, "a wrong checksum must fail the job"

@@ -19,11 +19,13 @@ mod member;
 pub(super) mod modes;
 mod network;
 mod nodes;
+pub(super) mod on_demand;
 mod probe;
 mod recovering;
 mod replace;
 mod sdk;
 mod start_order;
+mod starts;
 mod suite;
 mod supplied;
 mod testbed;
@@ -50,6 +52,7 @@ use crate::host::process::{Spawn, User};
 use crate::host::sandbox::shared_memory;
 use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, CpuUse, System, TestRun};
+use crate::runner::demands::Desk;
 use crate::runner::sdk::Inbox;
 use crate::targets::Target;
 use crate::targets::access::Access;
@@ -96,6 +99,8 @@ pub struct Cluster {
     /// Lasts until the nodes are stopped.
     log_watch: Mutex<Option<Watching>>,
     log_search: Arc<LogSearch>,
+    pub(super) desk: Desk,
+    keeps_starts: AtomicBool,
 }
 
 impl Cluster {
@@ -173,6 +178,8 @@ impl Cluster {
             is_kept: AtomicBool::new(false),
             log_watch: Mutex::default(),
             log_search: Arc::default(),
+            desk: Desk::default(),
+            keeps_starts: AtomicBool::new(false),
         };
         let logs = cluster.all().flat_map(|node| cluster.all_logs(node));
         cluster.log_search = Arc::new(LogSearch::new(&cluster.target.description.log, logs));
@@ -247,6 +254,7 @@ impl Cluster {
         let started = match self.target.libraries.get(node.0) {
             None => spawn.start_maybe_in(inside.as_ref()).map_err(cannot)?,
             Some(library) => {
+                self.keep_files_of_start();
                 let (started, input, output) = spawn.start_piped().map_err(cannot)?;
                 library.attach(network::pipes(input, output, Box::new(()))?, &data);
                 started
@@ -363,6 +371,10 @@ impl System for Cluster {
 
     fn inbox(&self) -> Option<&Inbox> {
         Some(&self.sdk.inbox)
+    }
+
+    fn desk(&self) -> Option<&Desk> {
+        Some(&self.desk)
     }
 
     fn checks(&self) -> Vec<CheckRules> {

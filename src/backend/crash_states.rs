@@ -168,7 +168,7 @@ impl Recording {
             &doubt.map_or_else(|| tally.evidence(), Evidence::indeterminate),
         );
         kept::save(self, &found)?;
-        run.failed_states = found.iter().map(Found::in_results).collect();
+        run.failed_states = kept::in_results(self, &found);
         let mut found = found.into_iter();
         let main = found.next();
         if let Some(Flaw::Unsynced(files)) = main.as_ref().and_then(|it| it.account.flaw.as_ref()) {

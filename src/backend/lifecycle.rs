@@ -139,6 +139,11 @@ impl<'a> Running<'a> {
         let limits = self.options.limits;
         let mut results = recorded.run.judge(setting, self.started, history, limits);
         (recorded.amend)(&mut results)?;
+        if let Some(original) = self.options.original.as_deref().map(RunDir::open) {
+            let differences = super::bundle::differences(&original, &results);
+            results.differences.clone_from(&differences);
+            results.warnings.extend(differences);
+        }
         if limits.examples != Examples::Unseen {
             let history = || self.history(&recorded.history).ok().map(|it| it.input);
             let anomalies = shown::anomalies(&results, &injections, limits, &history);

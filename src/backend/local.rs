@@ -3,15 +3,14 @@
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use tokio::runtime::Runtime;
-
+use super::cluster::on_demand::runtime_in_hub;
 use super::cluster::{Cluster, containers};
 use super::crash_states::{self, Recording};
-use super::drive::{drive, no_runtime};
+use super::drive::drive;
 use super::images::{self, Images};
 use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
-use super::{Backend, Options, RunError};
+use super::{Backend, Options, RunError, control};
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Attachment, Fabric, FabricChoice};
 use crate::host::image::Store;
@@ -160,10 +159,11 @@ pub(super) fn record(
     )?);
     let target_version = of_host.or_else(|| cluster.version_of_image());
     if let Some(keeper) = &options.keeper {
-        keeper.keep(&cluster, dir);
+        keeper.keep(&cluster, dir, &plan);
     }
-    if let Some(guest) = options.in_guest {
-        guest.expose(&cluster, &runtime)?;
+    match options.in_guest {
+        Some(guest) => guest.expose(&cluster, &runtime)?,
+        None => cluster.keep_starts(),
     }
     let recording = crash_states::asked(&plan).map(|asked| Recording {
         asked,
@@ -179,7 +179,12 @@ pub(super) fn record(
         let begun = cluster.begin_traces();
         begun.map_err(|why| format!("crash-states needs a virtual disk: {why}"))?;
     }
-    let driven = drive(&runtime, cluster, plan, Some(&dir.history()), options, stop);
+    let takes_requests = plan.setting.suite.is_some() && options.in_guest.is_none();
+    let nodes = Arc::clone(&cluster);
+    let run = || drive(&runtime, nodes, plan, Some(&dir.history()), options, stop);
+    let driven = if takes_requests { control::beside(&cluster, dir, run)? } else { run() };
+    let driven = driven.and_then(|it| cluster.save_requests().map(|()| it));
+    drop(cluster);
     let finished = driven.and_then(|(run, _)| match recording {
         None => Ok(run),
         Some(recording) => {
@@ -227,20 +232,6 @@ fn network(
         begun.map_err(|error| cannot_write(&file, &error))?;
     }
     Ok(Arc::new(fabric))
-}
-
-/// Creates a runtime in the clients' network namespace, so that client traffic uses the fabric.
-fn runtime_in_hub(fabric: &Arc<Fabric>) -> Result<Runtime, String> {
-    let fabric = Arc::clone(fabric);
-    tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .on_thread_start(move || {
-            fabric
-                .enter_hub()
-                .expect("a thread of a sandbox's controller may enter its own namespaces");
-        })
-        .build()
-        .map_err(no_runtime)
 }
 
 #[cfg(test)]

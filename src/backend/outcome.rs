@@ -78,14 +78,7 @@ impl FinishedRun {
         history: Recording,
         limits: Limits,
     ) -> Results {
-        let begun = Instant::now();
-        let analysis = self.analyse(&setting, history, limits);
-        let unchecked = |error| format!("cannot check the recorded history: {error}");
-        let analysis = analysis.map_err(|error| self.harness.push(unchecked(error)));
-        let analysis = analysis.ok().flatten();
-        let silent = |it: &Analysis| clients::never_answered(&self.facts, &it.statistics);
-        self.harness.extend(analysis.iter().flat_map(silent));
-        self.times.analysis = millis(begun.elapsed());
+        let analysis = self.timed_analysis(&setting, history, limits);
         let verdict = judge(&VerdictInputs {
             report: analysis.as_ref().map(|a| &a.report),
             ok_ops: analysis.as_ref().map_or(0, |a| a.ok_ops),
@@ -119,6 +112,7 @@ impl FinishedRun {
             report,
             statistics,
             warnings,
+            differences: Vec::new(),
             faults: self.facts.faults,
             file_operations: self.facts.file_operations,
             requests: self.facts.requests,
@@ -140,6 +134,24 @@ impl FinishedRun {
         };
         results.sentence += &sentence::evidence(&results);
         results
+    }
+
+    /// Adds its failures to the harness errors.
+    fn timed_analysis(
+        &mut self,
+        setting: &Setting,
+        history: Recording,
+        limits: Limits,
+    ) -> Option<Analysis> {
+        let begun = Instant::now();
+        let analysis = self.analyse(setting, history, limits);
+        let unchecked = |error| format!("cannot check the recorded history: {error}");
+        let analysis = analysis.map_err(|error| self.harness.push(unchecked(error)));
+        let analysis = analysis.ok().flatten();
+        let silent = |it: &Analysis| clients::never_answered(&self.facts, &it.statistics);
+        self.harness.extend(analysis.iter().flat_map(silent));
+        self.times.analysis = millis(begun.elapsed());
+        analysis
     }
 
     fn symptoms(&self, verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {

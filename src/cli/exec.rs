@@ -2,16 +2,14 @@
 
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
-use std::path::PathBuf;
 
 use clap::Args;
 
-use super::store_dir::StoreDir;
+use super::live_run::LiveRun;
 use super::{CommandResult, Failure};
 use crate::backend::cluster::exec::Exec;
 use crate::backend::kept::{Asked, Reply};
 use crate::host::terminal::Relay;
-use crate::verdict::run_dir::RunDir;
 
 /// What shells exit with if they cannot start a command.
 const NOT_STARTED: i32 = 127;
@@ -42,12 +40,8 @@ pub struct ExecArgs {
     #[arg(long)]
     outside: bool,
 
-    /// The run's directory
-    #[arg(long, value_name = "RUN", default_value = "latest")]
-    run: PathBuf,
-
     #[command(flatten)]
-    store: StoreDir,
+    run: LiveRun,
 }
 
 pub fn main(args: &ExecArgs) -> CommandResult {
@@ -64,7 +58,7 @@ pub fn main(args: &ExecArgs) -> CommandResult {
         Some(terminal) if own.is_terminal() => terminal.as_fd(),
         _ => own,
     });
-    let run = RunDir::named(&args.run, &args.store);
+    let run = args.run.dir();
     let asked = Asked::new(&run, &args.node, exec, streams).map_err(Failure::usage)?;
     drop(terminal);
     relay.map_or(Ok(()), Relay::run).map_err(no_terminal)?;

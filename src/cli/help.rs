@@ -5,7 +5,10 @@ use std::fmt::Write;
 use clap::{Arg, Command};
 
 const COMMANDS: [(&str, &str); 6] = [
-    ("Test a system", "run probe campaign compare sim maelstrom"),
+    (
+        "Test a system",
+        "run fault probe campaign compare sim maelstrom",
+    ),
     (
         "Follow up on a run",
         "logs exec replay shrink why fixture serve index explain",
@@ -32,7 +35,7 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Faults",
-        "nemesis nemesis-interval schedule network overlap allow-skips sequel fault-duration fault-gap latency latency-dist",
+        "nemesis nemesis-interval schedule network overlap allow-skips sequel without fault-duration fault-gap latency latency-dist",
     ),
     (
         "Runs",

@@ -145,6 +145,7 @@ impl TestOptions {
         }
         let setting = Setting {
             suite: None,
+            program: None,
             roles: Vec::new(),
             version: PLAN_VERSION,
             seed,

@@ -18,6 +18,9 @@ pub trait Offer {
     /// Whether there is no default target.
     const NEEDS_TARGET: bool = false;
 
+    /// Whether a target can also be named without `--target`.
+    const HAS_TARGET_ARGUMENT: bool = true;
+
     fn offers(option: &str) -> bool;
 }
 
@@ -40,7 +43,7 @@ impl<C: Offer> RunOptions<C> {
 impl<C: Offer> Args for RunOptions<C> {
     fn augment_args(command: Command) -> Command {
         let command = command.args(Self::offered().map(RunOption::arg));
-        if !C::offers(TARGET) {
+        if !C::offers(TARGET) || !C::HAS_TARGET_ARGUMENT {
             return command;
         }
         let argument = Arg::new(TARGET_ARGUMENT)
@@ -65,6 +68,7 @@ impl<C: Offer> FromArgMatches for RunOptions<C> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut given = Vec::from_iter(Self::offered().flat_map(|it| it.given(matches)));
         if C::offers(TARGET)
+            && C::HAS_TARGET_ARGUMENT
             && let Some(target) = matches.get_one::<String>(TARGET_ARGUMENT)
         {
             given.push(Given::new(TARGET, Some(target.clone())));

@@ -43,6 +43,16 @@ fn planned(run: &RunDir, request: &Request) -> Result<Request, String> {
     let assumed = assumed(run, &setting)?;
     let mut planned = Request::of_run_assuming(&setting, request.budget, assumed)?;
     planned.params.assume = assumed;
+    if let Some(program) = planned
+        .model_program
+        .as_ref()
+        .filter(|_| !run.is_in_own_place())
+    {
+        return Err(format!(
+            "its model is the program {}, which `check` runs only where the run was made",
+            program.display()
+        ));
+    }
     Ok(planned)
 }
 

@@ -1,6 +1,6 @@
 //! `faultbench replay`: runs a plan again.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
 
@@ -11,15 +11,20 @@ use super::runs::{Runs, Shown, Until};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::plan::Plan;
+use crate::plan::manifest::{COPIES, Manifest};
 use crate::report::progress;
 use crate::series::Job;
 use crate::series::journal::RunId;
+use crate::text::clip::escaped;
 use crate::verdict::run_dir::RunDir;
 
 /// Repeat an earlier run with the same schedule of operations and faults
 ///
 /// Process scheduling is not part of the plan, so results can differ between runs. Use --runs to
 /// see how often a result reproduces. A run in virtual or simulated time repeats exactly.
+///
+/// A run from another place uses its copies of the target's files, and executes their commands.
+/// --target, --binary and --image try another build.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -27,6 +32,7 @@ Examples:
   faultbench replay store/raft-bank/20260101T120000Z-7 --runs 10
   faultbench replay store/latest --virtual --kernel-seed 3
   faultbench replay plan.json
+  faultbench replay ./their-run --binary etcd=./bin/etcd
   faultbench replay latest --at 12.3s --exec 'n2: ls -l' --signal n2:QUIT")]
 pub struct ReplayArgs {
     /// A run's directory, or a plan file
@@ -56,8 +62,18 @@ pub struct ReplayArgs {
 }
 
 impl Offer for ReplayArgs {
+    const HAS_TARGET_ARGUMENT: bool = false;
+
     fn offers(option: &str) -> bool {
-        ["virtual", "kernel-seed"].contains(&option)
+        [
+            "virtual",
+            "kernel-seed",
+            "target",
+            "binary",
+            "upgrade-to",
+            "image",
+        ]
+        .contains(&option)
     }
 }
 
@@ -69,6 +85,17 @@ pub fn main(args: ReplayArgs) -> CommandResult {
     let path = run.as_ref().map_or(args.run, RunDir::plan);
     let backend = args.backend.spec()?;
     let plan = backend.moved(Plan::load(&path).map_err(Failure::usage)?);
+    if let Some(run) = run.as_ref().filter(|_| backend.target.is_none()) {
+        say_what_is_used(run, &plan);
+    }
+    let plan = backend
+        .rebuilt(plan)
+        .map_err(|error| Failure::usage(error.to_string()))?;
+    options.original = run.as_ref().and_then(|it| it.path().canonicalize().ok());
+    let counted = options
+        .original
+        .clone()
+        .filter(|_| !args.afresh && backend.virtual_time.is_none());
     let original = run.filter(|_| backend.virtual_time.is_none());
     if let Some(looked) = args.look.carry_out(&plan, original.as_ref(), &options) {
         return looked;
@@ -82,6 +109,28 @@ pub fn main(args: ReplayArgs) -> CommandResult {
         jobs: &mut std::iter::repeat_n(plan, args.runs as usize).map(job),
         count: args.runs,
         shown: Shown::All,
+        original: counted.as_deref().map(RunDir::open),
     };
     runs.carry_out(&Until::default(), options, &args.output.series)
+}
+
+/// Explains a replay that uses the copies, since it may fail for lack of a file.
+fn say_what_is_used(run: &RunDir, plan: &Plan) {
+    let copies = run.path().canonicalize().unwrap_or_default().join(COPIES);
+    let setting = &plan.setting;
+    let mut used = [&setting.target]
+        .into_iter()
+        .chain(setting.program.iter().map(|it| &it.dir));
+    let manifest = Manifest::read(run.path()).ok().flatten();
+    let Some(manifest) = manifest.filter(|_| used.any(|it| Path::new(it).starts_with(&copies)))
+    else {
+        return;
+    };
+    errln!("using the run's own files in {}", copies.display());
+    for it in manifest.left_out {
+        errln!(
+            "  left out: {}",
+            escaped(&format!("{}: {}", it.what, it.why))
+        );
+    }
 }

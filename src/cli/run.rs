@@ -7,7 +7,10 @@ use super::keep::KeepOption;
 use super::options::{Offer, RunOptions};
 use super::runs::{SeedOptions, Shown};
 use super::series::OutputOptions;
+use crate::backend::ProgressOf;
+use crate::plan::program::Device;
 use crate::report::progress;
+use crate::runner::Silent;
 use crate::verdict::Exit;
 
 /// Start a cluster, run a workload while injecting faults, and check the history
@@ -22,6 +25,7 @@ Examples:
   faultbench run --workload register --nemesis partition --consistency pram,causal
   faultbench run --target etcd --workload lock --nemesis pause --virtual --seed 1
   faultbench run --workload set --nemesis all --seeds 1..1000 --until-fails --shrink
+  faultbench run --target redis-sentinel -- pytest tests/failover
 
 {}", Exit::help()))]
 pub struct RunArgs {
@@ -36,6 +40,21 @@ pub struct RunArgs {
 
     #[command(flatten)]
     keep: KeepOption,
+
+    /// With a test program: start the nodes without a virtual `disk`, a fake `clock` or the `relay`
+    /// for faults on requests
+    #[arg(
+        long,
+        value_name = "DEVICE",
+        value_delimiter = ',',
+        requires = "program"
+    )]
+    without: Vec<Device>,
+
+    /// A test program to run in place of a workload. It asks for faults with `faultbench fault`
+    #[arg(last = true, value_name = "PROGRAM",
+          conflicts_with_all = ["workload", "plan", "model", "consistency", "shrink"])]
+    program: Vec<String>,
 }
 
 impl Offer for RunArgs {
@@ -45,9 +64,15 @@ impl Offer for RunArgs {
 }
 
 pub fn main(args: &RunArgs) -> CommandResult {
-    let mut options = args.output.options(progress::for_stderr);
+    // The program has the terminal.
+    let progress: ProgressOf =
+        if args.program.is_empty() { progress::for_stderr } else { || Box::new(Silent) };
+    let mut options = args.output.options(progress);
     options.keeper = args.keep.keeper();
-    let spec = args.source.spec()?.fitted(options.fabric.as_ref());
+    let mut spec = args.source.spec()?;
+    spec.program.clone_from(&args.program);
+    spec.without.clone_from(&args.without);
+    let spec = spec.fitted(options.fabric.as_ref());
     args.seeds
         .run_spec(spec, options, &args.output.series, Shown::All)
 }

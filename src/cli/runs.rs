@@ -15,12 +15,13 @@ use crate::backend::lifecycle::Judged;
 use crate::backend::{self, Options, RunError};
 use crate::plan::Plan;
 use crate::report::layout::fitted;
-use crate::report::{progress, text};
+use crate::report::{issue, progress, text};
 use crate::series::gate::seeds::SeedList;
 use crate::series::journal::RunId;
 use crate::series::spec::RunSpec;
 use crate::series::{Ending, Job, Keep};
 use crate::verdict::Exit;
+use crate::verdict::run_dir::RunDir;
 
 /// The most runs that [`Shown::Failures`] saves. The others can be reproduced from their seeds.
 const KEPT_MAX: usize = 10;
@@ -73,6 +74,8 @@ pub struct Runs<'a> {
     pub jobs: &'a mut dyn Iterator<Item = Job>,
     pub count: u64,
     pub shown: Shown,
+    /// The run that these repeat. Its text for an issue counts them.
+    pub original: Option<RunDir>,
 }
 
 impl SeedOptions {
@@ -116,6 +119,7 @@ impl SeedOptions {
             jobs: &mut jobs,
             count,
             shown,
+            original: None,
         };
         runs.carry_out(&self.until, options, output)
     }
@@ -163,6 +167,9 @@ impl Runs<'_> {
         let ending = series.each(jobs, keep, |judged: Judged| {
             let (results, exit) = (&judged.results, judged.results.verdict.exit());
             bar.inc(1);
+            if let Some(original) = &self.original {
+                issue::note_replay(original, results);
+            }
             if shows_all || output.json || exit != Exit::Valid {
                 let summary =
                     if output.verbose > 0 { text::summary_in_full } else { text::summary };

@@ -133,8 +133,10 @@ impl SeriesOptions {
     ) -> Result<Series, Failure> {
         warn_of_compose_files(like);
         let mut series = Series::start(like, options, jobs)?;
-        series.publish =
-            |dir, results| html::write_run_page(dir, results).map_err(|error| error.to_string());
+        series.publish = |dir, results| {
+            crate::report::issue::write(dir, results)?;
+            html::write_run_page(dir, results).map_err(|error| error.to_string())
+        };
         Ok(series)
     }
 }

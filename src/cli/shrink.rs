@@ -152,6 +152,7 @@ impl Shrinking {
         let shrunk = of_run::shrink(&run, within, &self.options, self.jobs, &searching);
         drop(searching);
         let shrunk = shrunk?;
+        crate::report::issue::note_smallest(&run, &shrunk);
         let page = run.page();
         if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {
             let page = page.display();

@@ -15,12 +15,38 @@ const FAULT_MS_MIN: u64 = 100;
 /// Enough time for a call to complete or for a fault to be injected.
 const ROOM_US: u64 = 100_000;
 
+/// How long the trigger of [`only_hit`] waits for its call.
+const HIT_WINDOW_MS: u64 = 1000;
+
 /// Keeps the first `count` calls. Also keeps the faults that start before the first removed call.
 pub fn beginning(plan: &Plan, count: usize) -> Plan {
     let end_us = plan.ops.get(count).map_or(u64::MAX, |next| next.at_us);
     let has_begun = |fault: &&PlannedFault| fault.start_ms.saturating_mul(1000) < end_us;
     let faults: Vec<_> = plan.faults.iter().filter(has_begun).cloned().collect();
     with_ops(&with_faults(plan, &faults), &plan.ops[..count])
+}
+
+/// Keeps one call, and a fault that waits for the first event of it.
+pub(crate) fn only_hit(plan: &Plan, call: &PlannedOp, fault: &PlannedFault) -> Plan {
+    let mut fault = PlannedFault {
+        start_ms: 0,
+        end_ms: HIT_WINDOW_MS,
+        ..fault.clone()
+    };
+    fault.when.iter_mut().for_each(|it| it.nth = 1);
+    let mut plan = plan.clone();
+    plan.setting.time_limit_ms = plan.setting.time_limit_ms.max(HIT_WINDOW_MS);
+    plan.ops = vec![PlannedOp {
+        at_us: ROOM_US,
+        ..call.clone()
+    }];
+    with_faults(&plan, &[fault])
+}
+
+/// Whether [`only_hit`] has made the plan. Its times then leave nothing to gain.
+pub(crate) fn is_only_hit(plan: &Plan) -> bool {
+    matches!((&plan.ops[..], &plan.faults[..]), ([call], [fault])
+        if fault.when.is_some() && only_hit(plan, call, fault) == *plan)
 }
 
 pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {

@@ -101,7 +101,11 @@ impl Plan {
         let named = |error: &dyn Display| format!("{}: {error}", path.display());
         let file = File::open(path).map_err(|error| named(&format!("cannot open it: {error}")))?;
         let mut plan = Plan::read(BufReader::new(file)).map_err(|error| named(&error))?;
-        plan.setting.locate(super::portable::dir_of(path));
+        let dir = super::portable::dir_of(path);
+        plan.setting.locate(dir);
+        if let Some(manifest) = super::manifest::Manifest::read(dir)? {
+            manifest.relocate(dir, &mut plan.setting);
+        }
         Ok(plan)
     }
 

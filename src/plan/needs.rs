@@ -3,11 +3,24 @@
 use std::collections::BTreeSet;
 
 use super::Plan;
+use faultbench_checkers::check::spelling::Spelling;
+
+use super::Setting;
+use super::program::Device;
 use super::schedule::PlannedFault;
 use crate::faults::link::{Link, one_way};
 use crate::faults::trigger::{Event, FileEvent, Operation};
 use crate::faults::{Needs, calls_for_sequel};
 use crate::topology::node::NodeId;
+
+impl Setting {
+    /// How the store gets the keys and values of the history.
+    pub(crate) fn spelling(&self) -> Spelling {
+        let is_engine =
+            self.custom_workload.is_none() && self.workload().is_ok_and(|it| it.needs_library());
+        if is_engine { Spelling::Text } else { Spelling::Numbers }
+    }
+}
 
 impl Plan {
     /// The virtual devices that the faults and their triggers need, or that the plan keeps.
@@ -15,6 +28,9 @@ impl Plan {
         let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
         needs.disks |= self.watches_files();
         needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
+        if let Some(program) = &self.setting.program {
+            program.add_to(&mut needs);
+        }
         if let Some(kept) = self.setting.virtual_time.as_ref().map(|it| it.devices) {
             needs.clocks |= kept.clocks;
             needs.disks |= kept.disks;
@@ -62,6 +78,14 @@ impl Plan {
     /// The links on which a fault waits for a request, or that the plan keeps.
     pub fn relayed(&self) -> BTreeSet<Link> {
         let topology = self.setting.topology();
+        let mut program = self.setting.program.iter();
+        if program.any(|it| it.devices.contains(&Device::Relay)) {
+            let ends = Vec::from_iter(topology.nodes().chain([NodeId::CLIENTS]));
+            return one_way(&ends, &ends)
+                .into_iter()
+                .filter(|it| it.from != it.to)
+                .collect();
+        }
         let of_fault = |it: &PlannedFault| Some(it.when.as_ref()?.links(&it.fault, &topology));
         let links = self.faults.iter().filter_map(of_fault).flatten();
         if let Some(kept) = self

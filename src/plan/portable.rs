@@ -31,7 +31,7 @@ fn tidied(path: &Path) -> PathBuf {
 
 impl Setting {
     /// Offers each value that may be a path on this machine for a change.
-    fn change_paths(&mut self, mut change: impl FnMut(&Path) -> Option<PathBuf>) {
+    pub(super) fn change_paths(&mut self, mut change: impl FnMut(&Path) -> Option<PathBuf>) {
         let custom = self.custom_workload.iter_mut();
         let suite = self.suite.iter_mut().filter(|it| !it.is_in_containers());
         let texts = [&mut self.target]
@@ -39,7 +39,8 @@ impl Setting {
             .chain(self.options.values_mut())
             .chain(&mut self.model)
             .chain(custom.flat_map(|it| it.model.iter_mut().chain(&mut it.generator)))
-            .chain(suite.map(|it| &mut it.dir));
+            .chain(suite.map(|it| &mut it.dir))
+            .chain(self.program.iter_mut().map(|it| &mut it.dir));
         for text in texts {
             if let Some(path) = change(Path::new(text)) {
                 *text = path.display().to_string();

@@ -85,6 +85,11 @@ impl PlannedFault {
         }
     }
 
+    /// Of a fault on demand: whether it was given no duration.
+    pub(crate) fn lasts_until_ended(&self) -> bool {
+        self.when.as_ref().map_or(self.end_ms, |it| it.for_ms) >= FOR_MS_MAX
+    }
+
     pub fn is_at_start_up(&self) -> bool {
         self.when.as_ref().is_some_and(|it| it.at_start_up)
     }
@@ -137,7 +142,7 @@ pub struct FaultTiming {
 }
 
 /// A fault with a trigger does not end with the load, so it has a limit of its own.
-const FOR_MS_MAX: u64 = 3_600_000;
+pub(super) const FOR_MS_MAX: u64 = 3_600_000;
 
 /// Maximum deviation of a generated duration from its mean.
 const SPREAD_PERCENT: u64 = 40;

@@ -21,6 +21,7 @@ pub(crate) fn setting() -> Setting {
         promised: None,
         custom_workload: None,
         suite: None,
+        program: None,
         model: None,
         network: Conditions::default(),
         nemesis: ["partition", "kill:leader", "pause"]

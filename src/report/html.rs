@@ -7,6 +7,7 @@
 pub mod collect;
 mod data;
 pub mod failures;
+mod files;
 mod harness_events;
 mod lanes;
 mod linearizations;
@@ -228,6 +229,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
             @if let Some(report) = story.report {
                 (words::findings(picture, report, story.explanations))
             }
+            @if let Some(run) = story.run { (files::section(&run.failed_states)) }
             // `fill_section` fills these later.
             @for id in ["why", "smallest", "smallest-messages", "messages"] { section id=(id) {} }
             section id="picture" aria-label="Timeline of the history" {

@@ -122,7 +122,8 @@ fn crash_states(out: &mut Text, results: &Results) {
 }
 
 fn next_steps(out: &mut Text, results: &Results) {
-    if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() {
+    let has_calls = results.setting.program.is_none();
+    if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() && has_calls {
         let shrink = format!("faultbench shrink {}", quote(&results.dir));
         out.copyable(
             "next",
@@ -147,6 +148,8 @@ fn next_steps(out: &mut Text, results: &Results) {
         let logs = format!("faultbench logs {} --finding 1", quote(&results.dir));
         out.copyable("logs", [logs]);
     }
+    let issue = RunDir::open(Path::new(&results.dir)).issue();
+    out.copyable("to report", issue.exists().then(|| issue.to_string_lossy()));
     out.copyable("again", [again(&results.setting, &results.dir)]);
     let page = RunDir::open(Path::new(&results.dir)).page();
     out.copyable("page", [page.to_string_lossy()]);
@@ -166,7 +169,7 @@ fn not_quoted(results: &Results) -> Vec<UnusualLine> {
 
 /// The command that repeats a run.
 pub(crate) fn again(setting: &Setting, dir: &str) -> String {
-    if setting.asked.is_empty() || setting.simulated {
+    if setting.asked.is_empty() || setting.simulated || setting.program.is_some() {
         format!("faultbench replay {}", quote(dir))
     } else {
         format!("{} --seed {}", command(&setting.asked), setting.seed)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use faultbench_workloads::{Call, Outcome};
 
 use super::checks::CheckRules;
+use super::demands::Desk;
 use super::sdk::Inbox;
 use crate::text::shell::Output;
 use crate::topology::node::NodeId;
@@ -141,6 +142,11 @@ pub trait System: Send + Sync {
 
     /// Where the programs' assertions and requests arrive; `None` if they cannot send any.
     fn inbox(&self) -> Option<&Inbox> {
+        None
+    }
+
+    /// Where tests ask for faults; `None` if they cannot.
+    fn desk(&self) -> Option<&Desk> {
         None
     }
 

@@ -7,6 +7,8 @@
 //!
 //! A quiet period ends the active faults, and holds back those that are due.
 
+mod until;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +20,6 @@ use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use super::sdk::Inbox;
-use super::stop::Stop;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
@@ -30,6 +31,7 @@ use crate::plan::schedule::PlannedFault;
 use crate::text::names::Name;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
+pub(super) use until::{Demand, Stage, Until};
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -124,35 +126,6 @@ impl FaultRecord {
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const QUIET: &str = "a program asked for a quiet period";
 
-/// The planned end of a fault.
-pub(super) enum Until {
-    Time(Instant),
-    /// The time is not known in advance.
-    Told(Stop),
-}
-
-impl Until {
-    /// Resolves at the end, or when the run is stopped.
-    async fn reached(&self, stop: &Stop) {
-        match self {
-            Until::Time(end) => drop(stop.sleep_until(*end).await),
-            Until::Told(end) => tokio::select! {
-                biased;
-                () = stop.requested() => {}
-                () = end.requested() => {}
-            },
-        }
-    }
-
-    /// Sleeps until `time`. Returns false if the fault ends or the run is stopped by then.
-    async fn sleep_within(&self, time: Instant, stop: &Stop) -> bool {
-        match self {
-            Until::Time(end) => time < *end && stop.sleep_until(time).await,
-            Until::Told(end) => end.sleep_until(time).await && !stop.is_requested(),
-        }
-    }
-}
-
 /// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
 /// result omits the faults that were scheduled for later.
 pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
@@ -191,6 +164,7 @@ pub(super) async fn run_fault(
             let over = end.reached(&context.stop);
             match trigger.arm(&**testbed, &planned.fault) {
                 Ok(armed) => {
+                    end.report(|| Stage::Armed);
                     let armed = unless_quiet(context, testbed, planned, trigger, armed);
                     inject_at_event(testbed, planned, trigger, armed, over, past).await
                 }
@@ -200,8 +174,10 @@ pub(super) async fn run_fault(
     };
     match injection {
         Ok(active) => {
-            let lasts = |trigger: &Trigger| Instant::now() + Duration::from_millis(trigger.for_ms);
-            let end = planned.when.as_ref().map(lasts).map_or(end, Until::Time);
+            let end = match &planned.when {
+                Some(trigger) => end.after_trigger(Duration::from_millis(trigger.for_ms)),
+                None => end,
+            };
             keep_until(context, testbed, (planned, &mut record), active, end, past).await;
         }
         Err(reason) => {
@@ -301,6 +277,7 @@ async fn keep_until(
     context.injections.lock().extend(injection);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
+    end.report(|| Stage::Active(record.clone()));
     tokio::select! {
         biased;
         () = end.reached(&context.stop) => {}

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::demands::Open;
 use super::feed::{self, Begun};
 use super::queue::{OpQueue, Tally};
 use super::worker::Worker;
@@ -35,6 +36,7 @@ pub(super) async fn run(
 ) -> Loaded {
     let (start, tally, mut feeding) = (Instant::now(), Arc::<Tally>::default(), JoinSet::new());
     let (ended, has_ended) = oneshot::channel();
+    let demands = Open::at(context);
     let feed = context.feed.lock().take();
     // A feed says nothing of the end until it has come.
     let limit = feed
@@ -65,8 +67,11 @@ pub(super) async fn run(
         begun = calls => begun,
         never = report(context, &tally, start, &mut facts.standstill) => match never {},
     };
+    if let Some(demands) = demands {
+        facts.faults = demands.close().await;
+    }
     // Faults keep their planned duration, even if the workload finishes first.
-    facts.faults = begun.faults.join_all().await.concat();
+    facts.faults.extend(begun.faults.join_all().await.concat());
     facts.faults.sort_by_key(|record| record.id);
     facts.ends_failed = context.ends_failed.lock().clone();
     facts.interrupted = context.stop.is_requested();

@@ -141,9 +141,13 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
         more = more.min(BEFORE_EVENTUALLY);
     }
     let over = async {
-        // Without a time limit, the load has no end to cut a command short.
-        let is_listed = turns.until_end().await;
-        sleep(if is_listed { context.plan.setting.op_timeout() } else { more }).await;
+        let setting = &context.plan.setting;
+        match setting.program.as_ref().map(|it| it.time_limit_ms) {
+            Some(None) => std::future::pending().await,
+            Some(Some(ms)) => sleep(Duration::from_millis(ms)).await,
+            // Without a time limit, the load has no end to cut a command short.
+            None => sleep(if turns.until_end().await { setting.op_timeout() } else { more }).await,
+        }
         note(context, TIMED_OUT, call.f());
     };
     tally.note_issued();

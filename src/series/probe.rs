@@ -43,11 +43,12 @@ pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
 pub fn read(results: &Results) -> Result<Probed, String> {
     let run = RunDir::open(Path::new(&results.dir));
     let mut calls = Vec::new();
+    let spelling = results.setting.spelling();
     for op in run.read_history()? {
         if op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == HEAL {
             break;
         }
-        note(&mut calls, &op);
+        note(&mut calls, &spelling.op(op));
     }
     let verdict = &results.verdict;
     let parts = [&verdict.harness, &verdict.liveness, &verdict.coverage];

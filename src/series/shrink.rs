@@ -86,6 +86,15 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn minimize(&mut self) -> Option<()> {
+        if edit::is_only_hit(&self.best) {
+            self.fewer_faults()?;
+            self.fewer_calls()?;
+            self.fewer_steps()?;
+            self.fewer_nodes()?;
+            if edit::is_only_hit(&self.best) {
+                return Some(());
+            }
+        }
         if self.best.faults.iter().any(|fault| fault.when.is_some()) {
             // The search starts from a whole run, in which most faults are bystanders.
             self.fewer_faults()?;

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use crate::faults::link::conditions::Conditions;
 use crate::plan::images::Ids;
+use crate::plan::program::Device;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::VirtualTime;
 pub use command::{Given, OptionError};
@@ -51,6 +52,10 @@ pub struct RunSpec {
     pub rate: Option<u32>,
     pub virtual_time: Option<VirtualTime>,
     pub simulated: bool,
+    /// The user's own test program and its arguments, in place of a workload.
+    pub program: Vec<String>,
+    /// The devices that the nodes do not get for that program.
+    pub without: Vec<Device>,
     /// A plan to load instead of generating one. Only the backend's two fields above apply to it.
     pub file: Option<PathBuf>,
     /// Overrides the target's failure detection time.
@@ -139,6 +144,8 @@ impl RunSpec {
             upgrades: base.upgrades.into_iter().chain(self.upgrades).collect(),
             images: base.images.into_iter().chain(self.images).collect(),
             consistency: or(self.consistency, base.consistency),
+            program: or(self.program, base.program),
+            without: or(self.without, base.without),
             nemesis: or(self.nemesis, base.nemesis),
             excluded: or(self.excluded, base.excluded),
             overlap: self.overlap || base.overlap,

@@ -212,6 +212,12 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         return unavailable(status);
     } else if !status.is_success() {
         return in_doubt(call, status);
+    } else if let Some(error) = rules
+        .error
+        .as_ref()
+        .and_then(|it| error_in(&answer.body, it))
+    {
+        return in_doubt(call, excerpt(&error));
     } else if rules.pointer.is_none() && call.returned(None).is_ok() {
         return Outcome::Ok(None);
     } else {
@@ -233,6 +239,13 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         true => in_doubt(call, problem),
         false => Outcome::Malformed(problem),
     }
+}
+
+/// Null, false, 0 and anything empty mean that there is no error.
+fn error_in(body: &[u8], pointer: &str) -> Option<String> {
+    let error = result(body, pointer)?.to_string();
+    let is_none = ["null", "false", "0", "\"\"", "[]", "{}"].contains(&&*error);
+    (!is_none).then_some(error)
 }
 
 /// Extracts the result. Many stores hold only strings, so "7" counts as a number.
@@ -263,6 +276,16 @@ mod tests {
             is_whole: false,
         };
         outcome_of(call, &toml::from_str(rules).unwrap(), &answer)
+    }
+
+    #[test]
+    fn an_error_in_a_successful_response_is_seen() {
+        let rules = "error = '/error'";
+        let failed = answered(rules, &WRITE, 200, r#"{"error":"no leader"}"#);
+        assert!(matches!(failed, Outcome::Info(why) if why.contains("no leader")));
+        for body in [r#"{"error":null}"#, r#"{"error":""}"#, "{}", "done"] {
+            assert_eq!(answered(rules, &WRITE, 200, body), Outcome::Ok(None));
+        }
     }
 
     #[test]

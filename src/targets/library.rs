@@ -1,6 +1,8 @@
 //! Calls a library through its driver: a program that is the node, and that speaks the protocol of
 //! client programs on its standard streams. The clients of a node share it, and take turns.
 
+mod sent;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,6 +18,7 @@ use super::outcomes::unavailable;
 use super::stdio::Running;
 use crate::runner::client::Client;
 use crate::topology::Topology;
+pub(crate) use sent::Sent;
 
 #[derive(Clone, Default)]
 pub struct Library {
@@ -24,6 +27,8 @@ pub struct Library {
     turn: Arc<tokio::sync::Mutex<Turn>>,
     /// The process that has started since the last request.
     started: Arc<Mutex<Option<Process>>>,
+    /// One for each process so far.
+    sent: Arc<Mutex<Vec<Arc<Mutex<Sent>>>>>,
 }
 
 #[derive(Default)]
@@ -38,6 +43,7 @@ struct Process {
     running: Running,
     data: Json,
     requests: u64,
+    sent: Arc<Mutex<Sent>>,
     is_open: bool,
     lacks_stop: bool,
 }
@@ -49,6 +55,8 @@ enum Request {
 }
 
 const ERRORS_PER_CLOSE: u64 = 2;
+const START: &str = "start";
+pub(crate) const NOT_OPENED: &str = "the engine did not open";
 const DOWN: &str = "the driver is not running";
 
 /// One for each node that is a driver.
@@ -66,13 +74,29 @@ pub(super) fn all(target: &Description, topology: &Topology) -> Vec<Library> {
 impl Library {
     /// Sends further requests to a new process, which keeps its files in `data`.
     pub fn attach(&self, pipes: Pipes, data: &Path) {
+        let sent = Arc::default();
+        self.sent.lock().push(Arc::clone(&sent));
         *self.started.lock() = Some(Process {
+            sent,
             running: Running::on(pipes),
             data: data.to_string_lossy().into(),
             requests: 0,
             is_open: false,
             lacks_stop: self.lacks_stop,
         });
+    }
+
+    /// The number of processes so far.
+    pub(crate) fn starts(&self) -> usize {
+        self.sent.lock().len()
+    }
+
+    /// What each process has got since the last call of this.
+    pub(crate) fn take_sent(&self) -> Vec<Sent> {
+        let all = self.sent.lock();
+        all.iter()
+            .map(|it| std::mem::take(&mut *it.lock()))
+            .collect()
     }
 
     /// Any call does this first.
@@ -134,6 +158,7 @@ impl Turn {
 impl Process {
     async fn ask(&mut self, call: &Call) -> Outcome {
         self.requests += 1;
+        self.sent.lock().push(call);
         self.running.ask(self.requests, call).await.0
     }
 
@@ -156,12 +181,12 @@ impl Process {
 
     async fn open(&mut self) -> Outcome {
         if !self.is_open {
-            match self.tell("start", self.data.clone()).await {
+            match self.tell(START, self.data.clone()).await {
                 // A driver may open its engine by itself.
                 Outcome::Ok(_) | Outcome::Fail(Failure::Unsupported(_)) => self.is_open = true,
                 Outcome::Info(why)
                 | Outcome::Fail(Failure::Declined(why) | Failure::Unavailable(why)) => {
-                    return unavailable(format!("the engine did not open: {why}"));
+                    return unavailable(format!("{NOT_OPENED}: {why}"));
                 }
                 other => return other,
             }

@@ -9,8 +9,8 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use super::Target;
 use super::description::{ClientKind, Description};
+use super::{NodeCommand, Target};
 use crate::topology::node::NodeId;
 
 /// Directories that contain server programs but are often missing from PATH, even for root.
@@ -149,6 +149,28 @@ impl Target {
                 .any(|dir| it.starts_with(dir))
         });
         files
+    }
+
+    /// The user's test program, which finds other programs as it would without faultbench, and
+    /// faultbench too.
+    pub(crate) fn test_program(&self) -> Option<Result<NodeCommand, String>> {
+        let test = self.program.as_ref()?;
+        let (name, args) = test.argv.split_first()?;
+        let path = env::var_os("PATH").unwrap_or_default();
+        let mut dirs = Vec::from_iter(env::split_paths(&path));
+        let found = match name.contains('/') {
+            true => Some(Path::new(&test.dir).join(name)).filter(|it| it.is_file()),
+            false => dirs.iter().map(|it| it.join(name)).find(|it| it.is_file()),
+        };
+        dirs.extend(self.faultbench.parent().map(Path::to_owned));
+        let command = |program| NodeCommand {
+            program,
+            args: args.iter().map(OsString::from).collect(),
+            env: vec![("PATH".into(), env::join_paths(dirs).unwrap_or(path))],
+        };
+        let missing =
+            || format!("cannot find the test program {name}; install it, or give its path");
+        Some(found.map(command).ok_or_else(missing))
     }
 
     /// The argument for [`assume_found`].

@@ -198,12 +198,7 @@ impl Running {
 
     /// Returns the outcome, and the answer's `node` field.
     pub(super) async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Json) {
-        let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
-        if let Call::Storage { call } = call {
-            request["value"] = call.argument();
-        } else if let Some(key) = call.key() {
-            request["key"] = json::of(&key);
-        }
+        let request = request(id, call);
         if let Err(error) = self.send(&request).await {
             let how = format!("cannot write to the client's stdin: {error}");
             return (Outcome::ClientEnded(how), Json::Null);
@@ -265,6 +260,16 @@ impl Running {
             .await?;
         self.input.flush().await
     }
+}
+
+pub(super) fn request(id: u64, call: &Call) -> Json {
+    let mut request = json!({ "id": id, "f": call.f(), "value": json::of(&call.value()) });
+    if let Call::Storage { call } = call {
+        request["value"] = call.argument();
+    } else if let Some(key) = call.key() {
+        request["key"] = json::of(&key);
+    }
+    request
 }
 
 /// Whether a line is a lost-lock notification.

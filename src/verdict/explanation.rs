@@ -8,6 +8,7 @@ pub mod operations;
 use faultbench_checkers::Op;
 use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::Finding;
+use faultbench_checkers::check::spelling::Spelling;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,11 @@ impl Context<'_> {
         history: impl Iterator<Item = Op>,
     ) -> Vec<Explanation> {
         let wanted = findings.iter().flat_map(events).collect();
+        let spelling = findings
+            .iter()
+            .map(Spelling::of)
+            .find(|it| *it == Spelling::Text);
+        let history = history.map(|op| spelling.unwrap_or_default().op(op));
         let found = operations::find(history, self.words, wanted);
         findings
             .iter()

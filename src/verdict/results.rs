@@ -14,6 +14,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::crash_states::{self, Flaw, StatesTried};
+use crate::faults::fate::FileStep;
 use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
@@ -83,6 +84,9 @@ pub struct Results {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<Messages>,
     pub warnings: Vec<String>,
+    /// In a replay, how the store differs from that of the original run. These are warnings too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) differences: Vec<String>,
     pub faults: Vec<FaultRecord>,
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -126,6 +130,12 @@ pub(crate) struct FailedState {
     pub flaw: Option<Flaw>,
     /// What the store did wrong, what the crash had discarded, and what that means.
     pub text: String,
+    /// Within the run's directory, the folder of the node that crashed. Its files are in `data`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+    /// The last file operations before the crash, after earlier ones that did not survive it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<FileStep>,
 }
 
 /// Identifies a run in virtual time.

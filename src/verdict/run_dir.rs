@@ -22,11 +22,24 @@ pub struct RunDir {
     path: PathBuf,
 }
 
+/// Has the run's directory, for a test command.
+#[cfg(can_run)]
+pub(crate) const RUN_VARIABLE: &str = "FAULTBENCH_RUN_DIR";
+
 /// The file name of the minimized plan.
 pub const SMALLEST: &str = "smallest.json";
 
 /// In a node's directory, this one has a folder for each crash state that has failed.
 pub(crate) const STATES: &str = "states";
+
+/// In a library's directory, this one has a folder for each start of the driver.
+pub(crate) const STARTS: &str = "starts";
+/// The wall time of such a start.
+#[cfg(can_run)]
+pub(crate) const BEGAN: &str = "time";
+/// What the driver was sent after such a start, or on a crash state.
+#[cfg(can_run)]
+pub(crate) const REQUESTS: &str = "requests.jsonl";
 
 /// The file names of the messages between Maelstrom nodes, in a run and in its minimized plan.
 pub const MESSAGES: &str = "messages.jsonl";
@@ -119,6 +132,11 @@ impl RunDir {
         self.path.join("report.html")
     }
 
+    /// The text for an issue tracker, which a failing run has.
+    pub(crate) fn issue(&self) -> PathBuf {
+        self.path.join("issue.md")
+    }
+
     pub fn packets(&self) -> PathBuf {
         self.path.join("packets.pcapng")
     }
@@ -129,6 +147,46 @@ impl RunDir {
 
     pub fn nodes(&self) -> PathBuf {
         self.path.join("nodes")
+    }
+
+    /// The folders of the [`STARTS`] that are kept, in order and relative to the run.
+    #[cfg(can_run)]
+    pub(crate) fn starts(&self) -> Vec<PathBuf> {
+        let nodes = fs::read_dir(self.nodes()).into_iter().flatten().flatten();
+        let starts = nodes.flat_map(|it| {
+            fs::read_dir(it.path().join(STARTS))
+                .into_iter()
+                .flatten()
+                .flatten()
+        });
+        let relative =
+            starts.filter_map(|it| Some(it.path().strip_prefix(&self.path).ok()?.to_owned()));
+        let mut starts = Vec::from_iter(relative);
+        starts.sort_by_key(|it| (it.as_os_str().len(), it.clone()));
+        starts
+    }
+
+    /// Whether the run was made in this place, and so by its user.
+    pub(crate) fn is_in_own_place(&self) -> bool {
+        let Ok(here) = self.path.canonicalize() else {
+            return false;
+        };
+        #[derive(serde::Deserialize)]
+        struct Stored {
+            dir: PathBuf,
+        }
+        let stored = fs::read(self.results())
+            .ok()
+            .and_then(|it| serde_json::from_slice::<Stored>(&it).ok());
+        // A run that was cut short has no results, but its log begins with its place.
+        let logged = || {
+            let first = BufReader::new(File::open(self.log()).ok()?)
+                .lines()
+                .next()?
+                .ok()?;
+            Some(first.ends_with(&format!("={}", here.display())))
+        };
+        stored.map_or_else(|| logged() == Some(true), |it| it.dir == here)
     }
 
     /// Marks the run as active until the returned file is closed.
@@ -149,7 +207,7 @@ impl RunDir {
         for node in fs::read_dir(self.nodes())? {
             let node = node?.path();
             // A virtual disk that was not unmounted in order has left its files in `disk`.
-            for data in ["data", "disk", "container", STATES].map(|name| node.join(name)) {
+            for data in ["data", "disk", "container", STATES, STARTS].map(|name| node.join(name)) {
                 if data.exists() {
                     fs::remove_dir_all(data)?;
                 }
@@ -255,7 +313,10 @@ fn point_latest(store: &Path, run: &Path) -> io::Result<()> {
     // Create the temporary link inside the run directory, where its name cannot collide.
     let fresh = run.join("latest");
     #[cfg(unix)]
-    std::os::unix::fs::symlink(run, &fresh)?;
+    std::os::unix::fs::symlink(
+        run.strip_prefix(store.canonicalize()?).unwrap_or(run),
+        &fresh,
+    )?;
     #[cfg(not(unix))]
     fs::write(&fresh, run.display().to_string())?;
     fs::rename(fresh, store.join("latest"))

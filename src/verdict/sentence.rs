@@ -9,6 +9,7 @@ use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
 use crate::plan::Setting;
 use crate::runner::RunFacts;
+use crate::runner::faults::FaultRecord;
 use crate::targets::{self, description::Choices};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
@@ -177,6 +178,37 @@ pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
     })
 }
 
+/// Whether the target lists what it survives, and a fault of the run would have to be on that list.
+fn has_unlisted_fault(setting: &Setting, facts: &RunFacts) -> bool {
+    const LISTED: [&str; 5] = ["power", "strict-power", "disk", "corrupt-file", "lose-disk"];
+    let target = targets::describe(&setting.target)
+        .ok()
+        .filter(|it| !it.survives.is_empty());
+    let Some(survives) = target
+        .and_then(|it| it.promises_in(&it.survives).ok())
+        .filter(|it| !it.all)
+    else {
+        return false;
+    };
+    let begun = facts.faults.iter().filter(|it| it.was_injected());
+    let family = |it: &FaultRecord| {
+        if it.kind.starts_with("crash-states:strict") {
+            "strict-power"
+        } else {
+            it.family
+        }
+    };
+    let is_listed = |name: &str| {
+        survives
+            .faults
+            .iter()
+            .any(|it| it.family().ends_with(name) && (it.family() == name || name == "power"))
+    };
+    begun
+        .map(family)
+        .any(|it| LISTED.contains(&it) && !is_listed(it))
+}
+
 /// Names the violated models. Says "broke its promise" only for models that the target promises.
 fn violation(setting: &Setting, facts: &RunFacts, mut broken: ModelSet, promise: &str) -> String {
     if broken.is_empty() {
@@ -184,7 +216,10 @@ fn violation(setting: &Setting, facts: &RunFacts, mut broken: ModelSet, promise:
     }
     let promised = broken.without(unpromised(setting));
     // With an option such as `isolation=read-committed`, the usual promise may not apply.
-    let broke = if keeps_promise(setting) && caveats(setting, facts).is_empty() {
+    let broke = if keeps_promise(setting)
+        && caveats(setting, facts).is_empty()
+        && !has_unlisted_fault(setting, facts)
+    {
         "broke its promise of"
     } else {
         "did not provide"

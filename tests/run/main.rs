@@ -9,10 +9,11 @@ mod backends;
 #[cfg(target_os = "linux")]
 mod blame;
 #[cfg(target_os = "linux")]
+mod bug_reports;
+#[cfg(target_os = "linux")]
 mod campaign;
 #[cfg(target_os = "linux")]
 mod clients;
-#[cfg(target_os = "linux")]
 mod cluster_states;
 #[cfg(target_os = "linux")]
 mod compare;
@@ -47,6 +48,7 @@ mod main_job;
 mod maintenance;
 #[cfg(target_os = "linux")]
 mod manual;
+mod on_demand;
 #[cfg(target_os = "linux")]
 mod own_store;
 #[cfg(target_os = "linux")]
@@ -111,7 +113,9 @@ fn main() -> std::process::ExitCode {
         regressions::TESTS,
         requests::TESTS,
         triggers::TESTS,
+        bug_reports::TESTS,
         cluster_states::TESTS,
+        on_demand::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,

@@ -23,6 +23,8 @@ const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
 const ENGINES: &str = include_str!("../../docs/guide/storage-engines.md");
 const REQUESTS: &str = include_str!("../../docs/guide/requests.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
+const ON_DEMAND: &str = include_str!("../../docs/guide/faults-on-demand.md");
+const BUG_REPORTS: &str = include_str!("../../docs/guide/bug-reports.md");
 const S3: &str = "## A store on S3";
 
 pub const TESTS: &[Test] = tests![
@@ -30,6 +32,8 @@ pub const TESTS: &[Test] = tests![
     [slow]
     tutorial => with_fixtures(TUTORIAL),
     web_stack,
+    faults_on_demand,
+    bug_reports => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(BUG_REPORTS)),
     lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
     a_store_on_s3,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
@@ -99,6 +103,21 @@ fn web_stack() -> Outcome {
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
     run(&lab, steps(WEB_STACK))
+}
+
+fn faults_on_demand() -> Outcome {
+    assert!(ON_DEMAND.contains(include_str!("../../fixtures/on_demand/test_redis.py")));
+    needs(
+        &lab(&["pytest", "redis-server", "redis-sentinel"])?,
+        "fuse-device",
+    )?;
+    let fixtures = Command::new("pytest")
+        .args(["--version", "--version"])
+        .output();
+    if !String::from_utf8_lossy(&fixtures.unwrap().stdout).contains("faultbench") {
+        return skip("faultbench's wheel is not installed beside pytest");
+    }
+    with_fixtures(ON_DEMAND)
 }
 
 /// Takes five minutes, so only the nightly checks install what it needs.

@@ -18,6 +18,9 @@ use crate::history::events::Phase;
 use crate::{Op, OpType, Process, Value};
 
 pub const NAME: &str = "suite";
+/// The name of the one command of a run that has the user's own test program.
+#[doc(hidden)]
+pub const PROGRAM: &str = "the test program";
 pub const FAILED: &str = "failed-command";
 /// The `f` of the event about a command that was still running when its time was over.
 pub const TIMED_OUT: &str = "command-timed-out";
@@ -51,7 +54,8 @@ impl Prefix {
 
     pub fn of(name: &str) -> Option<Prefix> {
         let found = Prefix::ALL.iter().find(|(_, text)| name.starts_with(text));
-        found.map(|(prefix, _)| *prefix)
+        let of_program = (name == PROGRAM).then_some(Prefix::Singleton);
+        found.map(|(prefix, _)| *prefix).or(of_program)
     }
 
     pub fn is_driver(self) -> bool {
@@ -106,7 +110,9 @@ impl Checker for Suite {
         let (begin, error) = (self.begun.remove(&call.number), exit_error(op));
         *has_exited |= op.kind == OpType::Ok || error.is_some();
         self.passed += u64::from(op.kind == OpType::Ok && prefix != Prefix::First);
-        self.has_passed_after_fault |= self.has_fault_ended && op.kind == OpType::Ok;
+        // A test program has asked for its faults, and decides what to check in them.
+        let is_late_enough = self.has_fault_ended || op.f == PROGRAM && self.has_fault;
+        self.has_passed_after_fault |= is_late_enough && op.kind == OpType::Ok;
         if prefix == Prefix::Eventually && op.kind == OpType::Ok {
             self.timed_out.clear();
         }

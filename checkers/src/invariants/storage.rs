@@ -15,10 +15,11 @@ use std::ops::Range;
 
 use crate::check::budget::{Budget, Exhausted};
 use crate::check::report::Report;
+use crate::check::spelling::Spelling;
 use crate::check::words::Moment;
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
-use crate::history::events::LOCAL_FAULTS;
+use crate::history::events::{HARNESS, LOCAL_FAULTS};
 use crate::statistics::availability::is_declined;
 use crate::{Op, OpType, Process, Value};
 use batches::{Batches, Read, Row};
@@ -27,6 +28,7 @@ pub const FUNCTIONS: &[&str] = &["batch", "get", "scan", "flush", "maintain", "r
 
 pub struct Storage {
     is_buffered: bool,
+    spelling: Spelling,
     /// `None` until the first fault.
     are_faults_local: Option<bool>,
     /// The calls in progress, by their numbers.
@@ -71,6 +73,7 @@ impl Storage {
     pub fn new(is_buffered: bool) -> Storage {
         Storage {
             is_buffered,
+            spelling: Spelling::Numbers,
             are_faults_local: None,
             open: BTreeMap::new(),
             events: Vec::new(),
@@ -106,6 +109,7 @@ impl Storage {
         let meter = &mut budget.meter();
         let mut batches = Batches::default();
         batches.may_be_late = self.are_faults_local != Some(true);
+        batches.spelling = self.spelling;
         for event in self.events {
             match event {
                 Event::Begin { writes, at } => batches.begin(writes, at),
@@ -166,6 +170,9 @@ impl Checker for Storage {
     }
 
     fn event(&mut self, op: &Op) {
+        if op.process == Process::Named(HARNESS.into()) {
+            self.spelling = Spelling::Text;
+        }
         if op.process == Process::NEMESIS {
             *self.are_faults_local.get_or_insert(true) &= LOCAL_FAULTS.contains(&&*op.f);
         }

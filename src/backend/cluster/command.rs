@@ -1,8 +1,8 @@
 //! Runs a target's one-shot commands on a node: setup, wipe, stop and probes.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
-use std::os::fd::OwnedFd;
+use std::io::{self, IsTerminal, Read, Write};
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::slice;
@@ -99,6 +99,8 @@ pub struct NodeTask {
     inside: Option<Inside>,
     /// The command has the network and the clock of the clients.
     is_client: bool,
+    /// The command shares faultbench's stderr, and its stdin if that is a terminal.
+    pub is_attended: bool,
     /// The user that the command appears to run as; the current user if `None`.
     pub user: Option<User>,
     pub within: Duration,
@@ -237,13 +239,19 @@ impl NodeTask {
             let (output, input) = io::pipe()?;
             // A script of any user may open /dev/stderr.
             fchmod(&input, Mode::from_bits_truncate(0o666))?;
+            let is_attended = self.is_attended;
+            let keys = io::stdin();
             let streams = [
-                File::open("/dev/null")?.into(),
+                match is_attended && keys.is_terminal() {
+                    true => keys.as_fd().try_clone_to_owned()?,
+                    false => File::open("/dev/null")?.into(),
+                },
                 input.try_clone()?.into(),
                 input.into(),
             ];
             let (sender, tail) = std::sync::mpsc::channel();
-            std::thread::Builder::new().spawn(move || sender.send(copy(output, log)))?;
+            std::thread::Builder::new()
+                .spawn(move || sender.send(copy(output, log, is_attended)))?;
             io::Result::Ok((streams, tail))
         };
         let (streams, tail) =
@@ -319,13 +327,16 @@ impl NodeTask {
 }
 
 /// Copies a command's output to its log, and returns the end of it.
-fn copy(mut output: impl Read, mut log: File) -> String {
+fn copy(mut output: impl Read, mut log: File, is_shown: bool) -> String {
     let (mut buffer, mut tail) = (vec![0; 1 << 16], Vec::new());
     loop {
         match output.read(&mut buffer) {
             Ok(length @ 1..) => {
                 // Keep reading if the disk is full, or the command would block.
                 let _ = log.write_all(&buffer[..length]);
+                if is_shown {
+                    let _ = io::stderr().write_all(&buffer[..length]);
+                }
                 tail.extend(&buffer[..length]);
                 tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
             }
@@ -354,7 +365,12 @@ impl Cluster {
         Ok(self.task_of(node, self.target.command_on_node(argv, &place)?, None))
     }
 
-    fn task_of(&self, node: NodeId, mut command: NodeCommand, inside: Option<Inside>) -> NodeTask {
+    pub(super) fn task_of(
+        &self,
+        node: NodeId,
+        mut command: NodeCommand,
+        inside: Option<Inside>,
+    ) -> NodeTask {
         command.env.extend(self.sdk.env(node, inside.is_some()));
         let member = &self.members[node.0];
         NodeTask {
@@ -368,6 +384,7 @@ impl Cluster {
             command,
             inside,
             is_client: false,
+            is_attended: false,
             user: None,
             within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),

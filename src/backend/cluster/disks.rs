@@ -184,7 +184,8 @@ impl Cluster {
     /// Decides how much a power cut can take of what the node wrote while the cluster started.
     pub(super) fn sync_start(&self, node: NodeId) -> Result<(), String> {
         // Strict power cuts test that the node has synced the names of its first files.
-        let Some(disk) = self.disks.of(node).filter(|it| !it.has_strict_names()) else {
+        let is_strict = |it: &&Disk| it.has_strict_names() && self.target.program.is_none();
+        let Some(disk) = self.disks.of(node).filter(|it| !is_strict(it)) else {
             return Ok(());
         };
         let synced = match self.target.description.container(node) {

@@ -10,6 +10,7 @@ use super::command::NotReady;
 use super::{Cluster, log};
 use crate::targets::description::Probe;
 use crate::targets::http::Http;
+use crate::targets::library::NOT_OPENED;
 use crate::topology::node::NodeId;
 
 /// The time for a first probe. It doubles after each probe that needs longer.
@@ -56,7 +57,13 @@ impl Cluster {
     async fn run_probe(&self, node: NodeId, process: usize, probe: &Probe) -> Result<(), NotReady> {
         if let Some(library) = self.target.libraries.get(node.0) {
             match library.open().await {
-                Outcome::Fail(failure) => return Err(NotReady::yet(failure.reason().to_owned())),
+                Outcome::Fail(failure) => {
+                    // With no peer and no fault in its way, it would answer the same again.
+                    let is_alone = self.members.len() == 1 && self.disks.of(node).is_none();
+                    let why = failure.reason().to_owned();
+                    let hopeless = is_alone && library.starts() == 1 && why.starts_with(NOT_OPENED);
+                    return Err(NotReady { why, hopeless });
+                }
                 Outcome::Info(why) => return Err(NotReady::yet(why)),
                 // The first call reports a driver that does not speak the protocol.
                 _ => {}

@@ -18,6 +18,7 @@ use crate::runner::client::TestRun;
 use crate::targets::template::Template;
 use crate::text::clip::clipped;
 use crate::topology::node::NodeId;
+use crate::verdict::run_dir::RUN_VARIABLE;
 
 const LOG: &str = "tests.log";
 /// The placeholders that a command of this machine finds in its environment.
@@ -65,10 +66,13 @@ impl Cluster {
         let ended = async {
             let mut task = self.test_task(&run, is_inside)?;
             let owner = if is_inside { node } else { NodeId::CLIENTS };
-            let (_numbers, variables) = self.sdk.seeded(owner, run.seed)?;
-            variables
-                .iter()
-                .for_each(|(name, value)| task.set_env(name, value));
+            let has_sdk = !self.target.description.is_embedded_store();
+            let seeded = has_sdk
+                .then(|| self.sdk.seeded(owner, run.seed))
+                .transpose()?;
+            for (name, value) in seeded.iter().flat_map(|(_, variables)| variables) {
+                task.set_env(name, value);
+            }
             task.run_until(kill).await
         };
         let ended = ended.await;
@@ -111,8 +115,18 @@ impl Cluster {
         if is_inside {
             return Ok(self.task(run.node, &argv)?.logging_to(log));
         }
-        let dir = self.sdk.scratch().ok_or("the clients have no directory")?;
-        let mut task = self.task_on_host(run.node, &argv)?.into_client(dir);
+        let mut task = match self.target.test_program().zip(self.target.program.as_ref()) {
+            Some((command, program)) => {
+                let mut task = self.task_of(run.node, command?, None);
+                task.is_attended = true;
+                task.into_client(program.dir.clone().into())
+            }
+            None => {
+                let dir = self.sdk.scratch().ok_or("the clients have no directory")?;
+                self.task_on_host(run.node, &argv)?.into_client(dir)
+            }
+        };
+        self.export_cluster(&mut task);
         for (name, value) in self.sdk.env(NodeId::CLIENTS, false) {
             task.set_env(&name.to_string_lossy(), &value.to_string_lossy());
         }
@@ -123,6 +137,20 @@ impl Cluster {
             task.set_env(&variable, &place.value(name).unwrap_or_default());
         }
         Ok(task.logging_to(log))
+    }
+
+    /// Tells a command of this machine how to reach each node, and how to ask for faults.
+    fn export_cluster(&self, task: &mut NodeTask) {
+        let nodes = self.topology.nodes();
+        let addresses =
+            nodes.map(|it| format!("{}={}", self.topology.name(it), self.addresses[it.0]));
+        task.set_env("FAULTBENCH_ADDRESSES", &Vec::from_iter(addresses).join(" "));
+        if let Some(run) = self.members[0].dir().ancestors().nth(2) {
+            task.set_env(RUN_VARIABLE, &run.to_string_lossy());
+        }
+        if let Ok(own) = std::env::current_exe() {
+            task.set_env("FAULTBENCH_BINARY", &own.to_string_lossy());
+        }
     }
 }
 

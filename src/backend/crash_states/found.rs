@@ -5,8 +5,8 @@ use super::snapshot::Snapshot;
 use super::story::Story;
 use super::trial::{Depth, Failure};
 use crate::faults::crash_states::Flaw;
+use crate::faults::fate::FileStep;
 use crate::runner::faults::FaultRecord;
-use crate::verdict::results::FailedState;
 
 pub struct Found {
     pub failure: Failure,
@@ -18,18 +18,11 @@ pub struct Found {
     pub planned: u64,
     /// Those of the run that was recorded.
     pub faults: Vec<FaultRecord>,
+    pub operations: Vec<FileStep>,
 }
 
 impl Found {
     pub fn needs_only_kills(&self) -> bool {
         self.account.flaw == Some(Flaw::Kill)
-    }
-
-    pub fn in_results(&self) -> FailedState {
-        FailedState {
-            symptoms: self.failure.symptoms.clone(),
-            flaw: self.account.flaw.clone(),
-            text: format!("{}\n{}", self.failure.summary, self.account.text),
-        }
     }
 }

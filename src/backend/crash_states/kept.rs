@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -17,13 +17,16 @@ use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
 use crate::backend::build::build_of;
 use crate::faults::crash_states::StatesTried;
+use crate::faults::fate::{self, FileStep};
 use crate::host::disk::Image;
 use crate::runner::faults::FaultRecord;
 use crate::topology::node::NodeId;
 use crate::verdict::Symptom;
-use crate::verdict::run_dir::{RunDir, STATES, cannot_write};
+use crate::verdict::results::FailedState;
+use crate::verdict::run_dir::{REQUESTS, RunDir, STATES, cannot_write};
 
 const DATA: &str = "data";
+const OPERATIONS: &str = "operations.txt";
 const STATE: &str = "state.json";
 
 #[derive(Serialize, Deserialize)]
@@ -42,11 +45,30 @@ struct Kept {
     victim: usize,
     #[serde(default)]
     starts: Vec<Start>,
+    #[serde(default)]
+    operations: Vec<FileStep>,
 }
 
 fn folder(of: &Recording, run: &RunDir, node: NodeId, number: usize) -> PathBuf {
     let node = of.plan.setting.topology().name(node);
     run.nodes().join(node).join(STATES).join(number.to_string())
+}
+
+/// What `results.json` says of the states that [`save`] has kept.
+pub fn in_results(of: &Recording, found: &[Found]) -> Vec<FailedState> {
+    let here = RunDir::open(Path::new(""));
+    let listed = |(number, it): (usize, &Found)| FailedState {
+        symptoms: it.failure.symptoms.clone(),
+        flaw: it.account.flaw.clone(),
+        text: format!("{}\n{}", it.failure.summary, it.account.text),
+        folder: Some(
+            folder(of, &here, it.snapshot.victim, number)
+                .display()
+                .to_string(),
+        ),
+        operations: it.operations.clone(),
+    };
+    (1..).zip(found).map(listed).collect()
 }
 
 pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
@@ -63,6 +85,7 @@ pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
             crashes: it.story.crashes.clone(),
             faults: it.faults.clone(),
             victim: it.snapshot.victim.0,
+            operations: it.operations.clone(),
             starts: it.snapshot.nodes.iter().map(|it| it.start).collect(),
         };
         let write = || -> io::Result<()> {
@@ -71,6 +94,14 @@ pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
                     .save(&folder(of, &of.dir, node, number).join(DATA))?;
             }
             fs::write(RunDir::open(&dir).history(), it.story.lines())?;
+            if !it.failure.requests.is_empty() {
+                it.failure
+                    .requests
+                    .write(fs::File::create(dir.join(REQUESTS))?)?;
+            }
+            let lines = fate::table(&it.operations).into_iter().map(|it| it + "\n");
+            let own = folder(of, &of.dir, it.snapshot.victim, number);
+            fs::write(own.join(OPERATIONS), String::from_iter(lines))?;
             fs::write(dir.join(STATE), serde_json::to_vec(&kept)?)
         };
         write().map_err(|error| cannot_write(&dir, &error))?;
@@ -157,6 +188,7 @@ async fn try_one(
             depth: kept.depth,
             planned: kept.planned,
             faults: kept.faults,
+            operations: kept.operations,
         }),
         _ => Err("no longer fails as it did".to_owned()),
     }

@@ -422,6 +422,7 @@ impl<'a> Search<'a> {
             depth: crash.depth,
             planned: self.trials.planned,
             faults: self.faults.clone(),
+            operations: crash.states.last_operations(crash.recipe, state),
         }
     }
 }

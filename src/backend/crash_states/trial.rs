@@ -19,6 +19,7 @@ use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::runner::sequel::{Sequel, Step, may_lag};
 use crate::runner::{RunFacts, Taken};
+use crate::targets::library::{Library, Sent};
 use crate::text::names::{Name, intern};
 use crate::topology::node::NodeId;
 use crate::verdict::analysis::Request;
@@ -86,6 +87,8 @@ pub struct Failure {
     pub logs: Vec<(PathBuf, String)>,
     /// Of a cluster's recovery.
     pub facts: Option<RunFacts>,
+    /// What a library's driver got on this state.
+    pub requests: Sent,
 }
 
 /// How far a state is examined.
@@ -301,6 +304,7 @@ impl<'a> Trials<'a> {
     ) -> Result<Tried, String> {
         let goes_on = depth == Depth::Recorded;
         node.states += 1;
+        drop(node.cluster.library().map(Library::take_sent));
         snapshot.put_into(&node.cluster)?;
         if goes_on {
             node.cluster.begin_traces()?;
@@ -361,6 +365,13 @@ impl<'a> Trials<'a> {
             story,
             logs: nodes.cluster.log_ends(LOG_BYTES_MAX),
             facts: None,
+            requests: Sent::joined(Vec::from_iter(
+                nodes
+                    .cluster
+                    .library()
+                    .into_iter()
+                    .flat_map(Library::take_sent),
+            )),
         }))
     }
 }

@@ -261,6 +261,30 @@ impl Image {
         self.node(file).write(offset, data);
     }
 
+    pub(super) fn size(&self, file: Inode) -> u64 {
+        self.nodes.get(&file).map_or(0, |it| it.size)
+    }
+
+    /// Returns fewer bytes at the end of the file.
+    pub(super) fn bytes(&self, file: Inode, range: &std::ops::Range<u64>) -> Vec<u8> {
+        let Some(node) = self.nodes.get(&file) else {
+            return Vec::new();
+        };
+        let mut bytes = Vec::new();
+        let end = range.end.min(node.size);
+        let mut at = range.start;
+        while at < end {
+            let page = node
+                .pages
+                .get(&(at / PAGE_BYTES as u64))
+                .map_or(&ZEROS, |it| &it.bytes);
+            let rest = &page[at as usize % PAGE_BYTES..];
+            bytes.extend_from_slice(&rest[..rest.len().min((end - at) as usize)]);
+            at += rest.len() as u64;
+        }
+        bytes
+    }
+
     pub(super) fn resize(&mut self, file: Inode, size: u64) {
         self.node(file).resize(size);
     }

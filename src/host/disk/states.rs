@@ -4,6 +4,7 @@
 //! [`Shape`]. One of each kind comes before the second of any. A state is made only when it is due.
 
 mod context;
+mod fates;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
@@ -57,6 +58,8 @@ pub struct Recipe {
 pub struct State {
     pub image: Image,
     pub(crate) losses: Losses,
+    /// The way to it from what the node saw.
+    crash: CrashState,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -115,8 +118,12 @@ impl Classes {
 
 fn restored(replay: &Replay<'_>, state: CrashState) -> State {
     let mut image = replay.image.clone();
-    let Ok(losses) = image.restore(state);
-    State { image, losses }
+    let Ok(losses) = image.restore(state.clone());
+    State {
+        image,
+        losses,
+        crash: state,
+    }
 }
 
 impl States<'_> {

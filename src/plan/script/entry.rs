@@ -160,9 +160,40 @@ impl Entry {
         Entry::parse(text, custom, topology)
     }
 
+    /// Parses an entry that begins at once. Without `for`, it lasts the `longest` time.
+    pub(crate) fn parse_on_demand(
+        text: &str,
+        custom: &[Request],
+        topology: &Topology,
+        longest: Duration,
+    ) -> Result<Entry, String> {
+        if split(text, |c| c == ';')?.len() != 1 {
+            return Err(format!(
+                "expected one fault, such as `kill:leader`, not {text:?}"
+            ));
+        }
+        let (request, mut clauses) = Clauses::of(text, topology)?;
+        if clauses.at.or(clauses.every).is_some() || clauses.at_start_up {
+            return Err(format!("{text:?} begins at once; remove `at` and `every`"));
+        }
+        clauses.lasts.get_or_insert(longest);
+        Entry::of(
+            Request::parse_in(&request, custom, topology)?,
+            &clauses,
+            text,
+        )
+    }
+
     pub fn parse(text: &str, custom: &[Request], topology: &Topology) -> Result<Entry, String> {
         let (request, clauses) = Clauses::of(text, topology)?;
-        let request = Request::parse_in(&request, custom, topology)?;
+        Entry::of(
+            Request::parse_in(&request, custom, topology)?,
+            &clauses,
+            text,
+        )
+    }
+
+    fn of(request: Request, clauses: &Clauses, text: &str) -> Result<Entry, String> {
         let lasts = clauses
             .lasts
             .or(request.duration)

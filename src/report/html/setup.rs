@@ -19,6 +19,7 @@ const FILES: [(&str, &str); 4] = [
     ("plan.json", "plan"),
     ("run.log", "log"),
 ];
+const ISSUE: (&str, &str) = ("issue.md", "text for an issue");
 const CAPTURE: (&str, &str) = ("packets.pcapng", "packets");
 
 /// Renders the settings. For a finished run, also shows details from its results.
@@ -43,7 +44,8 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> Markup {
     let again = text::again(setting, run.map_or("DIR", |run| &run.dir));
     let capture = run.map(|run| RunDir::open(Path::new(&run.dir)).packets());
     let capture = capture.filter(|file| file.is_file()).map(|_| CAPTURE);
-    let files = FILES.into_iter().chain(capture);
+    let issue = run.filter(|it| RunDir::open(Path::new(&it.dir)).issue().is_file());
+    let files = FILES.into_iter().chain(capture).chain(issue.map(|_| ISSUE));
     html! {
         dl.setup {
             @for (name, value) in rows { div { dt { (name) } dd { (value) } } }

@@ -18,8 +18,8 @@ use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::faults::crash_states::Flaw;
 use crate::host::claim::Claim;
-use crate::plan::Plan;
 use crate::plan::origin::AssignedClient;
+use crate::plan::{Plan, edit};
 use crate::series::Series;
 use crate::text::names::counted;
 use crate::verdict::Symptom;
@@ -30,6 +30,8 @@ use crate::verdict::run_dir::RunDir;
 
 /// The number of runs used to measure the reproduction rate.
 const MEASURED_RUNS: usize = 20;
+/// The same for one call and the trigger that waits for it, in which little depends on timing.
+const MEASURED_RUNS_OF_HIT: usize = 9;
 /// The number of runs that confirm the result on a backend that repeats.
 const CONFIRMING_RUNS: usize = 2;
 /// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
@@ -294,16 +296,18 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reprodu
         return (smallest, Reproduction::default());
     }
     (reruns.until, reruns.ended) = (until, None);
-    let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
-    let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
     let mut best: Option<(usize, Reproduction)> = None;
     for at in smallest_first {
         let plan = reruns.failed[at].0.clone();
         let runs = if backend::of(&plan.setting).repeats() {
             CONFIRMING_RUNS
+        } else if edit::is_only_hit(&plan) {
+            MEASURED_RUNS_OF_HIT
         } else {
             MEASURED_RUNS
         };
+        let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
+        let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
         let seen = reruns.measure(&plan, runs, is_hopeless);
         let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
         let before = best.as_ref().map(|(_, before)| before.share());

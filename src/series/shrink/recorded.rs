@@ -14,6 +14,7 @@ use faultbench_checkers::history::events::{HARNESS, LEADER, Phase, Timeline};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::Call;
 
+use crate::faults::trigger::Event;
 use crate::plan::edit;
 use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
@@ -26,6 +27,8 @@ const FINDINGS_TRIED_MAX: usize = 4;
 
 /// The number of faults to try individually, each with a sample of calls.
 const FAULTS_TRIED_MAX: usize = 3;
+/// The number of calls that are tried alone, because a trigger may have fired on them.
+const HITS_TRIED_MAX: usize = 3;
 const SAMPLED_CALLS: usize = 50;
 /// A call is considered related to a fault if it starts within this margin of the fault.
 const FAULT_MARGIN_NS: i64 = 300_000_000;
@@ -172,7 +175,8 @@ impl Recorded {
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
         // A trigger counts events, so it would fire elsewhere among fewer calls.
         if self.plan.faults.iter().any(|fault| fault.when.is_some()) {
-            return vec![self.plan.clone()];
+            let hits = self.hits(findings).into_iter();
+            return hits.chain([self.plan.clone()]).collect();
         }
         let mut starts = Vec::new();
         for finding in findings.iter().take(FINDINGS_TRIED_MAX) {
@@ -187,6 +191,38 @@ impl Recorded {
         starts.push(self.plan.clone());
         starts.dedup();
         starts
+    }
+
+    /// A plan for each call that was in progress when a trigger fired. Those that the findings cite
+    /// come first, and then those on their keys.
+    fn hits(&self, findings: &[&Finding]) -> Vec<Plan> {
+        let cited = Vec::from_iter(findings.iter().flat_map(|it| self.excerpt(it).calls));
+        let key = |call: usize| self.plan.ops[call].call.key();
+        let mut hits = Vec::new();
+        for (fault, in_place) in self.plan.faults.iter().zip(&self.in_place) {
+            let Some(trigger) = fault.when.as_ref().filter(|it| !it.at_start_up) else {
+                continue;
+            };
+            if matches!(trigger.event, Event::Request(_) | Event::File(_)) {
+                let is_hit = |at: &usize| {
+                    (self.calls[*at].begin..=self.calls[*at].end).contains(&in_place.start)
+                };
+                hits.extend(
+                    (0..self.calls.len())
+                        .filter(is_hit)
+                        .map(|call| (call, fault)),
+                );
+            }
+        }
+        hits.sort_by_key(|(call, _)| {
+            (
+                !cited.contains(call),
+                cited.iter().all(|it| key(*it) != key(*call)),
+            )
+        });
+        let plan =
+            |(call, fault): (usize, _)| edit::only_hit(&self.plan, &self.plan.ops[call], fault);
+        hits.into_iter().take(HITS_TRIED_MAX).map(plan).collect()
     }
 
     fn excerpt(&self, finding: &Finding) -> Excerpt {

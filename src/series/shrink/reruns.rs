@@ -231,13 +231,17 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
             run.history_reader().ok()?.map_while(Result::ok),
         ))
     };
+    let spelled = |history: Vec<_>| {
+        let spelling = results.setting.spelling();
+        Vec::from_iter(history.into_iter().map(|it| spelling.op(it)))
+    };
     if let Some(symptom) = results
         .symptoms
         .iter()
         .find(|it| it.is_of_liveness() && is_wanted(it, results))
     {
         let problems = &results.verdict.liveness.problems;
-        let history = history().unwrap_or_default();
+        let history = spelled(history().unwrap_or_default());
         // Without a reason or a fault, a failed first start may only mean too few nodes.
         let is_telling =
             symptom.detail().is_some() || results.faults.iter().any(|it| it.observed());
@@ -268,5 +272,5 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
         .explain(&report.findings, history.iter().cloned()),
     };
     let finding = findings.into_iter().nth(at);
-    Some(example::of(finding.unwrap_or_default(), history))
+    Some(example::of(finding.unwrap_or_default(), spelled(history)))
 }

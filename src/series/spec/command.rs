@@ -11,7 +11,15 @@ use super::options::{OPTIONS, OpenList, RunOption, Takes, tidied};
 use crate::text::names;
 
 /// The options that can accompany `--plan`.
-const WITH_PLAN: [&str; 3] = ["plan", "virtual", "kernel-seed"];
+const WITH_PLAN: [&str; 7] = [
+    "plan",
+    "virtual",
+    "kernel-seed",
+    "target",
+    "binary",
+    "upgrade-to",
+    "image",
+];
 
 /// One occurrence of an option, on a command line or in a gate file.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,6 +13,7 @@ use super::{RunSpec, Schedule};
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
 use crate::plan::images::PlannedImage;
+use crate::plan::program::{Device, TestProgram};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::DEFAULT_RATE_PER_S;
@@ -52,12 +53,16 @@ impl RunSpec {
 
     /// The target, with the suites in its containers. Fetches the images if it must look for those.
     pub fn description(&self) -> Result<Description, PlanError> {
-        let description = targets::describe(self.target()).map_err(PlanError::Options)?;
+        let mut description = targets::describe(self.target()).map_err(PlanError::Options)?;
+        if !self.program.is_empty() {
+            description.take_program();
+            return Ok(description);
+        }
+        description.check_has_client().map_err(PlanError::Options)?;
         #[cfg(can_run)]
         if description.may_have_suites_for(self.workload.as_deref()) && !self.simulated {
             let setting = self.setting_of(&description, &description.workloads[0], 0)?;
             let suites = crate::backend::suites::in_containers(&setting);
-            let mut description = description;
             description.add_suites(suites.map_err(PlanError::Options)?);
             return Ok(description);
         }
@@ -118,6 +123,7 @@ impl RunSpec {
             promised: None,
             custom_workload: custom.cloned(),
             suite: suite.map(|suite| suite.clone().for_one_run(pick)),
+            program: self.test_program()?,
             model: custom.and_then(|custom| custom.model.clone()),
             network: Conditions::default(),
             nemesis: Vec::new(),
@@ -135,6 +141,24 @@ impl RunSpec {
             asked: Vec::new(),
             origin: None,
         })
+    }
+
+    fn test_program(&self) -> Result<Option<TestProgram>, PlanError> {
+        if self.program.is_empty() {
+            return Ok(None);
+        }
+        let unknown =
+            |error| PlanError::Options(format!("cannot tell the current directory: {error}"));
+        let devices = Device::ALL.into_iter();
+        Ok(Some(TestProgram {
+            argv: self.program.clone(),
+            dir: std::env::current_dir()
+                .map_err(unknown)?
+                .display()
+                .to_string(),
+            time_limit_ms: self.time_limit.map(millis),
+            devices: devices.filter(|it| !self.without.contains(it)).collect(),
+        }))
     }
 
     pub fn recovery_deadline_of(&self, target: &Description) -> Duration {
@@ -212,6 +236,24 @@ impl RunSpec {
         Ok(base.consistency.clone())
     }
 
+    /// Gives a stored plan the target, the programs and the images that this spec names.
+    pub(crate) fn rebuilt(&self, mut plan: Plan) -> Result<Plan, PlanError> {
+        let setting = &mut plan.setting;
+        let before = setting.clone();
+        if let Some(target) = &self.target {
+            setting.target = absolute(target)?;
+        }
+        setting.binaries.extend(absolute_paths(&self.binaries)?);
+        setting.upgrades.extend(absolute_paths(&self.upgrades)?);
+        setting
+            .images
+            .extend(PlannedImage::of_archives(&absolute_paths(&self.images)?));
+        if *setting != before {
+            setting.asked.clear();
+        }
+        Ok(plan)
+    }
+
     /// Moves a stored plan to the backend that this spec asks for, if any.
     pub fn moved(&self, mut plan: Plan) -> Plan {
         let setting = &mut plan.setting;
@@ -231,7 +273,7 @@ impl RunSpec {
             let mut plan = Plan::load(file).map_err(PlanError::Options)?;
             plan.setting.seed = seed;
             plan.setting.asked.clear();
-            return Ok(self.moved(plan));
+            return self.rebuilt(self.moved(plan));
         }
         let base = self.setting(seed)?;
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;

@@ -131,6 +131,8 @@ impl Dice {
             rate: self.maybe(&[1, 400]),
             virtual_time,
             file: None,
+            program: Vec::new(),
+            without: Vec::new(),
             simulated: false,
             notices: None,
             excluded: Vec::new(),

@@ -16,6 +16,8 @@ use crate::faults::{FAMILIES, is_reserved};
 use crate::runner::checks::{CheckNodes, CheckRules};
 use crate::text::{duration, names, typed};
 
+const NEEDS_CLIENT: &str = "this target needs a `client`, such as client = \"resp\"";
+
 /// A `[fault.NAME]` table.
 #[derive(Debug, Clone, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -273,13 +275,25 @@ impl Description {
         crate::plan::workload(name, self.workload.get(name), self.suite_named(name))
     }
 
+    /// Fails if only a test program can call the target.
+    pub(crate) fn check_has_client(&self) -> Result<(), String> {
+        let lacks_one =
+            self.client == ClientKind::Health && self.role.is_empty() && self.tests.is_none();
+        match lacks_one && !self.has_program() {
+            true => Err(format!(
+                "{}: {NEEDS_CLIENT}, or a test program after `--`",
+                self.name
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Adds the custom workloads to `workloads`, and makes the paths of their programs absolute.
     pub(super) fn resolve_workloads(&mut self) -> Result<(), String> {
         if self.client == ClientKind::Health {
             let has_workloads = !(self.workloads.is_empty() && self.workload.is_empty());
-            let needs_roles = self.role.is_empty() && self.tests.is_none();
-            if has_workloads || needs_roles || self.has_hosts() {
-                return Err("this target needs a `client`, such as client = \"resp\"".to_owned());
+            if has_workloads || self.has_hosts() {
+                return Err(NEEDS_CLIENT.to_owned());
             }
             self.workloads.push(health::NAME.to_owned());
         }

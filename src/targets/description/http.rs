@@ -36,6 +36,8 @@ pub struct HttpOp {
     pub body: Option<Template>,
     /// The JSON pointer to the result in the response.
     pub pointer: Option<String>,
+    /// The JSON pointer to an error in a successful response. A write's outcome is then unknown.
+    pub error: Option<String>,
     /// The status codes that mean "there is no such key".
     pub missing: Option<Vec<u16>>,
     /// The status codes that mean "a precondition was false".

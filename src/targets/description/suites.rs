@@ -9,6 +9,7 @@ use faultbench_workloads::suite::{Prefix, Suite, TestCommand, is_suite};
 
 use super::{ClientKind, Description};
 use crate::plan::Setting;
+use crate::plan::program::TestProgram;
 use crate::text::clip::escaped;
 
 /// The most commands of one template.
@@ -163,8 +164,28 @@ impl Description {
         self.suites.extend(suites);
     }
 
+    /// Makes the user's test program the only workload.
+    pub(crate) fn take_program(&mut self) {
+        let suite = Suite {
+            serves: self.serves.clone(),
+            ..TestProgram::suite()
+        };
+        // Such a check looks at the data of the built-in client.
+        self.check.retain(|it| !it.command.is_empty());
+        self.workloads = vec![suite.name()];
+        self.suites = vec![suite];
+    }
+
+    pub(crate) fn has_program(&self) -> bool {
+        self.suite_named(&TestProgram::suite().name())
+            .is_some_and(|it| it.commands == TestProgram::suite().commands)
+    }
+
     /// Takes from a plan what was found in the images when it was made.
     pub(crate) fn follow_suite(&mut self, setting: &Setting) {
+        if setting.program.is_some() {
+            self.take_program();
+        }
         if setting.suite.as_ref().is_some_and(Suite::is_in_containers) {
             self.workloads.push(setting.workload.clone());
             for kind in &mut self.layout {

@@ -5,6 +5,7 @@
 use std::sync::LazyLock;
 
 use faultbench_checkers::Value;
+use faultbench_checkers::check::spelling::key_text;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
@@ -99,15 +100,10 @@ fn of_value(value: i64) -> String {
     format!("{value}:{}", filling(value))
 }
 
-/// Keys sort as their numbers do.
-fn of_key(key: i64) -> String {
-    format!("k{key:04}")
-}
-
 fn key_in(text: &str) -> i64 {
     let number = text.strip_prefix('k').and_then(|it| it.parse().ok());
     number
-        .filter(|it| of_key(*it) == text)
+        .filter(|it| key_text(*it) == text)
         .unwrap_or(STRANGE_KEY)
 }
 
@@ -131,11 +127,11 @@ fn value_in(text: &str) -> Value {
 impl StorageCall {
     /// The `value` of the request to a driver.
     pub fn argument(&self) -> Json {
-        let row = |it: &Write| json!([of_key(it.key), it.value.map(of_value)]);
+        let row = |it: &Write| json!([key_text(it.key), it.value.map(of_value)]);
         match self {
             StorageCall::Batch(writes) => writes.iter().map(row).collect(),
-            StorageCall::Get(key) => of_key(*key).into(),
-            StorageCall::Scan { from, to } => json!([of_key(*from), of_key(*to)]),
+            StorageCall::Get(key) => key_text(*key).into(),
+            StorageCall::Scan { from, to } => json!([key_text(*from), key_text(*to)]),
             _ => Json::Null,
         }
     }

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::report::Finding;
+use crate::check::spelling::{KEY_AS_TEXT, Spelling, key_text};
 use crate::check::words::Moment;
 use crate::{OpType, Value};
 
@@ -45,6 +46,7 @@ struct Write {
 pub struct Batches {
     /// Whether a batch with an unknown outcome can take effect after later ones.
     pub may_be_late: bool,
+    pub spelling: Spelling,
     all: Vec<Batch>,
     by_key: BTreeMap<i64, Vec<Write>>,
     /// The number of batches before the last flush or crash.
@@ -226,38 +228,47 @@ impl Batches {
     ) -> Finding {
         let Row { key, value } = row;
         let failed = failed.filter(|_| is_asked).map(|it| self.all[it.batch].at);
+        let named = self.spelling.key(*key);
+        let value = self.spelling.value(value);
         let summary = match failed {
             _ if !is_asked && !self.by_key.contains_key(key) => {
                 "a scan returned a key that nobody had written".to_owned()
             }
-            _ if !is_asked => format!("a scan returned key {key} twice, or outside its range"),
-            Some(_) => format!("key {key} held {value}, although its batch had failed"),
-            None => format!("key {key} held {value}, which nobody had written to it"),
+            _ if !is_asked => format!("a scan returned {named} twice, or outside its range"),
+            Some(_) => format!("{named} held {value}, although its batch had failed"),
+            None => format!("{named} held {value}, which nobody had written to it"),
         };
         let anomaly = if failed.is_some() { "aborted-read" } else { "garbage-read" };
         let events = Vec::from_iter(failed.into_iter().chain([read.at]));
-        Finding::new(anomaly, summary, &events, json!({ "key": key })).with_note(
+        Finding::new(anomaly, summary, &events, self.details(*key)).with_note(
             read.at.index,
             None,
-            &format!("has {value} in key {key}"),
+            &format!("has {value} in {named}"),
         )
+    }
+
+    fn details(&self, key: i64) -> serde_json::Value {
+        match self.spelling {
+            Spelling::Numbers => json!({ "key": key }),
+            Spelling::Text => json!({ "key": key, KEY_AS_TEXT: key_text(key) }),
+        }
     }
 
     fn lost(&self, read: &Read, missed: Missed<'_>, found: &Value) -> Finding {
         let found = if found.is_nil() {
             "nothing".to_owned()
         } else {
-            format!("the older value {found}")
+            format!("the older value {}", self.spelling.value(found))
         };
         let summary = format!(
             "{} was acknowledged, but a later read found {found}",
-            missed.in_words()
+            missed.in_words(self.spelling)
         );
         let events = [self.all[missed.write.batch].at, read.at];
-        Finding::new("lost-write", summary, &events, json!({ "key": missed.key })).with_note(
+        Finding::new("lost-write", summary, &events, self.details(missed.key)).with_note(
             read.at.index,
             None,
-            &format!("lacks {}", missed.in_words()),
+            &format!("lacks {}", missed.in_words(self.spelling)),
         )
     }
 
@@ -273,23 +284,28 @@ impl Batches {
         let is_one_batch = missed.write.batch == write.batch;
         let summary = format!(
             "a read saw {}, but not {}, which was in {} batch",
-            Missed { key, write }.in_words(),
-            missed.in_words(),
+            Missed { key, write }.in_words(self.spelling),
+            missed.in_words(self.spelling),
             if is_one_batch { "the same" } else { "an earlier" }
         );
         let batches = BTreeSet::from([missed.write.batch, write.batch]);
         let events = Vec::from_iter(batches.iter().map(|it| self.all[*it].at).chain([read.at]));
         let anomaly = if is_one_batch { "fractured-reads" } else { "lost-write" };
-        let finding = Finding::new(anomaly, summary, &events, json!({ "key": missed.key }));
-        Some(finding.with_note(read.at.index, None, &format!("lacks {}", missed.in_words())))
+        let finding = Finding::new(anomaly, summary, &events, self.details(missed.key));
+        Some(finding.with_note(
+            read.at.index,
+            None,
+            &format!("lacks {}", missed.in_words(self.spelling)),
+        ))
     }
 }
 
 impl Missed<'_> {
-    fn in_words(self) -> String {
+    fn in_words(self, spelling: Spelling) -> String {
+        let key = spelling.key(self.key);
         match &self.write.value {
-            Value::Nil => format!("the delete of key {}", self.key),
-            value => format!("the write of {value} to key {}", self.key),
+            Value::Nil => format!("the delete of {key}"),
+            value => format!("the write of {} to {key}", spelling.value(value)),
         }
     }
 }

@@ -6,6 +6,7 @@ use proptest::prelude::{Strategy, any, prop_assert_eq, prop_oneof, proptest};
 use rand::SeedableRng;
 
 use super::*;
+use crate::faults::fate::Fate;
 use crate::host::disk::backing::{Backing, Kind, NewInode, ROOT};
 use crate::host::disk::model::{Choice, Inode, Link, Rules};
 
@@ -74,6 +75,39 @@ fn carry_out(disk: &mut Backing, acts: &[(u8, Act)]) {
 }
 
 proptest! {
+    /// Each write has its own byte, so the state tells whose bytes it has.
+    #[test]
+    fn a_fate_agrees_with_the_bytes_of_the_state(writes in vec((0..5_000u64, 1..2_000usize, any::<bool>()), 1..8), seed: u64, is_strict: bool) {
+        let rules = Rules { is_strict, is_first: false };
+        let mut acts = Vec::new();
+        for (byte, (offset, bytes, syncs)) in (1..).zip(&writes) {
+            acts.push((0, Act::Write { offset: *offset, bytes: *bytes, byte }));
+            acts.extend((*syncs && byte % 2 == 1).then_some((0, Act::Sync)));
+        }
+        let top = tempfile::tempdir().unwrap();
+        let began = Instant::now();
+        let trace = &recorded(top.path(), rules, &acts).take_trace().unwrap();
+        let states = States { trace, conduct: Conduct { rules, ..Conduct::default() } };
+        let recipes = states.derive(began..Instant::now(), &mut ChaCha8Rng::seed_from_u64(seed));
+        for (recipe, state) in states.make(&recipes[..recipes.len().min(6)]) {
+            let file = state.image.paths().into_values().next();
+            let left = file.map(|it| state.image.contents(it)).unwrap_or_default();
+            let steps = states.all_operations(recipe, &state);
+            prop_assert_eq!(steps.first().is_some_and(|it| it.fate == Fate::Kept), file.is_some());
+            let made = Vec::from_iter(steps.iter().filter_map(|it| Some((it, it.bytes.clone()?))));
+            for (byte, (step, range)) in (1u8..).zip(&made) {
+                let is_last = |at: &u64| made[usize::from(byte)..].iter().all(|(_, it)| !it.contains(at));
+                for at in range.clone().filter(is_last) {
+                    let is_lost = step.fate == Fate::Lost || step.lost.iter().any(|it| it.contains(&at));
+                    let has = |at: u64| left.get(at as usize) == Some(&byte);
+                    // A loss may be drawn to the end of its sector.
+                    let mut sector = range.start.max(at / 512 * 512)..=at;
+                    proptest::prop_assert!(if is_lost { !sector.all(has) } else { has(at) }, "{step:?} at {at}");
+                }
+            }
+        }
+    }
+
     #[test]
     fn a_peer_has_all_changes_before_an_instant_and_none_after_it(acts in vec((0..3u8, act()), 2..16), at in any::<proptest::sample::Index>()) {
         let top = tempfile::tempdir().unwrap();

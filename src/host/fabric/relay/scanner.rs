@@ -13,6 +13,8 @@ pub struct Scanner {
     next: Part,
     /// The beginning of that part, if it must be parsed.
     begun: Vec<u8>,
+    /// The sender of the last head waits for a `100 Continue` (RFC 9110, section 10.1.1).
+    pub awaits_continue: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -70,19 +72,26 @@ impl Scanner {
     }
 
     pub fn request(&mut self, input: &[u8]) -> Piece<RequestLine> {
-        self.scan(input, |bytes| {
+        let mut awaits_continue = false;
+        let piece = self.scan(input, |bytes| {
             let mut headers = [EMPTY_HEADER; HEADERS_MAX];
             let mut request = httparse::Request::new(&mut headers);
             let Status::Complete(bytes) = request.parse(bytes).ok()? else {
                 return Some(Status::Partial);
             };
+            awaits_continue = request.headers.iter().any(|it| {
+                it.name.eq_ignore_ascii_case("expect")
+                    && it.value.eq_ignore_ascii_case(b"100-continue")
+            });
             let line = RequestLine::new(request.method?, request.path?);
             Some(complete(
                 bytes,
                 Some(line),
                 body(request.headers).unwrap_or(Part::Head),
             ))
-        })
+        });
+        self.awaits_continue = awaits_continue;
+        piece
     }
 
     /// `method` is that of the oldest request without an answer. The head is a final status.
@@ -119,7 +128,7 @@ impl Scanner {
             Some(Status::Complete(Parsed { piece, next })) => {
                 *self = Scanner {
                     next,
-                    begun: Vec::new(),
+                    ..Scanner::default()
                 };
                 return Piece {
                     bytes: piece.bytes - before,

@@ -160,6 +160,15 @@ impl Traffic {
                 self.scan_request();
             } else if !self.up.is_open() || self.up.held.len() > HELD_BYTES_MAX {
                 return false;
+            } else if self.unanswered.len() == 1
+                && !self.answers.is_in_message()
+                && std::mem::take(&mut self.requests.awaits_continue)
+            {
+                // The receiver cannot ask for the body, since it does not get the head.
+                self.down
+                    .output
+                    .extend_from_slice(b"HTTP/1.1 100 Continue\r\n\r\n");
+                self.down.flush(front).await;
             } else {
                 tokio::select! {
                     biased;

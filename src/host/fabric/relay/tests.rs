@@ -155,6 +155,22 @@ async fn a_request_outlives_its_sender() {
 }
 
 #[tokio::test]
+async fn an_orphan_is_asked_for_its_body() {
+    const HEAD: &str = "PUT /a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
+    let mut it = armed(RequestFault::Orphan, "PUT:*", 1).await;
+    it.caller.write_all(HEAD.as_bytes()).await.unwrap();
+    let active = it.fault.await.unwrap();
+    expect(&mut it.caller, b"HTTP/1.1 100 Continue\r\n\r\n").await;
+    it.caller.write_all(b"ab").await.unwrap();
+    assert_eq!(rest(&mut it.caller).await, "!");
+    let evidence = tokio::spawn(observed(active));
+    expect(&mut it.callee, format!("{HEAD}ab").as_bytes()).await;
+    let answers = format!("HTTP/1.1 100 Continue\r\n\r\n{OK}");
+    it.callee.write_all(answers.as_bytes()).await.unwrap();
+    assert!(evidence.await.unwrap().ends_with("and got 200"));
+}
+
+#[tokio::test]
 async fn other_protocols_are_named_and_a_reset_stays_one() {
     for (first, protocol) in [
         ("\x16\x03\x01", Protocol::Tls),

@@ -49,6 +49,8 @@ func call(f string, value json.RawMessage) (result any, err error) {
 		err = db.Close()
 	case "batch":
 		err = batch(decode[[][2]*string](value))
+	case "flush":
+		err = db.Sync()
 	case "get":
 		err = view(func(kv *bolt.Bucket) {
 			if found := kv.Get([]byte(decode[string](value))); found != nil {

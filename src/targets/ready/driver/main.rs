@@ -35,6 +35,8 @@ fn call(engine: &mut Option<Database>, f: &str, value: Value) -> Result<Option<V
         }
         ("stop", _) => *engine = None,
         ("batch", Some(db)) => batch(db, &from_value::<Vec<_>>(value)?)?,
+        // A durable commit makes the earlier ones durable too.
+        ("flush", Some(db)) => batch(db, &[])?,
         ("get", Some(db)) => {
             let table = db.begin_read()?.open_table(TABLE)?;
             let found = table.get(from_value::<String>(value)?.as_str())?;

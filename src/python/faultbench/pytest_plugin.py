@@ -1,0 +1,20 @@
+"""Gives pytest the fixture `cluster`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from faultbench import Cluster
+
+
+def cluster() -> Iterator[Cluster]:
+    """faultbench's cluster. All tests share it, and each leaves it without faults and recovered."""
+    shared = Cluster()
+    yield shared
+    shared.end_all()
+    shared.wait()
+
+
+cluster = pytest.fixture(cluster)

@@ -1,0 +1,355 @@
+//! The text of a failing run for an issue tracker, in Markdown.
+
+mod repeats;
+
+use std::fmt::Write;
+
+use faultbench_checkers::check::times::with_digits;
+
+use super::explanation;
+use crate::backend::bundle::{SCRIPT, is_secret_name};
+use crate::faults::fate::{self, Fate};
+use crate::plan::manifest::{COPIES, Manifest};
+use crate::series::gate::markdown::{code, text};
+use crate::text::clip::{clipped, escaped};
+use crate::text::file::replace;
+use crate::text::names::counted;
+use crate::text::shell::quote;
+use crate::verdict::explanation::operations::Operation;
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::{BEGAN, REQUESTS, RunDir, SMALLEST, cannot_write};
+use crate::verdict::{Exit, sentence};
+use repeats::Repeats;
+pub(crate) use repeats::{note_replay, note_smallest};
+
+/// The most lines of a list or a block. The run's directory has the rest.
+const LINES_MAX: usize = 14;
+const LINE_CHARS_MAX: usize = 220;
+const PARAGRAPH_CHARS_MAX: usize = 1200;
+
+/// Writes nothing unless the store has failed.
+pub(crate) fn write(dir: &RunDir, results: &Results) -> Result<(), String> {
+    let has_failed = matches!(results.verdict.exit(), Exit::Safety | Exit::Liveness);
+    let Some(manifest) = Manifest::read(dir.path())?.filter(|_| has_failed) else {
+        return Ok(());
+    };
+    let issue = Issue {
+        dir,
+        results,
+        manifest,
+        repeats: Repeats::of(dir),
+    };
+    let sections = [
+        issue.failure(),
+        issue.steps(),
+        issue.storage(),
+        issue.again(),
+        issue.setup(),
+    ];
+    let all = Vec::from_iter(sections.into_iter().filter(|it| !it.is_empty())).join("\n");
+    // The reader has the directory in another place.
+    let all = all
+        .replace(&text(&format!("{}/", results.dir)), "")
+        .replace(&format!("{}/", results.dir), "");
+    replace(&dir.issue(), all).map_err(|error| cannot_write(&dir.issue(), &error))
+}
+
+struct Issue<'a> {
+    dir: &'a RunDir,
+    results: &'a Results,
+    manifest: Manifest,
+    repeats: Repeats,
+}
+
+impl Issue<'_> {
+    fn failure(&self) -> String {
+        let results = self.results;
+        let first = results
+            .explanations
+            .first()
+            .filter(|_| results.verdict.exit() == Exit::Safety);
+        let title = first.map(|it| it.title.clone());
+        let title = title.or_else(|| Some(results.symptoms.first()?.to_string()));
+        let title = clipped(&title.unwrap_or_default(), LINE_CHARS_MAX);
+        let mut out = format!(
+            "# {}: {}\n\n",
+            text(results.setting.target_name()),
+            text(&title)
+        );
+        let expected = match &results.report {
+            _ if results.verdict.exit() == Exit::Liveness => {
+                "no node fails, and all serve again once the faults have ended"
+            }
+            _ if results.setting.program.is_some() => "the test program passes",
+            Some(report) => &report.promise,
+            None => "consistency",
+        };
+        let _ = writeln!(out, "**Expected:** {}.\n", text(expected));
+        let _ = writeln!(out, "**Observed:** {}", prose(sentence::headline(results)));
+        if let Some(first) = first {
+            let _ = write!(
+                out,
+                "\nIn detail: {}\n{}",
+                prose(&first.text),
+                calls(&first.operations)
+            );
+        } else if let Some((_, log)) = results
+            .verdict
+            .liveness
+            .problems
+            .first()
+            .and_then(|it| it.split_once('\n'))
+        {
+            out += &block(log.lines());
+        }
+        out
+    }
+
+    fn steps(&self) -> String {
+        let setting = &self.results.setting;
+        let load = match &setting.program {
+            Some(it) => format!(
+                "Run {}.",
+                code(&Vec::from_iter(it.argv.iter().map(|it| quote(it))).join(" "))
+            ),
+            None => format!(
+                "Run the workload {} with {}, at {} calls/s.",
+                code(&setting.workload),
+                counted(setting.concurrency, "client"),
+                setting.rate_per_s
+            ),
+        };
+        let mut faults = Vec::from_iter(self.results.faults.iter().filter(|it| it.was_injected()));
+        faults.sort_by_key(|it| it.begin_ns);
+        let at = |ns: Option<i64>| with_digits(ns.unwrap_or_default(), 2);
+        let faults = faults.iter().map(|it| {
+            let when = it
+                .when
+                .as_ref()
+                .map(|when| format!(" {when}"))
+                .unwrap_or_default();
+            let until = it.end_ns.filter(|_| it.end_ns != it.begin_ns);
+            let until = until
+                .map(|_| format!(", until {} s", at(it.end_ns)))
+                .unwrap_or_default();
+            format!(
+                "At {} s: {}{until}.",
+                at(it.begin_ns),
+                text(&format!("{}{when}", it.what))
+            )
+        });
+        let mut out = "## Steps\n\n".to_owned();
+        let steps = [format!("Start {}.", counted(setting.nodes, "node")), load]
+            .into_iter()
+            .chain(faults);
+        for (number, step) in (1..).zip(few(steps)) {
+            let _ = writeln!(out, "{number}. {step}");
+        }
+        if let Some(it) = &self.repeats.smallest {
+            let size = format!(
+                "{} and {}",
+                counted(it.calls, "call"),
+                counted(it.faults, "fault")
+            );
+            let _ = write!(
+                out,
+                "\nThe plan in `{SMALLEST}` needs only {size}:\n{}",
+                calls(&it.operations)
+            );
+        }
+        out
+    }
+
+    fn storage(&self) -> String {
+        let state = self.results.failed_states.first();
+        let of_start = self
+            .dir
+            .starts()
+            .into_iter()
+            .rev()
+            .map(|it| it.display().to_string());
+        let Some(folder) = state
+            .and_then(|it| it.folder.clone())
+            .or_else(|| self.start_of_failure(of_start))
+        else {
+            return String::new();
+        };
+        let which = match state {
+            Some(_) => "as the crash left them",
+            None => "on which the driver last started before the failure",
+        };
+        let data = code(&format!("{folder}/data"));
+        let mut out = format!("## Without faultbench\n\n{data} has the files {which}.\n");
+        if self.dir.path().join(SCRIPT).exists() {
+            let _ = write!(
+                out,
+                "This starts the driver on a copy, and sends it `{REQUESTS}` from that folder:\n{}\n\
+                 The earlier requests are in {}. A value is its number, a colon and filler.\n",
+                block([format!("./{SCRIPT} {}", quote(&folder))]),
+                code(&format!("nodes/*/starts/*/{REQUESTS}"))
+            );
+        }
+        let steps = state.map_or(&[][..], |it| &it.operations);
+        if !steps.is_empty() {
+            // A loss may lie far back.
+            let recent = steps.len().saturating_sub(LINES_MAX / 2);
+            let earlier = steps[..recent].iter().filter(|it| it.fate != Fate::Kept);
+            let shown = earlier.take(LINES_MAX / 2 - 1).chain(&steps[recent..]);
+            let lines = block(fate::table(shown));
+            let _ = write!(
+                out,
+                "\nThe last file operations, and what survived. `report.html` has more.\n{lines}"
+            );
+        }
+        out
+    }
+
+    /// The latest start that has kept its files, and came before the failure.
+    fn start_of_failure(&self, mut latest_first: impl Iterator<Item = String>) -> Option<String> {
+        let wrong = self
+            .results
+            .explanations
+            .first()
+            .and_then(|it| it.operations.iter().find(|it| it.wrong));
+        let failed_ns = wrong.and_then(|it| it.end_ns);
+        let zero = self
+            .results
+            .time_zero
+            .as_deref()
+            .and_then(|it| humantime::parse_rfc3339(it).ok());
+        let failed = zero
+            .zip(failed_ns)
+            .map(|(zero, ns)| zero + std::time::Duration::from_nanos(ns.max(0) as u64));
+        latest_first.find(|folder| {
+            let folder = self.dir.path().join(folder);
+            let began = std::fs::read_to_string(folder.join(BEGAN)).ok();
+            let began = began.and_then(|it| humantime::parse_rfc3339(it.trim()).ok());
+            folder.join("data").is_dir()
+                && failed
+                    .zip(began)
+                    .is_none_or(|(failed, began)| began <= failed)
+        })
+    }
+
+    fn again(&self) -> String {
+        let name = self
+            .manifest
+            .run
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let mut commands = vec![format!("faultbench replay {}", quote(&format!("./{name}")))];
+        commands.extend(
+            self.repeats
+                .smallest
+                .as_ref()
+                .map(|_| format!("{}/{SMALLEST}", commands[0])),
+        );
+        let often = self.repeats.in_words(self.results);
+        format!(
+            "## To repeat it\n\nUnpack the run's directory. A replay executes the commands in its `{COPIES}`.\n{}\n{often}\n",
+            block(commands)
+        )
+    }
+
+    fn setup(&self) -> String {
+        let results = self.results;
+        let setting = &results.setting;
+        let mut lines = vec![format!(
+            "{}: {}",
+            text(setting.target_name()),
+            results
+                .target_version
+                .as_deref()
+                .map_or("the target has no `version`".to_owned(), code)
+        )];
+        lines.extend(self.manifest.programs.iter().map(|(path, hash)| {
+            format!(
+                "{}: SHA-256 `{hash:.16}`",
+                code(&path.file_name().unwrap_or_default().to_string_lossy())
+            )
+        }));
+        lines.extend(setting.images.iter().map(|(name, image)| {
+            format!(
+                "image {}: {}",
+                code(name),
+                code(image.digest.as_deref().unwrap_or("no digest"))
+            )
+        }));
+        let options = setting.options.iter().map(|(name, value)| {
+            code(&format!(
+                "{name}={}",
+                if is_secret_name(name) { "…" } else { value }
+            ))
+        });
+        let options = options.chain(setting.bug.iter().map(|it| code(&format!("--bug {it}"))));
+        let options = Vec::from_iter(options.chain([format!("seed {}", setting.seed)]));
+        let mut lines = few(lines);
+        lines.push(format!("settings: {}", options.join(", ")));
+        lines.push(format!(
+            "faultbench {}, on {}",
+            text(&self.manifest.faultbench),
+            text(&results.machine)
+        ));
+        let left_out = self
+            .manifest
+            .left_out
+            .iter()
+            .map(|it| format!("left out: {}, since {}", code(&it.what), prose(&it.why)));
+        lines.extend(few(left_out));
+        format!("## Versions and settings\n\n- {}\n", lines.join("\n- "))
+    }
+}
+
+/// Escapes a sentence of faultbench, in which backticks mark names.
+fn prose(sentence: &str) -> String {
+    let sentence = clipped(&sentence, PARAGRAPH_CHARS_MAX);
+    if !sentence.matches('`').count().is_multiple_of(2) {
+        return text(&sentence);
+    }
+    let parts = sentence.split('`').enumerate();
+    parts
+        .map(|(at, part)| if at % 2 == 0 || part.is_empty() { text(part) } else { code(part) })
+        .collect()
+}
+
+fn few(lines: impl IntoIterator<Item = String>) -> Vec<String> {
+    let mut lines = Vec::from_iter(lines);
+    if lines.len() > LINES_MAX + 1 {
+        let more = lines.split_off(LINES_MAX).len();
+        lines.push(format!("… and {more} more"));
+    }
+    lines
+}
+
+/// A block of code, with an empty line before it. Its indentation cannot be ended by its text.
+fn block(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let lines = lines
+        .into_iter()
+        .map(|it| clipped(&escaped(it.as_ref().trim_end()), LINE_CHARS_MAX));
+    let lines = String::from_iter(few(lines).iter().map(|it| format!("    {it}\n")));
+    if lines.is_empty() { lines } else { format!("\n{lines}") }
+}
+
+fn calls(operations: &[Operation]) -> String {
+    let mut table = String::new();
+    explanation::write_table(&mut table, operations);
+    block(
+        anstream::adapter::strip_str(&table)
+            .to_string()
+            .trim_end()
+            .lines(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_of_a_store_stays_text() {
+        assert_eq!(prose("lost `a*b` <img> *x*"), "lost `a*b` &lt;img> \\*x\\*");
+        assert_eq!(prose("a ` [b](c)"), "a \\` \\[b\\](c)");
+        assert_eq!(block(["```", "a\n# b"]), "\n    ```\n    a\\u{a}# b\n");
+    }
+}

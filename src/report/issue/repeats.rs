@@ -1,0 +1,119 @@
+//! Counts how often a run's failure has been repeated, in a file of its directory.
+
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::backend;
+use crate::series::shrink::of_run::Shrunk;
+use crate::text::file::replace;
+use crate::text::names::counted;
+use crate::verdict::Exit;
+use crate::verdict::explanation::operations::Operation;
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+
+const FILE: &str = "repeats.json";
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Repeats {
+    replays: Count,
+    pub smallest: Option<Smallest>,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct Count {
+    shown: usize,
+    runs: usize,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Smallest {
+    pub calls: usize,
+    pub faults: usize,
+    pub operations: Vec<Operation>,
+    count: Count,
+}
+
+impl Repeats {
+    pub fn of(run: &RunDir) -> Repeats {
+        let text = fs::read(run.path().join(FILE)).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
+    }
+
+    pub fn in_words(&self, results: &Results) -> String {
+        let Count { shown, runs } = self.replays;
+        let mut text = match runs {
+            0 if backend::of(&results.setting).repeats() => "This run is deterministic.".to_owned(),
+            0 => "It was seen once, and not replayed yet. `--runs 10` counts how often it repeats."
+                .to_owned(),
+            _ => format!(
+                "The failure showed in {shown} of {}.",
+                counted(runs, "replay")
+            ),
+        };
+        if let Some(Count { shown, runs }) = self.smallest.as_ref().map(|it| &it.count) {
+            text += &format!(
+                " The smallest plan showed it in {shown} of {}.",
+                counted(*runs, "run")
+            );
+        }
+        text
+    }
+}
+
+/// Does nothing if the run has no text for an issue, or if its directory cannot be changed.
+fn update(run: &RunDir, change: impl FnOnce(&mut Repeats, &Results)) {
+    let results = run.issue().exists().then(|| Results::read(&run.results()));
+    let Some(Ok(results)) = results else {
+        return;
+    };
+    let mut repeats = Repeats::of(run);
+    change(&mut repeats, &results);
+    let text = serde_json::to_vec_pretty(&repeats).unwrap_or_default();
+    let saved = replace(&run.path().join(FILE), text).map_err(|error| error.to_string());
+    if let Err(why) = saved.and_then(|()| super::write(run, &results)) {
+        tracing::info!("{} is not updated: {why}", run.issue().display());
+    }
+}
+
+/// A replay counts if it had the same store, and came to its end. Its own text gets the count too.
+pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
+    if replay.differences.is_empty()
+        && !replay.interrupted
+        && replay.verdict.exit() != Exit::Harness
+    {
+        update(original, |repeats, results| {
+            let mut wanted = results.symptoms.iter().take(1);
+            let is_shown = wanted.any(|it| {
+                replay
+                    .symptoms
+                    .iter()
+                    .any(|own| replay.repeats(own, it, results.flaw()))
+            });
+            repeats.replays.runs += 1;
+            repeats.replays.shown += usize::from(is_shown);
+            if is_shown {
+                update(&RunDir::open(Path::new(&replay.dir)), |own, _| {
+                    own.replays = repeats.replays
+                });
+            }
+        });
+    }
+}
+
+pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {
+    update(run, |repeats, _| {
+        repeats.smallest = Some(Smallest {
+            calls: shrunk.calls,
+            faults: shrunk.faults,
+            operations: shrunk.example.operations.clone(),
+            count: Count {
+                shown: shrunk.reproduction.shown,
+                runs: shrunk.reproduction.runs,
+            },
+        });
+    });
+}

@@ -1,0 +1,81 @@
+//! When a fault ends, and who hears of its course.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::FaultRecord;
+use crate::runner::stop::Stop;
+
+pub(in crate::runner) enum Until {
+    Time(Instant),
+    /// The time is not known in advance.
+    Told(Stop),
+    Asked(Demand),
+}
+
+/// A fault that somebody has asked for while the run is in progress.
+pub(in crate::runner) struct Demand {
+    /// It ends at either of these.
+    pub told: Stop,
+    pub end: Instant,
+    /// The caller is waiting, so it is not tried again after this time.
+    pub gives_up: Instant,
+    pub stage: watch::Sender<Stage>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Stage {
+    Due,
+    Armed,
+    Active(FaultRecord),
+    Over(FaultRecord),
+}
+
+impl Until {
+    /// Resolves at the end, or when the run is stopped.
+    pub(super) async fn reached(&self, stop: &Stop) {
+        match self {
+            Until::Time(end) => drop(stop.sleep_until(*end).await),
+            Until::Told(end) => tokio::select! {
+                biased;
+                () = stop.requested() => {}
+                () = end.requested() => {}
+            },
+            Until::Asked(it) => tokio::select! {
+                biased;
+                () = stop.requested() => {}
+                _ = it.told.sleep_until(it.end) => {}
+            },
+        }
+    }
+
+    /// Sleeps until the `time` of another try. Returns false if it is too late by then.
+    pub(super) async fn sleep_within(&self, time: Instant, stop: &Stop) -> bool {
+        match self {
+            Until::Time(end) => time < *end && stop.sleep_until(time).await,
+            Until::Told(end) => end.sleep_until(time).await && !stop.is_requested(),
+            Until::Asked(it) => {
+                time < it.end.min(it.gives_up)
+                    && it.told.sleep_until(time).await
+                    && !stop.is_requested()
+            }
+        }
+    }
+
+    /// The end of a fault whose trigger has just fired.
+    pub(super) fn after_trigger(self, lasts: Duration) -> Until {
+        let end = Instant::now() + lasts;
+        match self {
+            Until::Asked(demand) => Until::Asked(Demand { end, ..demand }),
+            Until::Time(_) | Until::Told(_) => Until::Time(end),
+        }
+    }
+
+    pub(super) fn report(&self, stage: impl FnOnce() -> Stage) {
+        if let Until::Asked(demand) = self {
+            demand.stage.send_replace(stage());
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! What a test can wait for between its faults: a leader, and the cluster's recovery.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::demands::{Demands, Unmet};
+use super::{RunFacts, recovery};
+use crate::topology::node::NodeId;
+
+const LEADER_POLL: Duration = Duration::from_millis(50);
+
+impl Demands {
+    /// Waits until every node is ready, and all agree on the leader. Returns the time taken.
+    pub async fn recovered(&self) -> Result<Duration, Unmet> {
+        let topology = &self.context.topology;
+        if let Some(record) = self.unended().iter().find(|it| !it.stopped.is_empty()) {
+            let nodes = topology.names(&record.stopped);
+            return Err(Unmet::Refused(format!(
+                "fault {} keeps {nodes} stopped; end it first",
+                record.id
+            )));
+        }
+        let began = Instant::now();
+        let mut facts = RunFacts::default();
+        recovery::wait(&self.context, &mut facts).await;
+        let unserved = facts.recovery.iter().find_map(|(node, served)| {
+            Some(format!(
+                "{}: {}",
+                topology.name(*node),
+                served.as_ref().err()?.reason()
+            ))
+        });
+        match unserved.or(facts.unsettled) {
+            Some(why) => Err(Unmet::Late(format!(
+                "the cluster has not recovered within --recovery-deadline: {why}"
+            ))),
+            None => Ok(began.elapsed()),
+        }
+    }
+
+    /// Waits until a node leads, and is not the one that is `left_out`.
+    pub async fn leader(
+        &self,
+        left_out: Option<NodeId>,
+        within: Option<Duration>,
+    ) -> Result<NodeId, Unmet> {
+        let testbed = self.context.testbed.as_ref();
+        let leaders = testbed.and_then(|it| it.leaders());
+        let Some(leaders) = leaders.filter(|_| !self.context.plan.setting.leaderless) else {
+            return Err(Unmet::Refused(
+                "the target does not report its leader; set `leader` in its file".to_owned(),
+            ));
+        };
+        let within = self.or_deadline(within);
+        let deadline = Instant::now() + within;
+        loop {
+            // Followers may still name a dead node, and one that is cut off may name itself.
+            let named = leaders.leader().await;
+            let all = self.context.topology.leading();
+            let others = all.nodes().filter(|_| named.is_some() && named == left_out);
+            for node in named
+                .into_iter()
+                .chain(others)
+                .filter(|it| Some(*it) != left_out)
+            {
+                if leaders.leads(node).await {
+                    return Ok(node);
+                }
+            }
+            if Instant::now() >= deadline {
+                let other = if left_out.is_some() { "other " } else { "" };
+                return Err(Unmet::Late(format!(
+                    "no {other}node has become the leader within {within:?}"
+                )));
+            }
+            sleep(LEADER_POLL).await;
+        }
+    }
+}
