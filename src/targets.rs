@@ -29,7 +29,7 @@ mod rabbitmq;
 pub mod ready;
 mod redis;
 pub mod sql;
-mod start_modes;
+pub(crate) mod start_modes;
 mod status;
 mod stdio;
 mod table;

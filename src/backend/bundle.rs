@@ -19,6 +19,7 @@ use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 pub(crate) use driver::SCRIPT;
 use named::Named;
+use secrets::Known;
 pub(crate) use secrets::is_secret_name;
 
 /// Writes the manifest and the copies of a run that has ended.
@@ -35,10 +36,15 @@ pub(crate) fn save(dir: &RunDir, results: &Results) -> Result<(), String> {
         ..Manifest::default()
     };
     let copies = dir.path().join(COPIES);
-    let copied = copy(named, &copies, setting, &mut manifest);
+    let texts = named
+        .files
+        .iter()
+        .filter_map(|(path, bytes)| Some((&**path, str::from_utf8(bytes).ok()?)));
+    let known = Known::of(texts);
+    let copied = copy(named, &known, &copies, setting, &mut manifest);
     copied.map_err(|error| cannot_write(&copies, &error))?;
     if let Some(target) = &target {
-        driver::save(dir, target, Path::new(&setting.target), &manifest)?;
+        driver::save(dir, target, setting, &known, &manifest)?;
     }
     let path = dir.path().join(MANIFEST);
     let text = serde_json::to_vec_pretty(&manifest).map_err(io::Error::from);
@@ -47,12 +53,13 @@ pub(crate) fn save(dir: &RunDir, results: &Results) -> Result<(), String> {
     written.map_err(|error| cannot_write(&path, &error))
 }
 
-fn copy(named: Named, copies: &Path, setting: &Setting, manifest: &mut Manifest) -> io::Result<()> {
-    let texts = named
-        .files
-        .iter()
-        .filter_map(|(path, bytes)| Some((&**path, str::from_utf8(bytes).ok()?)));
-    let known = secrets::Known::of(texts);
+fn copy(
+    named: Named,
+    known: &Known,
+    copies: &Path,
+    setting: &Setting,
+    manifest: &mut Manifest,
+) -> io::Result<()> {
     let root = manifest.root.clone();
     let shown = |path: &Path| path.strip_prefix(&root).unwrap_or(path).to_owned();
     for (path, bytes) in &named.files {
@@ -65,7 +72,10 @@ fn copy(named: Named, copies: &Path, setting: &Setting, manifest: &mut Manifest)
                 .left_out
                 .extend(cleaned.lines.iter().map(|line| LeftOut {
                     what: format!("{}, line {line}", below.display()),
-                    why: format!("a password or token, which is now `{}`", secrets::STAND_IN),
+                    why: format!(
+                        "it had a password or token, which is now `{}`",
+                        secrets::STAND_IN
+                    ),
                 }));
             if path == Path::new(&setting.target) {
                 cleaned.text = without_own_dir(path, &cleaned.text);
@@ -85,6 +95,12 @@ fn copy(named: Named, copies: &Path, setting: &Setting, manifest: &mut Manifest)
             .extend((own != original).then(|| (below.clone(), own)));
         manifest.files.insert(below, original);
     }
+    if manifest.files.keys().any(|it| is_for_pytest(it)) {
+        fs::write(
+            copies.with_file_name("conftest.py"),
+            format!("collect_ignore = [\"{COPIES}\"]\n"),
+        )?;
+    }
     if let Some(below) = setting.program.as_ref().map(|it| shown(Path::new(&it.dir))) {
         fs::create_dir_all(copies.join(below))?;
     }
@@ -94,6 +110,13 @@ fn copy(named: Named, copies: &Path, setting: &Setting, manifest: &mut Manifest)
     });
     manifest.left_out.extend(left_out);
     Ok(())
+}
+
+/// pytest would find such a copy in the project, and refuse a second file of its name.
+fn is_for_pytest(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let stem = name.strip_suffix(".py").unwrap_or_default();
+    stem == "conftest" || stem.starts_with("test_") || stem.ends_with("_test")
 }
 
 /// A target file may name the files beside it by their absolute paths.
@@ -149,24 +172,41 @@ pub(crate) fn differences(original: &RunDir, results: &Results) -> Vec<String> {
             "the original run had the version `{old}`, and this one has `{new}`"
         ));
     }
-    let setting = &results.setting;
+    let changed = changed_files(&then, &results.setting);
+    if !changed.is_empty() {
+        let changed = changed.join(", ");
+        differences.push(format!(
+            "these files differ from those of the original run: {changed}"
+        ));
+    }
+    differences.extend(unused_binaries(&then, &results.setting));
+    differences
+}
+
+/// The programs and files of a run that the manifest does not know.
+pub(super) fn changed_files(then: &Manifest, setting: &Setting) -> Vec<String> {
     let target = targets::build(setting).ok();
     let mut now = programs(setting, target.as_ref());
-    now.extend(
-        Named::of(setting, target.as_ref())
-            .files
-            .into_keys()
-            .map(|it| (it.clone(), digest(&it))),
-    );
+    let files = Named::of(setting, target.as_ref()).files.into_keys();
+    now.extend(files.map(|it| (it.clone(), digest(&it))));
     let known = [&then.programs, &then.files, &then.changed_copies].into_iter();
     let known = BTreeSet::from_iter(known.flat_map(BTreeMap::values));
     let changed = now.iter().filter(|(_, hash)| !known.contains(hash));
-    let changed = Vec::from_iter(changed.map(|(path, _)| path.display().to_string()));
-    if !changed.is_empty() {
-        differences.push(format!(
-            "these files differ from those of the original run: {}",
-            changed.join(", ")
-        ));
-    }
-    differences
+    changed
+        .map(|(path, _)| path.display().to_string())
+        .collect()
+}
+
+/// A misspelt name would leave the old build in place.
+fn unused_binaries(then: &Manifest, setting: &Setting) -> Vec<String> {
+    let used = targets::build(setting)
+        .map(|it| it.files())
+        .unwrap_or_default();
+    let is_unused = |path: &PathBuf| !used.contains(path) && !then.programs.contains_key(path);
+    let unused = setting.binaries.iter().filter(|(_, path)| is_unused(path));
+    unused
+        .map(|(name, _)| {
+            format!("the target names no program `{name}`, so check --binary for a typo")
+        })
+        .collect()
 }

@@ -9,7 +9,7 @@ use super::live_run::LiveRun;
 use super::{CommandResult, Failure, print_json};
 use crate::backend::control;
 use crate::backend::control::faults::{Answer, Question};
-use crate::runner::demands::{Course, FaultState, Unmet};
+use crate::runner::demands::{Course, Unmet};
 use crate::text::duration;
 use crate::verdict::Exit;
 
@@ -25,8 +25,8 @@ Examples:
   faultbench fault end
   faultbench fault wait
 
-Exit codes: 0 done; 3 no recovery or no leader in time; 4 the fault was not injected, or had no
-effect; 254 a wrong request, or no such cluster.")]
+Exit codes: 0 done; 3 no recovery or no leader in time; 4 the fault could not be injected;
+254 a wrong request, or no such cluster.")]
 pub struct FaultArgs {
     #[command(subcommand)]
     command: FaultCommand,
@@ -65,6 +65,9 @@ enum FaultCommand {
     },
     /// Wait until there is a leader, and print its name
     Leader {
+        /// The role whose leader it is [default: that of --not, or the first that has one]
+        #[arg(long)]
+        role: Option<String>,
         /// Wait for another leader than this node
         #[arg(long, value_name = "NODE")]
         not: Option<String>,
@@ -103,10 +106,11 @@ pub fn main(args: FaultArgs) -> CommandResult {
         ),
         FaultCommand::Wait { common } => (Question::Recovered, common),
         FaultCommand::Leader {
+            role,
             not,
             within,
             common,
-        } => (Question::Leader { not, within }, common),
+        } => (Question::Leader { role, not, within }, common),
     };
     let answer = control::ask(&common.run.dir(), question).map_err(failure);
     if let (Err(failure), true) = (&answer, common.json) {
@@ -118,11 +122,8 @@ pub fn main(args: FaultArgs) -> CommandResult {
     } else {
         in_words(&answer)
     }
-    let has_no_effect = |it: &FaultState| it.observed == Some(false);
-    Ok(match &answer {
-        Answer::Ended(all) if all.iter().any(has_no_effect) => Exit::Coverage,
-        _ => Exit::Valid,
-    })
+    // A fault without effect is for the run's verdict. An error here would fail a correct test.
+    Ok(Exit::Valid)
 }
 
 fn failure(unmet: Unmet) -> Failure {

@@ -6,10 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use super::evidence::{Evidence, Injection};
+use super::evidence::{Evidence, Injected, Injection};
 use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
 use super::testbed::{FaultStep, Testbed};
@@ -73,15 +75,50 @@ impl super::Action for Commands {
     }
 
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+        let mut begun = Vec::new();
         let start = |&node: &NodeId| {
-            FaultTask::begin(|end| run(Arc::clone(testbed), self.0.name, node, end))
+            let (sender, heard) = oneshot::channel();
+            begun.push(heard);
+            FaultTask::begin(|end| run(Arc::clone(testbed), self.0.name, node, sender, end))
         };
         let what = format!("{self} {}", selected.nodes_in_words);
-        Ok(of_tasks(what, selected.nodes.iter().map(start).collect()))
+        let tasks = of_tasks(what, selected.nodes.iter().map(start).collect());
+        Ok(Box::new(Running { tasks, begun }))
     }
 }
 
-async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: FaultEnd) -> Evidence {
+struct Running {
+    tasks: Box<dyn Injected>,
+    /// A task that cannot begin drops its sender.
+    begun: Vec<oneshot::Receiver<()>>,
+}
+
+impl Injected for Running {
+    fn what(&self) -> String {
+        self.tasks.what()
+    }
+
+    fn takes_effect(&mut self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            join_all(self.begun.drain(..))
+                .await
+                .iter()
+                .any(Result::is_ok)
+        })
+    }
+
+    fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence> {
+        self.tasks.heal()
+    }
+}
+
+async fn run(
+    testbed: Arc<dyn Testbed>,
+    fault: Name,
+    node: NodeId,
+    begun: oneshot::Sender<()>,
+    mut end: FaultEnd,
+) -> Evidence {
     let name = testbed.name(node);
     let step = async |step| {
         testbed
@@ -93,6 +130,7 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
         .custom_faults()
         .is_ok_and(|it| it.is_maintenance(fault))
     {
+        let _ = begun.send(());
         return maintain(&*testbed, node, step(FaultStep::Begin)).await;
     }
     let before = match step(FaultStep::Evidence).await {
@@ -116,6 +154,7 @@ async fn run(testbed: Arc<dyn Testbed>, fault: Name, node: NodeId, mut end: Faul
         return Evidence::indeterminate(format!("`begin` {why}"));
     }
     let mut after = step(FaultStep::Evidence).await;
+    let _ = begun.send(());
     while end.sleep(RETRY_PAUSE).await {
         if !after.as_ref().is_ok_and(|after| *after != before) {
             after = step(FaultStep::Evidence).await;

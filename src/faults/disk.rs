@@ -134,9 +134,17 @@ impl Action for DiskAction {
     }
 
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
+        // It would replace the other one, and take that one's hits for its own.
+        let files = testbed.files()?;
+        if let Some(node) = selected.nodes.iter().find(|it| files.has_disk_fault(**it)) {
+            return Err(format!(
+                "{} has another disk fault, and takes one at a time",
+                testbed.name(*node)
+            ));
+        }
         let mut before = Vec::new();
         for &node in &selected.nodes {
-            before.push((node, testbed.files()?.trouble_disk(node, Some(self.0))?));
+            before.push((node, files.trouble_disk(node, Some(self.0))?));
         }
         let what = format!("{self} {}", selected.nodes_in_words);
         Ok(active(what, heal(Arc::clone(testbed), before)))

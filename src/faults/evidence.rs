@@ -28,6 +28,11 @@ pub trait Injected: Send {
         false
     }
 
+    /// Waits for a fault that begins in the background. Returns false if it could not begin.
+    fn takes_effect(&mut self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
+
     /// Heals the fault and reports its observed effect.
     fn heal(self: Box<Self>) -> BoxFuture<'static, Evidence>;
 }

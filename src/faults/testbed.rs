@@ -218,6 +218,10 @@ pub trait Files: Sync {
     /// Requires a virtual disk.
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String>;
 
+    fn has_disk_fault(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// From now on the node may refuse to run, because its files are damaged.
     fn note_damage(&self, node: NodeId);
 

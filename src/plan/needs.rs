@@ -82,7 +82,6 @@ impl Plan {
         if program.any(|it| it.devices.contains(&Device::Relay)) {
             let ends = Vec::from_iter(topology.nodes().chain([NodeId::CLIENTS]));
             return one_way(&ends, &ends)
-                .into_iter()
                 .filter(|it| it.from != it.to)
                 .collect();
         }

@@ -54,9 +54,7 @@ impl FromStr for Device {
         let found = Device::ALL
             .into_iter()
             .find(|it| names::same(it.name(), name));
-        found.ok_or_else(|| {
-            names::missing("device", name, Device::ALL.map(Device::name).into_iter())
-        })
+        found.ok_or_else(|| names::missing("device", name, Device::ALL.map(Device::name)))
     }
 }
 

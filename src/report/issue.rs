@@ -1,14 +1,15 @@
 //! The text of a failing run for an issue tracker, in Markdown.
 
 mod repeats;
+mod storage;
 
 use std::fmt::Write;
 
+use faultbench_checkers::OpType;
 use faultbench_checkers::check::times::with_digits;
 
 use super::explanation;
-use crate::backend::bundle::{SCRIPT, is_secret_name};
-use crate::faults::fate::{self, Fate};
+use crate::backend::bundle::is_secret_name;
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::series::gate::markdown::{code, text};
 use crate::text::clip::{clipped, escaped};
@@ -17,7 +18,7 @@ use crate::text::names::counted;
 use crate::text::shell::quote;
 use crate::verdict::explanation::operations::Operation;
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::{BEGAN, REQUESTS, RunDir, SMALLEST, cannot_write};
+use crate::verdict::run_dir::{RunDir, SMALLEST, cannot_write};
 use crate::verdict::{Exit, sentence};
 use repeats::Repeats;
 pub(crate) use repeats::{note_replay, note_smallest};
@@ -141,7 +142,8 @@ impl Issue<'_> {
         let mut out = "## Steps\n\n".to_owned();
         let steps = [format!("Start {}.", counted(setting.nodes, "node")), load]
             .into_iter()
-            .chain(faults);
+            .chain(faults)
+            .chain(self.sequel());
         for (number, step) in (1..).zip(few(steps)) {
             let _ = writeln!(out, "{number}. {step}");
         }
@@ -160,85 +162,27 @@ impl Issue<'_> {
         out
     }
 
-    fn storage(&self) -> String {
-        let state = self.results.failed_states.first();
-        let of_start = self
-            .dir
-            .starts()
-            .into_iter()
-            .rev()
-            .map(|it| it.display().to_string());
-        let Some(folder) = state
-            .and_then(|it| it.folder.clone())
-            .or_else(|| self.start_of_failure(of_start))
-        else {
-            return String::new();
-        };
-        let which = match state {
-            Some(_) => "as the crash left them",
-            None => "on which the driver last started before the failure",
-        };
-        let data = code(&format!("{folder}/data"));
-        let mut out = format!("## Without faultbench\n\n{data} has the files {which}.\n");
-        if self.dir.path().join(SCRIPT).exists() {
-            let _ = write!(
-                out,
-                "This starts the driver on a copy, and sends it `{REQUESTS}` from that folder:\n{}\n\
-                 The earlier requests are in {}. A value is its number, a colon and filler.\n",
-                block([format!("./{SCRIPT} {}", quote(&folder))]),
-                code(&format!("nodes/*/starts/*/{REQUESTS}"))
-            );
-        }
-        let steps = state.map_or(&[][..], |it| &it.operations);
-        if !steps.is_empty() {
-            // A loss may lie far back.
-            let recent = steps.len().saturating_sub(LINES_MAX / 2);
-            let earlier = steps[..recent].iter().filter(|it| it.fate != Fate::Kept);
-            let shown = earlier.take(LINES_MAX / 2 - 1).chain(&steps[recent..]);
-            let lines = block(fate::table(shown));
-            let _ = write!(
-                out,
-                "\nThe last file operations, and what survived. `report.html` has more.\n{lines}"
-            );
-        }
-        out
-    }
-
-    /// The latest start that has kept its files, and came before the failure.
-    fn start_of_failure(&self, mut latest_first: impl Iterator<Item = String>) -> Option<String> {
-        let wrong = self
+    /// The step after the last fault, if the failure has shown only then.
+    fn sequel(&self) -> Option<String> {
+        let first = self.results.explanations.first()?;
+        let wrong = first.operations.iter().find(|it| it.wrong)?;
+        let ends = self.results.faults.iter().filter_map(|it| it.end_ns);
+        let last_ns = ends.max()?;
+        let history = self.dir.history_reader().ok()?.map_while(Result::ok);
+        let before = history.take_while(|it| it.index < wrong.indices[0]);
+        let mut after = before.filter(|it| it.time > Some(last_ns) && it.kind == OpType::Ok);
+        let is_restarted = self
             .results
-            .explanations
-            .first()
-            .and_then(|it| it.operations.iter().find(|it| it.wrong));
-        let failed_ns = wrong.and_then(|it| it.end_ns);
-        let zero = self
-            .results
-            .time_zero
-            .as_deref()
-            .and_then(|it| humantime::parse_rfc3339(it).ok());
-        let failed = zero
-            .zip(failed_ns)
-            .map(|(zero, ns)| zero + std::time::Duration::from_nanos(ns.max(0) as u64));
-        latest_first.find(|folder| {
-            let folder = self.dir.path().join(folder);
-            let began = std::fs::read_to_string(folder.join(BEGAN)).ok();
-            let began = began.and_then(|it| humantime::parse_rfc3339(it.trim()).ok());
-            folder.join("data").is_dir()
-                && failed
-                    .zip(began)
-                    .is_none_or(|(failed, began)| began <= failed)
+            .restarted_ns
+            .is_some_and(|it| Some(it) < wrong.begin_ns);
+        (is_restarted || after.any(|it| it.f == "reopen")).then(|| {
+            "After the recovery, make more updates, and then restart or reopen the store."
+                .to_owned()
         })
     }
 
     fn again(&self) -> String {
-        let name = self
-            .manifest
-            .run
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy();
-        let mut commands = vec![format!("faultbench replay {}", quote(&format!("./{name}")))];
+        let mut commands = vec!["faultbench replay ./RUN".to_owned()];
         commands.extend(
             self.repeats
                 .smallest
@@ -247,7 +191,7 @@ impl Issue<'_> {
         );
         let often = self.repeats.in_words(self.results);
         format!(
-            "## To repeat it\n\nUnpack the run's directory. A replay executes the commands in its `{COPIES}`.\n{}\n{often}\n",
+            "## To repeat it\n\nUnpack the run's directory, which is `RUN` below. A replay executes the commands in its `{COPIES}`.\n{}\n{often}\n",
             block(commands)
         )
     }

@@ -14,8 +14,9 @@ use super::faults::{Demand, FaultRecord, Stage, Until, run_fault};
 use super::stop::{Stop, Stopper, stop_pair};
 use crate::faults::Fault;
 use crate::faults::past::Past;
-use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
+use crate::plan::{Plan, Setting};
+use crate::topology::node::NodeId;
 
 const CLOSED: &str = "faults can be asked for only during the load, or of a cluster that is kept";
 
@@ -190,11 +191,11 @@ impl Demands {
         }
     }
 
-    /// The state, unless the fault was never injected.
+    /// The state, unless the fault is over and has had no effect.
     fn unless_skipped(&self, planned: &PlannedFault, stage: &Stage) -> Result<FaultState, Unmet> {
         match stage {
-            Stage::Over(it) if !it.was_injected() => Err(Unmet::NotInjected(format!(
-                "{} was not injected: {}",
+            Stage::Over(it) if !it.observed() => Err(Unmet::NotInjected(format!(
+                "{} has not taken effect: {}",
                 it.plan,
                 it.evidence.reason()
             ))),
@@ -289,6 +290,27 @@ impl Demands {
 
     pub(super) fn or_deadline(&self, within: Option<Duration>) -> Duration {
         within.unwrap_or(self.context.plan.setting.recovery_deadline())
+    }
+
+    /// An armed fault that could take faultbench's own request for one of the clients.
+    pub(super) fn waiting_for_a_client(&self) -> Option<u32> {
+        let armed = self
+            .all()
+            .into_iter()
+            .filter(|it| matches!(*it.stage.borrow(), Stage::Armed));
+        let mut faults = armed.map(|it| it.planned);
+        let relays_clients = |fault: &PlannedFault| {
+            let plan = Plan {
+                setting: Setting {
+                    program: None,
+                    ..self.context.plan.setting.clone()
+                },
+                faults: vec![fault.clone()],
+                ops: Vec::new(),
+            };
+            plan.relayed().iter().any(|it| it.from == NodeId::CLIENTS)
+        };
+        Some(faults.find(relays_clients)?.id)
     }
 
     /// The faults in effect that last until somebody ends them.

@@ -246,7 +246,7 @@ async fn keep_until(
 ) {
     let Active {
         selected,
-        injected,
+        mut injected,
         what,
         began,
     } = active;
@@ -277,9 +277,9 @@ async fn keep_until(
     context.injections.lock().extend(injection);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
-    end.report(|| Stage::Active(record.clone()));
     tokio::select! {
         biased;
+        () = end.announce(&mut *injected, record) => {}
         () = end.reached(&context.stop) => {}
         () = until_quiet(context) => {}
     }

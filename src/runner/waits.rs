@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::demands::{Demands, Unmet};
 use super::{RunFacts, recovery};
+use crate::text::names;
 use crate::topology::node::NodeId;
 
 const LEADER_POLL: Duration = Duration::from_millis(50);
@@ -19,6 +20,12 @@ impl Demands {
             return Err(Unmet::Refused(format!(
                 "fault {} keeps {nodes} stopped; end it first",
                 record.id
+            )));
+        }
+        if let Some(id) = self.waiting_for_a_client() {
+            return Err(Unmet::Refused(format!(
+                "fault {id} waits for a request of the clients, and could hit the check for readiness; \
+                 wait before you start it"
             )));
         }
         let began = Instant::now();
@@ -42,6 +49,7 @@ impl Demands {
     /// Waits until a node leads, and is not the one that is `left_out`.
     pub async fn leader(
         &self,
+        role: Option<&str>,
         left_out: Option<NodeId>,
         within: Option<Duration>,
     ) -> Result<NodeId, Unmet> {
@@ -52,12 +60,32 @@ impl Demands {
                 "the target does not report its leader; set `leader` in its file".to_owned(),
             ));
         };
+        let topology = &self.context.topology;
+        let role = role.or_else(|| Some(&topology.role_of(left_out?)?.name));
+        let leading = topology
+            .roles()
+            .iter()
+            .filter(|it| it.has_leader)
+            .map(|it| &*it.name);
+        let all = match role {
+            Some(name) => topology
+                .only(name)
+                .filter(|_| leading.clone().any(|it| it == name)),
+            None => Some(topology.leading()),
+        };
+        let missing = || {
+            names::missing(
+                "role with a leader",
+                role.unwrap_or_default(),
+                leading.clone(),
+            )
+        };
+        let all = all.ok_or_else(|| Unmet::Refused(missing()))?;
         let within = self.or_deadline(within);
         let deadline = Instant::now() + within;
         loop {
             // Followers may still name a dead node, and one that is cut off may name itself.
-            let named = leaders.leader().await;
-            let all = self.context.topology.leading();
+            let named = leaders.leader_of(&all).await;
             let others = all.nodes().filter(|_| named.is_some() && named == left_out);
             for node in named
                 .into_iter()

@@ -137,6 +137,7 @@ fn a_librarys_finding_moves_and_shows_with_its_driver_alone() -> Outcome {
             .contains("class=\"gone\"")
     );
     assert!(issue(&lab).contains("./driver.sh nodes/n1/states/1"));
+    assert!(issue(&lab).contains("` is the wrong one"));
 
     // The write that the finding names was sent, and the driver does not return it.
     let summary = results["report"]["findings"][0]["summary"]
@@ -173,6 +174,12 @@ fn a_librarys_finding_moves_and_shows_with_its_driver_alone() -> Outcome {
             "the earlier run has kept",
         );
         assert!(issue(&lab).contains("showed in 1 of 1 replay"));
+        shell(&lab, "echo '# fixed' >> finding/target-files/engine.py");
+        let changed = lab.with_path(SYSTEM, &["replay", "finding"]);
+        assert!(
+            changed.stdout.contains("another build of the store"),
+            "{changed}"
+        );
     }
     Ok(())
 }

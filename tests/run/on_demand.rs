@@ -15,6 +15,8 @@ pub const TESTS: &[Test] = tests![
     a_program_starts_and_ends_faults,
     a_trigger_is_armed_and_fires,
     a_fault_without_effect_is_no_pass,
+    a_second_disk_fault_is_refused,
+    a_targets_own_fault_is_in_effect_or_an_error,
     a_crash_fails_the_run_of_a_program_that_passes,
     a_program_that_outlasts_its_limit_is_no_pass,
     a_kept_cluster_takes_faults,
@@ -74,9 +76,43 @@ fn a_fault_without_effect_is_no_pass() -> Outcome {
         &[PLAIN],
         r#"faultbench fault start "kill on n1 when log:never-said"
         faultbench fault fired 1 --within 100ms || test $? = 4
-        faultbench fault end || test $? = 4"#,
+        faultbench fault end"#,
     );
     expect(&run, 4, "never-said");
+    Ok(())
+}
+
+fn a_second_disk_fault_is_refused() -> Outcome {
+    let lab = Lab::new()?;
+    needs(&lab, "fuse-device")?;
+    let both = "faultbench fault start disk:full:n1; ! faultbench fault start disk:slow=1ms:n1";
+    let run = script(&lab, &["--without=clock"], both);
+    assert_eq!(run.code, Some(4), "{run}");
+    assert!(run.stderr.contains("n1 has another disk fault"), "{run}");
+    Ok(())
+}
+
+fn a_targets_own_fault_is_in_effect_or_an_error() -> Outcome {
+    let lab = Lab::new()?;
+    let fault = |name, begin| {
+        format!(
+            "[fault.{name}]\nbegin = ['sh', '-c', '{begin}']\nend = ['rm', '-f', '{{dir}}/flags/up']\n\
+             evidence = ['ls', '-a', '{{dir}}/flags']\n"
+        )
+    };
+    let target = "nodes = 3\n[[process]]\ncommand = ['sleep', '600']\nready.command = ['true']\n";
+    let faults = fault("slow", "sleep 0.5; touch {dir}/flags/up") + &fault("broken", "false");
+    fs::write(lab.path("t.toml"), target.to_owned() + &faults).unwrap();
+    fs::create_dir(lab.path("flags")).unwrap();
+    let run = script(
+        &lab,
+        &[PLAIN, "--target=t.toml"],
+        "faultbench fault start slow; test -e flags/up; faultbench fault end
+         faultbench fault start broken || echo $? > codes
+         faultbench fault start upgrade || echo $? >> codes",
+    );
+    expect(&run, 4, "`begin`");
+    assert_eq!(fs::read_to_string(lab.path("codes")).unwrap(), "4\n254\n");
     Ok(())
 }
 

@@ -184,6 +184,9 @@ impl Suite {
         let has_hung =
             |name: &&String| self.has_exited.get(*name) == Some(&true) || !self.has_asserted_lately;
         let hung = self.timed_out.iter().find(has_hung).map(|name| {
+            if name == PROGRAM {
+                return format!("{PROGRAM} was stopped, by --time-limit or by an interrupt");
+            }
             format!(
                 "{} did not finish; if it needs more time, raise --op-timeout, and if it never \
                  ends, add an `eventually_` command",
@@ -202,7 +205,9 @@ impl Suite {
     }
 
     fn why_untested(&self) -> Option<&'static str> {
-        if self.passed == 0 && !self.has_asserted_in_load {
+        if self.timed_out.contains(PROGRAM) {
+            None
+        } else if self.passed == 0 && !self.has_asserted_in_load {
             Some(
                 "no test command finished and no assertion arrived after the set-up; if the \
                  commands need more time, raise --time-limit or --op-timeout",

@@ -5,7 +5,8 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::secrets::{STAND_IN, is_secret_name};
+use super::secrets::{Known, STAND_IN, is_secret_name};
+use crate::plan::Setting;
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::targets::Target;
 use crate::text::shell::quote;
@@ -18,10 +19,13 @@ pub(crate) const SCRIPT: &str = "driver.sh";
 pub(super) fn save(
     dir: &RunDir,
     target: &Target,
-    file: &Path,
+    setting: &Setting,
+    known: &Known,
     manifest: &Manifest,
 ) -> Result<(), String> {
-    let Some(command) = command(target, file, manifest).filter(|_| !dir.starts().is_empty()) else {
+    let Some(command) =
+        command(target, setting, known, manifest).filter(|_| !dir.starts().is_empty())
+    else {
         return Ok(());
     };
     let text = format!(
@@ -44,9 +48,17 @@ env {command} <"$folder/{REQUESTS}"
     written.map_err(|error| cannot_write(&path, &error))
 }
 
-fn command(target: &Target, file: &Path, manifest: &Manifest) -> Option<String> {
+fn command(
+    target: &Target,
+    setting: &Setting,
+    known: &Known,
+    manifest: &Manifest,
+) -> Option<String> {
     // The description's own directory has its links resolved.
-    let below = file.parent()?.strip_prefix(&manifest.root).ok()?;
+    let below = Path::new(&setting.target)
+        .parent()?
+        .strip_prefix(&manifest.root)
+        .ok()?;
     let place = target.place(NodeId(0), &[Ipv4Addr::LOCALHOST], Path::new("."));
     let process = target.description.processes(NodeId(0)).first()?;
     let command = target.command_on_node(&process.command, &place).ok()?;
@@ -73,6 +85,12 @@ fn command(target: &Target, file: &Path, manifest: &Manifest) -> Option<String> 
         .into_iter()
         .chain(command.args.iter().map(AsRef::as_ref));
     let words = variables.chain(words.map(|it| it.to_string_lossy().into_owned()));
+    let given = setting
+        .options
+        .iter()
+        .filter(|(name, _)| is_secret_name(name));
+    let given = Vec::from_iter(given.map(|(_, value)| value.as_str()));
+    let words = words.map(|it| known.clean_argument(&it, &given));
     let dir = target.description.dir.to_string_lossy();
     let copy = Path::new("/").join(below);
     let copy = format!("\"$files\"{}", quote(&copy.to_string_lossy()));

@@ -1,10 +1,13 @@
 //! Recognizes keys, passwords and files of environment values, by their usual names and forms.
 
+mod forms;
+
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::path::Path;
 
 use memchr::memmem;
+
+use forms::lines;
 
 /// Takes the place of every secret, so that a server and its clients still agree.
 pub(super) const STAND_IN: &str = "left-out";
@@ -27,7 +30,7 @@ const KEY_NAMES: [&str; 10] = [
     "keyfile",
 ];
 /// The ends of names, without their punctuation.
-const SECRET_NAMES: [&str; 14] = [
+const SECRET_NAMES: [&str; 16] = [
     "password",
     "passwd",
     "passphrase",
@@ -42,19 +45,22 @@ const SECRET_NAMES: [&str; 14] = [
     "authkey",
     "masterkey",
     "cookie",
+    "encryptionkey",
+    "signingkey",
 ];
-/// In these, a value needs no quotes.
-const SETTINGS_EXTENSIONS: [&str; 7] = ["yml", "yaml", "conf", "cfg", "cnf", "ini", "properties"];
-const SWITCHES: [&str; 9] = ["true", "false", "yes", "no", "on", "off", "null", "0", "1"];
 /// A secret of letters and digits that is this long is also replaced where it has no name.
 const TELLING_CHARS_MIN: usize = 6;
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
+    if name == "PWD" {
+        return false;
+    }
     let name = name.to_lowercase();
     let last = name.rsplit(['_', '-', '.']).next().unwrap_or_default();
     let joined = name.replace(['_', '-'], "");
     SECRET_NAMES.iter().any(|it| joined.ends_with(it))
-        || last != name && ["pass", "pwd"].contains(&last)
+        || last == "pwd"
+        || last != name && last == "pass"
 }
 
 /// An error says why the file must stay behind.
@@ -66,7 +72,6 @@ pub(super) fn check_name(path: &Path) -> Result<(), String> {
         .to_lowercase();
     let parts = Vec::from_iter(name.split('.'));
     let extension = parts.last().copied().unwrap_or_default();
-    let is_code = ["py", "go", "rs", "sh", "js", "rb", "c", "java"].contains(&extension);
     let is_secret =
         |part: &&str| KEY_NAMES.contains(part) || is_secret_name(part.trim_end_matches('s'));
     let in_folder = path
@@ -76,13 +81,20 @@ pub(super) fn check_name(path: &Path) -> Result<(), String> {
     if parts[1..].contains(&"env") {
         Err("it has environment values".to_owned())
     } else if KEY_EXTENSIONS.contains(&extension)
-        || !is_code && parts.iter().any(is_secret)
+        || !is_code(path) && parts.iter().any(is_secret)
         || in_folder
     {
         Err("its name is that of a key or a secret".to_owned())
     } else {
         Ok(())
     }
+}
+
+fn is_code(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["py", "go", "rs", "sh", "js", "rb", "c", "java"]
+        .iter()
+        .any(|it| extension == *it)
 }
 
 pub(super) fn check_contents(bytes: &[u8]) -> Result<(), String> {
@@ -115,8 +127,7 @@ fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || "_-.".contains(c)
 }
 
-/// The secrets of all files that cannot be mistaken for ordinary words.
-#[derive(Default)]
+/// The secrets of all files.
 pub(super) struct Known(BTreeSet<String>);
 
 pub(super) struct Cleaned {
@@ -125,18 +136,36 @@ pub(super) struct Cleaned {
     pub lines: Vec<usize>,
 }
 
+/// Whether it cannot be mistaken for an ordinary word.
+fn is_telling(value: &str) -> bool {
+    value.len() >= TELLING_CHARS_MIN
+        && value.contains(char::is_alphabetic)
+        && value.contains(char::is_numeric)
+}
+
 impl Known {
     pub fn of<'a>(files: impl Iterator<Item = (&'a Path, &'a str)>) -> Known {
-        let values = files.flat_map(|(path, text)| {
-            lines(path, text)
-                .flat_map(|line| line.secrets.into_iter().map(move |it| &line.text[it]))
+        let all = files.flat_map(|(path, text)| lines(path, text));
+        let values = all.flat_map(|line| {
+            line.secrets
+                .into_iter()
+                .map(move |it| line.text[it].to_owned())
         });
-        let is_telling = |it: &&str| {
-            it.len() >= TELLING_CHARS_MIN
-                && it.contains(char::is_alphabetic)
-                && it.contains(char::is_numeric)
-        };
-        Known(values.filter(is_telling).map(str::to_owned).collect())
+        Known(values.collect())
+    }
+
+    fn without_telling(&self, text: String) -> String {
+        let telling = self.0.iter().filter(|it| is_telling(it));
+        telling.fold(text, |text, it| text.replace(it, STAND_IN))
+    }
+
+    /// `given` are further secrets.
+    pub fn clean_argument(&self, word: &str, given: &[&str]) -> String {
+        let value = word.rsplit_once('=').map_or(word, |(_, value)| value);
+        if self.0.contains(value) || given.contains(&value) {
+            return format!("{}{STAND_IN}", &word[..word.len() - value.len()]);
+        }
+        self.clean(Path::new("a.sh"), word).text
     }
 
     pub fn clean(&self, path: &Path, text: &str) -> Cleaned {
@@ -149,92 +178,12 @@ impl Known {
             for range in line.secrets.into_iter().rev() {
                 new.replace_range(range, STAND_IN);
             }
-            let new = self.0.iter().fold(new, |new, it| new.replace(it, STAND_IN));
+            let new = self.without_telling(new);
             cleaned.lines.extend((new != line.text).then_some(number));
             cleaned.text += &new;
         }
         cleaned
     }
-}
-
-struct Line<'a> {
-    text: &'a str,
-    /// In order, and apart from each other.
-    secrets: Vec<Range<usize>>,
-}
-
-fn lines<'a>(path: &Path, text: &'a str) -> impl Iterator<Item = Line<'a>> + use<'a> {
-    let has_bare_values = SETTINGS_EXTENSIONS
-        .iter()
-        .any(|it| path.extension().is_some_and(|own| own == *it));
-    let mut is_in_secret_table = false;
-    text.split_inclusive('\n').map(move |text| {
-        if let Some(table) = text
-            .trim()
-            .strip_prefix('[')
-            .and_then(|it| it.strip_suffix(']'))
-        {
-            is_in_secret_table = is_secret_name(table);
-        }
-        let mut secrets = Vec::new();
-        let mut at = 0;
-        while let Some(c) = text[at..].chars().next() {
-            let name = text[at..]
-                .split(|c| !is_in_name(c))
-                .next()
-                .unwrap_or_default();
-            let is_first = text[..at].trim_start_matches([' ', '\t', '-']).is_empty();
-            at += name.len().max(c.len_utf8());
-            let is_secret = is_secret_name(name) || is_in_secret_table && name == "default";
-            let value = match is_secret {
-                true => value_after(name, &text[at..], has_bare_values && is_first),
-                false => password_in_url(&text[at..]),
-            };
-            if let Some(value) = value.filter(|it| is_literal(&text[at..][it.clone()])) {
-                secrets.push(at + value.start..at + value.end);
-                at += value.end;
-            }
-        }
-        Line { text, secrets }
-    })
-}
-
-/// Not a placeholder, a variable, a path or a switch.
-fn is_literal(value: &str) -> bool {
-    !value.is_empty()
-        && !value.starts_with(['$', '{', '[', '/', '-', '|', '>'])
-        && !SWITCHES.contains(&&*value.to_lowercase())
-}
-
-/// `rest` follows the name. In a setting, the value may have no quotes and no `=`.
-fn value_after(name: &str, rest: &str, is_setting: bool) -> Option<Range<usize>> {
-    let is_flag = name.starts_with("--");
-    let after_name = rest.strip_prefix(['"', '\'']).unwrap_or(rest);
-    let gap = after_name.trim_start_matches([' ', '\t']);
-    let value = match gap.strip_prefix(|c| c == '=' || c == ':' || c == ',' && is_flag) {
-        Some(value) => value.trim_start_matches([' ', '\t']),
-        None if (is_flag || is_setting) && gap.len() < after_name.len() => gap,
-        None => return None,
-    };
-    let start = rest.len() - value.len();
-    if let Some(quote) = value.chars().next().filter(|it| matches!(it, '"' | '\'')) {
-        return Some(start + 1..start + 1 + value[1..].find(quote)?);
-    }
-    let is_variable = rest.starts_with('=') && start == 1 && !name.contains(char::is_lowercase);
-    let end = value
-        .find(|c: char| c.is_whitespace() || "\"';".contains(c))
-        .unwrap_or(value.len());
-    (is_setting || is_flag || is_variable).then_some(start..start + end)
-}
-
-/// `rest` follows the scheme.
-fn password_in_url(rest: &str) -> Option<Range<usize>> {
-    let authority = rest
-        .strip_prefix("://")?
-        .split(|c: char| c.is_whitespace() || "/\"'".contains(c))
-        .next()?;
-    let user = &authority[..authority.rfind('@')?];
-    Some("://".len() + user.find(':')? + 1.."://".len() + user.len())
 }
 
 #[cfg(test)]
@@ -262,8 +211,33 @@ mod tests {
                 "c.yaml",
                 "    POSTGRES_PASSWORD: @\n    - AWS_SECRET_ACCESS_KEY=@",
             ),
-            ("r.conf", "masterauth @\n"),
-            ("a.py", "connect(password='@', **{\"token\": \"@\"})"),
+            (
+                "r.conf",
+                "masterauth @\nsentinel auth-pass main @\nuser al on >@ ~*",
+            ),
+            (
+                "t.toml",
+                "files = { a = \"requirepass @\\nmasterauth @\\n\" }\nb = '''\nrequirepass @\n'''",
+            ),
+            (
+                "t.toml",
+                "command = ['db', '--auth-token',\n  '@', 'b']\nencryption_key = '@'",
+            ),
+            (
+                "a.sql",
+                "CREATE USER a PASSWORD '@'; CREATE USER b IDENTIFIED BY '@';",
+            ),
+            (
+                "a.sh",
+                "redis-cli -a @ ping\nmysql -p@ db\ncurl -u me:@ x\necho ${DB_PASSWORD:-@}",
+            ),
+            (
+                "a.go",
+                "open(\"root:@\u{1}tcp(db)/x\", \"Authorization: Bearer @\", \"a;pwd=@;\")",
+            ),
+            ("a.xml", "<password>@</password>"),
+            ("a.yml", "password: |\n  @\nb: c"),
+            ("a.py", "connect(password='@', **{\"secret\": \"@\"})"),
             ("a.sh", "MY_PASS=@ db --password @; true"),
         ] {
             let with = |value| text.replace('@', value).replace('\u{1}', "@");

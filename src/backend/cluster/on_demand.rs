@@ -12,6 +12,7 @@ use crate::host::fabric::Fabric;
 use crate::plan::Plan;
 use crate::plan::on_demand::Asking;
 use crate::plan::schedule::PlannedFault;
+use crate::targets::start_modes;
 use crate::text::names;
 use crate::topology::node::NodeId;
 
@@ -47,6 +48,8 @@ impl Cluster {
         };
         let mut of_fault = asking.plan(text)?;
         description.check_plan(&of_fault)?;
+        of_fault.setting.nemesis = Vec::from_iter(of_fault.faults[0].kind.clone());
+        start_modes::check(description, &of_fault.setting)?;
         Ok(of_fault.faults.remove(0))
     }
 

@@ -332,6 +332,12 @@ impl Files for Cluster {
         self.members[node.0].lock().disk.is_left_out = true;
     }
 
+    fn has_disk_fault(&self, node: NodeId) -> bool {
+        self.disks
+            .of(node)
+            .is_some_and(|it| it.health().fault().is_some())
+    }
+
     fn trouble_disk(&self, node: NodeId, trouble: Option<DiskFault>) -> Result<u64, String> {
         // Record exits first, since a disk fault affects whether they count as crashes.
         self.watch();

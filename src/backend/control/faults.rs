@@ -21,6 +21,7 @@ pub(crate) enum Question {
     },
     Recovered,
     Leader {
+        role: Option<String>,
         not: Option<String>,
         within: Option<Duration>,
     },
@@ -59,9 +60,11 @@ async fn work(cluster: &Cluster, demands: &Demands, question: Question) -> Resul
         Question::Recovered => Answer::Recovered {
             after_ms: demands.recovered().await?.as_millis() as u64,
         },
-        Question::Leader { not, within } => {
+        Question::Leader { role, not, within } => {
             let not = not.map(|it| cluster.node_named(&it)).transpose();
-            let node = demands.leader(not.map_err(Unmet::Refused)?, within).await?;
+            let node = demands
+                .leader(role.as_deref(), not.map_err(Unmet::Refused)?, within)
+                .await?;
             Answer::Leader(Leader {
                 node: cluster.topology().name(node),
                 ip: cluster.address(node),

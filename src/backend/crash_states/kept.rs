@@ -16,9 +16,11 @@ use super::snapshot::{Restored, Snapshot, Start};
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
 use crate::backend::build::build_of;
+use crate::backend::bundle::changed_files;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::fate::{self, FileStep};
 use crate::host::disk::Image;
+use crate::plan::manifest::Manifest;
 use crate::runner::faults::FaultRecord;
 use crate::topology::node::NodeId;
 use crate::verdict::Symptom;
@@ -157,7 +159,16 @@ async fn try_one(
     let dir = &dirs[0];
     let text = fs::read(dir.join(STATE)).map_err(|it| unreadable(&it))?;
     let kept: Kept = serde_json::from_slice(&text).map_err(|it| unreadable(&it))?;
-    if kept.build != build_of(&of.plan.setting).ok() || kept.version != of.version {
+    let setting = &of.plan.setting;
+    let manifest = of
+        .replayed
+        .as_deref()
+        .and_then(|it| Manifest::read(it).ok()?);
+    let is_same = match manifest {
+        Some(then) => changed_files(&then, setting).is_empty(),
+        None => kept.build == build_of(setting).ok(),
+    };
+    if !is_same || kept.version != of.version {
         return Err("was left out, since another build of the store has written it".to_owned());
     }
     if kept.victim >= dirs.len() || kept.starts.len().max(1) != dirs.len() {

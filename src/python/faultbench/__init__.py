@@ -14,7 +14,7 @@ __all__ = ["Cluster", "Fault", "FaultError", "Node"]
 
 
 class FaultError(Exception):
-    """A fault could not be injected or had no effect, or the cluster did not recover."""
+    """A fault could not be injected, or the cluster did not recover."""
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,8 @@ class Fault:
         self._state = self._cluster._ask("fired", str(self._state["fault"]), *_within(within_s))
 
     def end(self) -> str:
-        """Ends it, and returns the evidence of its effect. Raises `FaultError` if there is none."""
+        """Ends it, and returns the evidence of its effect. Without any, the run is `not covered`."""
         (self._state,) = self._cluster._ask("end", str(self._state["fault"]))["faults"]
-        if not self._state["observed"]:
-            raise FaultError(f"{self._state['what']} was not observed: {self._state['evidence']}")
         return str(self._state["evidence"])
 
 
@@ -71,11 +69,8 @@ class Cluster:
         started = self.start(fault)
         try:
             yield started
-        except BaseException:
-            # The block's own error says more than a lack of evidence.
-            self._ask("end", str(started._state["fault"]))
-            raise
-        started.end()
+        finally:
+            started.end()
 
     def end_all(self) -> None:
         """Ends the faults that are left."""
@@ -85,9 +80,12 @@ class Cluster:
         """Waits until every node is ready again, and all agree on the leader."""
         self._ask("wait")
 
-    def leader(self, other_than: Node | None = None, within_s: float | None = None) -> Node:
+    def leader(
+        self, other_than: Node | None = None, role: str | None = None, within_s: float | None = None
+    ) -> Node:
         """Waits until there is a leader."""
         other = [f"--not={other_than.name}"] if other_than else []
+        other += [f"--role={role}"] if role else []
         return self.nodes[self._ask("leader", *other, *_within(within_s))["node"]]
 
     def _ask(self, verb: str, *words: str) -> dict[str, Any]:

@@ -93,6 +93,10 @@ pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
                     .iter()
                     .any(|own| replay.repeats(own, it, results.flaw()))
             });
+            // It may lack a file, or a value that was left out.
+            if !is_shown && replay.times_ms.first_op.is_none() {
+                return;
+            }
             repeats.replays.runs += 1;
             repeats.replays.shown += usize::from(is_shown);
             if is_shown {

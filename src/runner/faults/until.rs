@@ -6,6 +6,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::FaultRecord;
+use crate::faults::evidence::Injected;
 use crate::runner::stop::Stop;
 
 pub(in crate::runner) enum Until {
@@ -70,6 +71,14 @@ impl Until {
         match self {
             Until::Asked(demand) => Until::Asked(Demand { end, ..demand }),
             Until::Time(_) | Until::Told(_) => Until::Time(end),
+        }
+    }
+
+    /// Tells a caller who waits once the fault is in effect. Resolves only if it never will be.
+    pub(super) async fn announce(&self, injected: &mut dyn Injected, record: &FaultRecord) {
+        if !matches!(self, Until::Asked(_)) || injected.takes_effect().await {
+            self.report(|| Stage::Active(record.clone()));
+            std::future::pending().await
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::check::suite::PROGRAM;
 use faultbench_checkers::history::events::Clients;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
@@ -71,7 +72,8 @@ impl Operation {
             begin_ns: words.said(first).time,
             end_ns: words.said(last).time.filter(|_| last.kind.is_completion()),
             process: cell(&first.process),
-            node: node.map(cell),
+            // A test program calls any node.
+            node: node.filter(|_| first.f != PROGRAM).map(cell),
             steps: transaction(first, last).unwrap_or_else(|| vec![single(first, last)]),
             ..Operation::default()
         }
