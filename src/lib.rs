@@ -8,6 +8,8 @@
 //!
 //! The other modules are internal. `ARCHITECTURE.md` has a map of them.
 #![deny(unsafe_code)]
+// The code for clusters uses much of the rest, and the default build reports what nothing uses.
+#![cfg_attr(not(can_run), allow(dead_code, unused_imports))]
 
 #[macro_use]
 mod text;

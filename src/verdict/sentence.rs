@@ -190,7 +190,11 @@ fn has_unlisted_fault(setting: &Setting, facts: &RunFacts) -> bool {
     else {
         return false;
     };
-    let begun = facts.faults.iter().filter(|it| it.was_injected());
+    // A slow disk loses nothing.
+    let begun = facts
+        .faults
+        .iter()
+        .filter(|it| it.was_injected() && !it.kind.starts_with("disk:slow"));
     let family = |it: &FaultRecord| {
         if it.kind.starts_with("crash-states:strict") {
             "strict-power"
@@ -202,7 +206,7 @@ fn has_unlisted_fault(setting: &Setting, facts: &RunFacts) -> bool {
         survives
             .faults
             .iter()
-            .any(|it| it.family().ends_with(name) && (it.family() == name || name == "power"))
+            .any(|it| it.family() == name || it.family().strip_prefix("strict-") == Some(name))
     };
     begun
         .map(family)

@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     a_quiet_period_ends_a_fault_and_holds_back_the_next,
     a_compose_file_with_commands_needs_no_option => compose_passes(&with_compose(PASSES)?),
     a_plain_user_runs_commands_in_containers => compose_passes(&with_compose(PASSES)?.into_nobodys()?),
+    a_test_program_runs_beside_a_compose_file,
     a_command_that_a_fault_kills_is_no_violation,
     a_command_that_no_fault_kills_is_a_violation,
     a_fault_after_the_last_command_is_not_covered,
@@ -185,6 +186,16 @@ fn compose_passes(lab: &Lab) -> Outcome {
     );
     let log = fs::read_to_string(lab.latest().join("nodes/driver/tests.log"));
     assert_eq!(log.unwrap(), "again\n");
+    Ok(())
+}
+
+fn a_test_program_runs_beside_a_compose_file() -> Outcome {
+    let lab = with_compose(PASSES)?;
+    let script = "faultbench fault start kill:web; faultbench fault end; faultbench fault wait";
+    let program = ["--without=disk,clock", "--", "sh", "-ec", script];
+    let ended = lab.faultbench(&[&["run"], &RUN[..], &program].concat());
+    expect(&ended, 0, "under 1 observed fault");
+    assert!(lab.latest().join("target-files/compose.yaml").is_file());
     Ok(())
 }
 

@@ -11,6 +11,7 @@ use crate::cli::shrink::Shrinking;
 use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
 use crate::plan::Plan;
+use crate::plan::manifest::COPIES;
 use crate::report::layout::{field, fields};
 use crate::series::Series;
 use crate::series::gate::regression::{Added, Addition, MISSED_MAX, Rate, with_needed_faults};
@@ -72,6 +73,20 @@ pub struct AddArgs {
     quiet: bool,
 }
 
+/// A case on the run's copies would never see a fix.
+fn check_tests_own_files(run: &RunDir) -> Result<(), Failure> {
+    let setting = Plan::load(&run.plan()).map_err(Failure::usage)?.setting;
+    let in_copies = |it: &str| std::path::Path::new(it).iter().any(|part| part == COPIES);
+    if in_copies(&setting.target) {
+        return Err(Failure::usage(format!(
+            "{} uses copies of a target's files; replay it with --target and your own file, and add \
+             that run",
+            typed_path(run.path())
+        )));
+    }
+    Ok(())
+}
+
 pub fn main(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let results = Results::read(&run.results()).map_err(Failure::usage)?;
@@ -87,6 +102,7 @@ pub fn main(args: &AddArgs) -> CommandResult {
     let addition = addition.map_err(Failure::usage)?;
     // The link `latest` may move meanwhile.
     let run = RunDir::open(&run.path().canonicalize().map_err(Failure::usage)?);
+    check_tests_own_files(&run)?;
     let mut series = args.prepare(&run)?;
     let mut runs = 0;
     for file in [run.smallest(), run.plan()].iter().filter(|it| it.exists()) {
