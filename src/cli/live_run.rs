@@ -9,9 +9,9 @@ use crate::verdict::run_dir::{RUN_VARIABLE, RunDir};
 
 #[derive(Args)]
 pub struct LiveRun {
-    /// The run's directory [default: a test's own run, or else latest]
-    #[arg(long, value_name = "RUN")]
-    run: Option<PathBuf>,
+    /// The run's directory. For a test, `latest` is its own run
+    #[arg(long, value_name = "RUN", default_value = "latest")]
+    run: PathBuf,
 
     #[command(flatten)]
     store: StoreDir,
@@ -19,8 +19,7 @@ pub struct LiveRun {
 
 impl LiveRun {
     pub fn dir(&self) -> RunDir {
-        let own = || std::env::var_os(RUN_VARIABLE).map(PathBuf::from);
-        let name = self.run.clone().or_else(own);
-        RunDir::named(&name.unwrap_or_else(|| "latest".into()), &self.store)
+        let own = std::env::var_os(RUN_VARIABLE).filter(|_| self.run.as_os_str() == "latest");
+        RunDir::named(&own.map_or(self.run.clone(), PathBuf::from), &self.store)
     }
 }

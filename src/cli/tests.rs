@@ -42,8 +42,10 @@ fn takes(arg: &Arg, placeholder: &str) -> bool {
 fn a_target_is_named_with_or_without_its_flag() {
     let mut seen = Vec::new();
     for (name, command) in commands() {
-        if !offers(&command, "target")
-            && !command.get_positionals().any(|it| takes(it, "NAME|FILE"))
+        // The argument of `replay` is a run.
+        if name == "replay"
+            || !offers(&command, "target")
+                && !command.get_positionals().any(|it| takes(it, "NAME|FILE"))
         {
             continue;
         }
@@ -77,7 +79,8 @@ fn a_run_defaults_to_the_latest() {
     }
     assert_eq!(
         seen.join(", "),
-        "gate add, fixture add, replay, shrink, logs, exec, why"
+        "gate add, fixture add, replay, shrink, logs, exec, fault start, fault end, fault fired, \
+         fault wait, fault leader, why"
     );
 }
 

@@ -111,6 +111,11 @@ fn a_run_keeps_its_model_program_whose_children_end_with_the_check() {
     fs::set_permissions(&model, fs::Permissions::from_mode(0o755)).unwrap();
     let history = events(&[(0, "write", "1", "1"), (1, "read", "null", "1")]);
     let run = run_in(dir.path(), json!({"model": model}), &history);
+    // Without results, only the log shows that the run was made here.
+    assert_eq!(check(&[&run], "").0, 254);
+    let place = dir.path().canonicalize().unwrap();
+    let begins = format!("run begins seed=1 dir={}\n", place.display());
+    fs::write(place.join("run.log"), begins).unwrap();
     let (exit, text) = check(&[&run], "");
     assert!(exit == 1 && text.contains("strict"), "{text}");
     assert!(!mark.exists());
