@@ -11,6 +11,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_correct_cluster_passes_also_in_a_join,
     a_file_that_is_written_in_place_fails_after_a_kill_and_replays,
+    [nightly]
     a_missing_sync_is_named,
     a_store_that_refuses_a_copy_is_not_accused,
 ];
