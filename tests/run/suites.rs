@@ -191,6 +191,8 @@ fn compose_passes(lab: &Lab) -> Outcome {
 
 fn a_test_program_runs_beside_a_compose_file() -> Outcome {
     let lab = with_compose(PASSES)?;
+    let (web, _) = COMPOSE.split_once("  gate:").unwrap();
+    fs::write(lab.path("compose.yaml"), web).unwrap();
     let script = "faultbench fault start kill:web; faultbench fault end; faultbench fault wait";
     let program = ["--without=disk,clock", "--", "sh", "-ec", script];
     let ended = lab.faultbench(&[&["run"], &RUN[..], &program].concat());
