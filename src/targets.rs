@@ -157,9 +157,6 @@ impl TargetKind {
 fn described(setting: &Setting) -> Result<Description, String> {
     let mut description = describe(&setting.target)?;
     description.follow_suite(setting);
-    if setting.program.is_some() && is_built_in(&setting.target) {
-        description.check.clear();
-    }
     let workload = setting.workload().map_err(|error| error.to_string())?;
     if workload.needs_library() && setting.concurrency > 1 {
         let name = &setting.workload;

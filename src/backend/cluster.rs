@@ -148,10 +148,12 @@ impl Cluster {
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
         let topology = description.topology(members.len());
         let sdk = sdk(&target, &members)?;
-        let network = |placement| -> Arc<dyn Network> {
+        let probes_are_load = description.client == ClientKind::Health && target.suite.is_none();
+        let network = |placement, is_unrelayed| -> Arc<dyn Network> {
             Arc::new(Clients {
                 fabric: Arc::clone(&fabric),
                 placement,
+                is_unrelayed,
                 logs: members.iter().map(|it| it.dir().to_owned()).collect(),
                 env: sdk.env(NodeId::CLIENTS, false),
             })
@@ -159,8 +161,8 @@ impl Cluster {
         let addresses: Arc<[_]> = nodes.map(|node| fabric.address(node)).collect();
         let disks = Disks::new(&members, needs, target.disk_model);
         let mut cluster = Cluster {
-            clients: network(target.description.clients),
-            watch: network(ClientPlacement::Outside),
+            clients: network(target.description.clients, false),
+            watch: network(ClientPlacement::Outside, !probes_are_load),
             access: target.access(&addresses)?,
             addresses,
             containers: Containers::new(&target, images, &fabric, (&members, &disks), &sdk)?,

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::check::suite::UNMET;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -14,9 +16,8 @@ use super::faults::{Demand, FaultRecord, Stage, Until, run_fault};
 use super::stop::{Stop, Stopper, stop_pair};
 use crate::faults::Fault;
 use crate::faults::past::Past;
+use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, Setting};
-use crate::topology::node::NodeId;
 
 const CLOSED: &str = "faults can be asked for only during the load, or of a cluster that is kept";
 
@@ -288,29 +289,16 @@ impl Demands {
         self.unless_skipped(&asked.planned, &stage)
     }
 
-    pub(super) fn or_deadline(&self, within: Option<Duration>) -> Duration {
-        within.unwrap_or(self.context.plan.setting.recovery_deadline())
+    /// Tells the checker of an error that is not the store's. `fault` was asked for in vain.
+    pub fn note(&self, unmet: &Unmet, fault: Option<&str>) {
+        if let Unmet::Refused(why) | Unmet::NotInjected(why) = unmet {
+            let event = json!({ "why": why, "asked": fault });
+            self.context.recorder.events().write(UNMET, &event);
+        }
     }
 
-    /// An armed fault that could take faultbench's own request for one of the clients.
-    pub(super) fn waiting_for_a_client(&self) -> Option<u32> {
-        let armed = self
-            .all()
-            .into_iter()
-            .filter(|it| matches!(*it.stage.borrow(), Stage::Armed));
-        let mut faults = armed.map(|it| it.planned);
-        let relays_clients = |fault: &PlannedFault| {
-            let plan = Plan {
-                setting: Setting {
-                    program: None,
-                    ..self.context.plan.setting.clone()
-                },
-                faults: vec![fault.clone()],
-                ops: Vec::new(),
-            };
-            plan.relayed().iter().any(|it| it.from == NodeId::CLIENTS)
-        };
-        Some(faults.find(relays_clients)?.id)
+    pub(super) fn or_deadline(&self, within: Option<Duration>) -> Duration {
+        within.unwrap_or(self.context.plan.setting.recovery_deadline())
     }
 
     /// The faults in effect that last until somebody ends them.

@@ -22,12 +22,6 @@ impl Demands {
                 record.id
             )));
         }
-        if let Some(id) = self.waiting_for_a_client() {
-            return Err(Unmet::Refused(format!(
-                "fault {id} waits for a request of the clients, and could hit the check for readiness; \
-                 wait before you start it"
-            )));
-        }
         let began = Instant::now();
         let mut facts = RunFacts::default();
         recovery::wait(&self.context, &mut facts).await;

@@ -208,6 +208,9 @@ pub struct Description {
     pub tests: Option<PathBuf>,
     #[serde(skip)]
     pub suites: Vec<Suite>,
+    /// The user's test program takes the place of the workloads.
+    #[serde(skip)]
+    pub(crate) has_program: bool,
     /// The directory of the target file. Relative paths are resolved against it.
     #[serde(skip)]
     pub dir: PathBuf,

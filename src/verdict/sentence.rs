@@ -9,7 +9,6 @@ use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
 use crate::plan::Setting;
 use crate::runner::RunFacts;
-use crate::runner::faults::FaultRecord;
 use crate::targets::{self, description::Choices};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
@@ -180,37 +179,18 @@ pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
 
 /// Whether the target lists what it survives, and a fault of the run would have to be on that list.
 fn has_unlisted_fault(setting: &Setting, facts: &RunFacts) -> bool {
-    const LISTED: [&str; 5] = ["power", "strict-power", "disk", "corrupt-file", "lose-disk"];
-    let target = targets::describe(&setting.target)
-        .ok()
-        .filter(|it| !it.survives.is_empty());
-    let Some(survives) = target
-        .and_then(|it| it.promises_in(&it.survives).ok())
-        .filter(|it| !it.all)
-    else {
+    let Ok(target) = targets::describe(&setting.target) else {
         return false;
     };
-    // A slow disk loses nothing.
-    let begun = facts
-        .faults
-        .iter()
-        .filter(|it| it.was_injected() && !it.kind.starts_with("disk:slow"));
-    let family = |it: &FaultRecord| {
-        if it.kind.starts_with("crash-states:strict") {
-            "strict-power"
-        } else {
-            it.family
-        }
+    let chosen = |name: &str| {
+        setting
+            .options
+            .get(name)
+            .or(Some(&target.options.get(name)?.default))
     };
-    let is_listed = |name: &str| {
-        survives
-            .faults
-            .iter()
-            .any(|it| it.family() == name || it.family().strip_prefix("strict-") == Some(name))
-    };
-    begun
-        .map(family)
-        .any(|it| LISTED.contains(&it) && !is_listed(it))
+    let survives = target.promises_with(chosen);
+    let mut begun = facts.faults.iter().filter(|it| it.was_injected());
+    !target.survives.is_empty() && begun.any(|it| survives.leaves_out(&it.kind))
 }
 
 /// Names the violated models. Says "broke its promise" only for models that the target promises.

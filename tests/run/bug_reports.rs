@@ -93,7 +93,9 @@ fn a_clusters_finding_moves() -> Outcome {
     assert!(!again.stdout.contains("original run"), "{again}");
     assert!(issue(&lab).contains("in 1 of 1 replay."), "{}", issue(&lab));
     shell(&lab, &format!("cp -r '{ROOT}/benches/mutants/store' fixed"));
-    let fixed = lab.with_path(SYSTEM, &["replay", "finding", "--target=fixed/store.toml"]);
+    let other = ["--target=fixed/store.toml", "--binary=pyhton=/bin/true"];
+    let fixed = lab.with_path(SYSTEM, &[&["replay", "finding"], &other[..]].concat());
+    assert!(fixed.stdout.contains("`pyhton`"), "{fixed}");
     assert!(matches!(fixed.code, Some(0 | 4)), "{fixed}");
     assert!(fixed.stdout.contains("fixed/storage.py"), "{fixed}");
     assert!(issue(&lab).contains("in 1 of 1 replay."));

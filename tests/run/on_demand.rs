@@ -1,5 +1,6 @@
 //! A test program starts and ends faults, and so does a user in a kept cluster.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use nix::sys::signal::Signal;
@@ -15,10 +16,14 @@ pub const TESTS: &[Test] = tests![
     a_program_starts_and_ends_faults,
     a_trigger_is_armed_and_fires,
     a_fault_without_effect_is_no_pass,
+    a_refused_fault_is_neither_a_pass_nor_a_violation,
+    own_probes_do_not_take_a_request_fault,
     a_second_disk_fault_is_refused,
     a_targets_own_fault_is_in_effect_or_an_error,
     a_crash_fails_the_run_of_a_program_that_passes,
     a_program_that_outlasts_its_limit_is_no_pass,
+    an_interrupt_ends_the_program_and_its_fault,
+    each_of_parallel_runs_has_its_own_faults,
     a_kept_cluster_takes_faults,
 ];
 
@@ -39,7 +44,6 @@ fn a_program_starts_and_ends_faults() -> Outcome {
         fault=$(faultbench fault start "pause on $old")
         test "$(faultbench fault leader --not "$old")" != "$old"
         faultbench fault wait --json > refused || test $? = 254
-        faultbench fault start power --json > lacking || test $? = 254
         faultbench fault end "$fault" --json > ended
         faultbench fault wait"#,
     );
@@ -47,7 +51,6 @@ fn a_program_starts_and_ends_faults() -> Outcome {
     let read = |name| fs::read_to_string(lab.path(name)).unwrap();
     assert_eq!(read("addresses").split([' ', '=']).count(), 6);
     assert!(read("refused").contains("end it first"));
-    assert!(read("lacking").contains("remove --without"));
     let ended: serde_json::Value = read("ended").parse().unwrap();
     assert_eq!(ended["faults"][0]["observed"], true);
     expect(&lab.faultbench(&["logs"]), 0, "begins: pause");
@@ -79,6 +82,57 @@ fn a_fault_without_effect_is_no_pass() -> Outcome {
         faultbench fault end"#,
     );
     expect(&run, 4, "never-said");
+    Ok(())
+}
+
+fn a_refused_fault_is_neither_a_pass_nor_a_violation() -> Outcome {
+    let lab = Lab::new()?;
+    for (text, said) in [
+        ("faultbench fault start power || true", "remove --without"),
+        ("faultbench fault end 7", "perhaps on this error"),
+    ] {
+        let run = script(&lab, &[PLAIN], text);
+        expect(&run, 4, said);
+        assert!(!lab.latest().join("issue.md").exists());
+    }
+    Ok(())
+}
+
+fn own_probes_do_not_take_a_request_fault() -> Outcome {
+    let lab = Lab::new()?;
+    let run = script(
+        &lab,
+        &["--without=disk,clock"],
+        r#"for node in n1 n2 n3; do faultbench fault start "request:reset on clients>$node"; done
+        faultbench fault leader
+        faultbench fault wait
+        faultbench fault end > ended"#,
+    );
+    expect(&run, 4, "request");
+    let ended = fs::read_to_string(lab.path("ended")).unwrap();
+    assert_eq!(ended.matches("was not observed").count(), 3, "{ended}");
+    Ok(())
+}
+
+fn an_interrupt_ends_the_program_and_its_fault() -> Outcome {
+    let lab = Lab::new()?;
+    let text = "faultbench fault start pause:n2; touch begun; sleep 600";
+    let mut run = lab.in_background(&["run", "--nodes=3", PLAIN, "--", "sh", "-ec", text]);
+    lab::wait("the fault", || lab.path("begun").exists());
+    lab::signal(&run, Signal::SIGINT);
+    assert_eq!(lab::ended(&mut run).code(), Some(4));
+    lab.wait_until_no_process_is_left();
+    Ok(())
+}
+
+fn each_of_parallel_runs_has_its_own_faults() -> Outcome {
+    let lab = Lab::new()?;
+    let text =
+        r#"test "$(faultbench fault start kill:n2)" = 1; echo "$FAULTBENCH_RUN_DIR" >> runs"#;
+    let run = script(&lab, &[PLAIN, "--runs=2", "--jobs=2"], text);
+    assert_eq!(run.code, Some(0), "{run}");
+    let runs = fs::read_to_string(lab.path("runs")).unwrap();
+    assert_eq!(BTreeSet::from_iter(runs.lines()).len(), 2, "{runs}");
     Ok(())
 }
 

@@ -26,6 +26,10 @@ pub const FAILED: &str = "failed-command";
 pub const TIMED_OUT: &str = "command-timed-out";
 /// The `f` of the event about a `finally_` command that could not run.
 pub const SKIPPED: &str = "command-skipped";
+/// The `f` of the event about a request to faultbench that has failed, through no fault of the
+/// store.
+#[doc(hidden)]
+pub const UNMET: &str = "request-unmet";
 /// The figure for the commands that are known to end, and did not. Absent if there are none.
 pub const HUNG: &str = "commands_hung";
 
@@ -94,6 +98,10 @@ pub struct Suite {
     /// The commands that ran out of time, unless an `eventually_` command has passed since.
     timed_out: BTreeSet<String>,
     skipped: Option<String>,
+    /// For each running command, the last error of faultbench on which it may give up.
+    excuses: FxHashMap<usize, String>,
+    /// The first consequence of such an error.
+    unmet: Option<String>,
 }
 
 impl Checker for Suite {
@@ -107,8 +115,16 @@ impl Checker for Suite {
             self.begun.insert(call.number, Moment::of(op));
             return Ok(());
         }
-        let (begin, error) = (self.begun.remove(&call.number), exit_error(op));
+        let begin = self.begun.remove(&call.number);
+        let mut error = exit_error(op);
         *has_exited |= op.kind == OpType::Ok || error.is_some();
+        if let Some(why) = self.excuses.remove(&call.number)
+            && error.take().is_some()
+        {
+            let name = printable(&op.f);
+            let doubt = format!("{name} failed, perhaps on this error of faultbench: {why}");
+            self.unmet.get_or_insert(doubt);
+        }
         self.passed += u64::from(op.kind == OpType::Ok && prefix != Prefix::First);
         // A test program has asked for its faults, and decides what to check in them.
         let is_late_enough = self.has_fault_ended || op.f == PROGRAM && self.has_fault;
@@ -143,6 +159,13 @@ impl Checker for Suite {
             (SKIPPED, Some(name)) => self.skipped = Some(name.to_owned()),
             _ => {}
         }
+        if let Some(why) = field("why").filter(|_| op.f == UNMET).map(printable) {
+            let running = self.begun.keys().map(|it| (*it, why.clone()));
+            self.excuses.extend(running);
+            let lacking =
+                |fault| format!("the fault `{}` was not injected: {why}", printable(fault));
+            self.unmet = self.unmet.take().or(field("asked").map(lacking));
+        }
         if op.f == assertions::EVENT {
             let is_evaluated = op.value.get("condition").is_some_and(|it| !it.is_nil());
             self.has_catalog |= !is_evaluated;
@@ -160,8 +183,8 @@ impl Checker for Suite {
         if hung > 0 {
             report.figure(HUNG, hung as u64);
         }
-        let why = self
-            .why_unfinished()
+        let why = (self.unmet.clone())
+            .or(self.why_unfinished())
             .or(self.why_untested().map(str::to_owned));
         if let Some(why) = why.filter(|_| self.failures.is_empty()) {
             report.doubt(why);
@@ -267,7 +290,17 @@ mod tests {
                 "skip" => recording
                     .ops
                     .push(event(SKIPPED, &json!({ "command": "finally_a" }))),
-                "declined" | "unavailable" => {
+                "declined" | "unavailable" | "gave-up" | "ignored" => {
+                    let asked = (end == "ignored").then_some("power");
+                    if asked.is_some() || end == "gave-up" {
+                        let unmet = event(UNMET, &json!({ "why": "no", "asked": asked }));
+                        recording.ops.push(unmet);
+                    }
+                    if asked.is_some() {
+                        recording.ok(process, f, Value::Nil);
+                        continue;
+                    }
+                    let end = if end == "gave-up" { "declined" } else { end };
                     recording.fail(process, f, Value::Nil).error = error(end);
                 }
                 "load" => recording
@@ -301,6 +334,9 @@ mod tests {
             ("load true driver:killed", Valid),
             ("load driver:ok driver:declined", Invalid),
             ("load driver:ok false", Invalid),
+            ("load driver:ok driver:gave-up", Unknown),
+            ("load driver:ok driver:ignored", Unknown),
+            ("load driver:gave-up driver:declined", Invalid),
             (
                 "first:ok true load driver:killed driver:unavailable",
                 Unknown,

@@ -9,6 +9,7 @@
 //! | `harness` | `clock` | `{NODE NS, …}`: how far the nodes' wall clocks are ahead |
 //! | `harness` | `assertion`, `notice` | what `check::assertions` reads |
 //! | `harness` | `command-timed-out`, `command-skipped` | `{:command NAME}`: see `check::suite` |
+//! | `harness` | `request-unmet` | `{:why TEXT :asked FAULT}`: `faultbench fault` has failed |
 //! | `harness` | `event` | `{:node NODE, :name NAME, :details JSON}`: an event from an SDK |
 //! | `harness` | `setup-complete` | `{:node NODE}`: a program says that the system is ready |
 //! | `harness` | `quiet` | `{:node NODE, :seconds N}`: a program asks for time without faults |

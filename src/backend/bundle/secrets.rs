@@ -235,6 +235,7 @@ mod tests {
                 "a.go",
                 "open(\"root:@\u{1}tcp(db)/x\", \"Authorization: Bearer @\", \"a;pwd=@;\")",
             ),
+            ("a.json", "{\"password\":\n  \"@\", \"a\": \"b\"}"),
             ("a.xml", "<password>@</password>"),
             ("a.yml", "password: |\n  @\nb: c"),
             ("a.py", "connect(password='@', **{\"secret\": \"@\"})"),

@@ -25,6 +25,8 @@ pub const CLIENT_LOG: &str = "client.log";
 pub struct Clients {
     pub fabric: Arc<Fabric>,
     pub placement: ClientPlacement,
+    /// Its connections are not those of the load, so no request fault may hit them.
+    pub is_unrelayed: bool,
     /// The directory of each node.
     pub logs: Vec<PathBuf>,
     /// More variables for client programs.
@@ -35,6 +37,7 @@ impl Network for Clients {
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>> {
         Box::pin(async move {
             match self.placement {
+                _ if self.is_unrelayed => Fabric::connect_unrelayed(to).await,
                 // Connect directly: the runtime's threads are already in the clients' namespace.
                 ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
                 ClientPlacement::Beside => {

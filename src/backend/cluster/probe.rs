@@ -75,7 +75,10 @@ impl Cluster {
             Probe::None => Ok(()),
             Probe::Tcp(address) => {
                 let address = self.target.render(address, &place);
-                let connected = tokio::net::TcpStream::connect(&address).await;
+                let connected = match address.parse() {
+                    Ok(to) => self.watch.dial(node, to).await,
+                    Err(_) => tokio::net::TcpStream::connect(&address).await,
+                };
                 connected
                     .map(drop)
                     .map_err(|error| NotReady::yet(format!("{address}: {error}")))

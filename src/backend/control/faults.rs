@@ -43,9 +43,14 @@ pub(crate) struct Leader {
 
 pub(super) fn answer(cluster: &Arc<Cluster>, question: Question) -> Result<Answer, Unmet> {
     let own = Arc::clone(cluster);
-    cluster
-        .desk
-        .ask(move |demands| async move { work(&own, &demands, question).await })
+    let fault = match &question {
+        Question::Start(text) => Some(text.clone()),
+        _ => None,
+    };
+    cluster.desk.ask(move |demands| async move {
+        let answer = work(&own, &demands, question).await;
+        answer.inspect_err(|unmet| demands.note(unmet, fault.as_deref()))
+    })
 }
 
 async fn work(cluster: &Cluster, demands: &Demands, question: Question) -> Result<Answer, Unmet> {

@@ -18,7 +18,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::link::{Links, Port};
-use super::packet::{Ends, is_opening};
+use super::packet::{Ends, is_opening, time_to_live};
 use super::wire::Wire;
 use crate::faults::link::Link;
 
@@ -31,6 +31,10 @@ const CLOSED: SocketAddrV4 = SocketAddrV4::new(ADDRESS, 3);
 
 /// While the relay has this many connections, further ones go straight to their callee.
 pub const CONNECTIONS_MAX: usize = 1024;
+
+/// Marks the packets of faultbench's own probes, which no fault may take for a client's request.
+/// No system has this time to live by default, and the switch leaves it as it is.
+pub(super) const OWN_TTL: u8 = 77;
 
 pub(super) struct Detour {
     links: Arc<Links>,
@@ -177,6 +181,9 @@ impl Detour {
     fn open(&mut self, link: usize, ends: Ends, frame: &[u8], hub: &Wire) -> Option<()> {
         if let Some(earlier) = self.numbers.remove(&ends) {
             self.slots.remove(&earlier);
+        }
+        if time_to_live(&frame[hub.header_bytes..]) == Some(OWN_TTL) {
+            return None;
         }
         let is_free = |it: &u16| {
             self.slots

@@ -142,6 +142,10 @@ impl Ends {
     }
 }
 
+pub(super) fn time_to_live(packet: &[u8]) -> Option<u8> {
+    packet.get(8).copied()
+}
+
 /// Whether this is the undamaged first segment of a TCP connection.
 pub(super) fn is_opening(packet: &[u8]) -> bool {
     let is_syn =

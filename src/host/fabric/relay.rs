@@ -18,11 +18,12 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::detour::{ADDRESS, BACK, CONNECTIONS_MAX, Detour, FRONT, Opening};
+use super::detour::{ADDRESS, BACK, CONNECTIONS_MAX, Detour, FRONT, OWN_TTL, Opening};
 use super::netlink::Batch;
 use super::netns::LOOPBACK_INDEX;
 use super::{Fabric, Port};
@@ -74,6 +75,16 @@ impl Fabric {
             was_full,
         ));
         Ok(())
+    }
+
+    /// Connects from the calling thread's network, past any relay.
+    pub(crate) async fn connect_unrelayed(to: SocketAddr) -> io::Result<TcpStream> {
+        if to.is_ipv6() {
+            return TcpStream::connect(to).await;
+        }
+        let socket = TcpSocket::new_v4()?;
+        setsockopt(&socket, sockopt::Ipv4Ttl, &OWN_TTL.into())?;
+        socket.connect(to).await
     }
 
     /// The most connections that the relay takes, if there have been more.

@@ -55,7 +55,7 @@ impl RunSpec {
     pub fn description(&self) -> Result<Description, PlanError> {
         let mut description = targets::describe(self.target()).map_err(PlanError::Options)?;
         if !self.program.is_empty() {
-            description.take_program();
+            description.take_program(self.target());
             return Ok(description);
         }
         description.check_has_client().map_err(PlanError::Options)?;

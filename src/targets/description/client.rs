@@ -169,7 +169,7 @@ impl Description {
 
     /// Whether programs of the user run as clients, outside the nodes.
     pub fn has_client_programs(&self) -> bool {
-        matches!(self.client, ClientKind::Command(_)) || self.tests.is_some() || self.has_program()
+        matches!(self.client, ClientKind::Command(_)) || self.tests.is_some() || self.has_program
     }
 
     /// A custom function without an HTTP request is a mistake, which the client reports.

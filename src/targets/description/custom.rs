@@ -279,7 +279,7 @@ impl Description {
     pub(crate) fn check_has_client(&self) -> Result<(), String> {
         let lacks_one =
             self.client == ClientKind::Health && self.role.is_empty() && self.tests.is_none();
-        match lacks_one && !self.has_program() {
+        match lacks_one && !self.has_program {
             true => Err(format!(
                 "{}: {NEEDS_CLIENT}, or a test program after `--`",
                 self.name

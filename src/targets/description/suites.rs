@@ -165,26 +165,23 @@ impl Description {
     }
 
     /// Makes the user's test program the only workload.
-    pub(crate) fn take_program(&mut self) {
+    pub(crate) fn take_program(&mut self, target: &str) {
         let suite = Suite {
             serves: self.serves.clone(),
             ..TestProgram::suite()
         };
-        // Such a check looks at the data of the built-in client.
-        self.check.retain(|it| !it.command.is_empty());
+        // The other checks look at the data of a built-in client.
+        let is_users = !crate::targets::is_built_in(target);
+        self.check.retain(|it| is_users && !it.command.is_empty());
+        self.has_program = true;
         self.workloads = vec![suite.name()];
         self.suites = vec![suite];
-    }
-
-    pub(crate) fn has_program(&self) -> bool {
-        self.suite_named(&TestProgram::suite().name())
-            .is_some_and(|it| it.commands == TestProgram::suite().commands)
     }
 
     /// Takes from a plan what was found in the images when it was made.
     pub(crate) fn follow_suite(&mut self, setting: &Setting) {
         if setting.program.is_some() {
-            self.take_program();
+            self.take_program(&setting.target);
         }
         if setting.suite.as_ref().is_some_and(Suite::is_in_containers) {
             self.workloads.push(setting.workload.clone());

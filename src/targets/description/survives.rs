@@ -17,7 +17,40 @@ pub struct Survives {
     pub all: bool,
 }
 
+impl Survives {
+    /// Whether a fault of this kind can harm files, and has no promise.
+    pub(crate) fn leaves_out(&self, kind: &str) -> bool {
+        let family = match kind.split([':', '=', '#']).collect::<Vec<_>>()[..] {
+            ["crash-states", "strict", ..] => "strict-power",
+            ["disk", "slow", ..] => return false,
+            [
+                family @ ("power" | "strict-power" | "disk" | "corrupt-file" | "lose-disk"),
+                ..,
+            ] => family,
+            _ => return false,
+        };
+        let names_it = |it: &Request| {
+            [it.family(), it.family().trim_start_matches("strict-")].contains(&family)
+        };
+        !self.all && !self.faults.iter().any(names_it)
+    }
+}
+
 impl Description {
+    /// What the target promises if its options have these values, or else their usual ones.
+    pub(crate) fn promises_with<'a>(
+        &'a self,
+        chosen: impl Fn(&str) -> Option<&'a String>,
+    ) -> Survives {
+        let mut words = self.survives.clone();
+        for (name, option) in &self.options {
+            let usual = option.safe().first().copied().unwrap_or(&option.default);
+            let value = chosen(name).unwrap_or(usual);
+            words.extend(option.survives.get(value).into_iter().flatten().cloned());
+        }
+        self.promises_in(&words).unwrap_or_default()
+    }
+
     pub fn promises_in(&self, words: &[String]) -> Result<Survives, String> {
         let mut survives = Survives::default();
         for word in words {
@@ -32,5 +65,31 @@ impl Description {
             }
         }
         Ok(survives)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_harm_to_files_needs_a_promise() {
+        let target = crate::targets::describe("etcd").unwrap();
+        let survives = |word: &str| target.promises_in(&[word.to_owned()]).unwrap();
+        for (word, kind, is_left_out) in [
+            ("power", "power:torn", false),
+            ("power", "strict-power", true),
+            ("power", "crash-states:strict=20", true),
+            ("power", "crash-states=20", false),
+            ("power", "disk:slow=1ms", false),
+            ("power", "disk:full", true),
+            ("strict-power", "power:clean", false),
+            ("all", "lose-disk", false),
+            ("lose-disk", "kill", false),
+        ] {
+            assert_eq!(
+                survives(word).leaves_out(kind),
+                is_left_out,
+                "{word} {kind}"
+            );
+        }
     }
 }

@@ -147,6 +147,8 @@ impl Reader {
             None => return None,
         };
         self.is_continued = match value.trim() {
+            // As in JSON.
+            "" if !self.is_code && after_name.len() < rest.len() => true,
             "" | "\\" => is_flag,
             "|" | "|-" | ">" | ">-" => is_setting,
             _ => false,

@@ -68,14 +68,10 @@ fn survived(
     setting: Option<&OptionValue>,
     more: &Survives,
 ) -> Survives {
-    let mut words = target.survives.clone();
-    for (name, option) in &target.options {
-        let chosen = setting.filter(|it| it.name == *name).map(|it| &it.value);
-        let usual = option.safe().first().copied().unwrap_or(&option.default);
-        let value = chosen.or(matrix.pinned.get(name)).unwrap_or(usual);
-        words.extend(option.survives.get(value).into_iter().flatten().cloned());
-    }
-    let mut survives = target.promises_in(&words).unwrap_or_default();
+    let mut survives = target.promises_with(|name| {
+        let chosen = setting.filter(|it| it.name == name).map(|it| &it.value);
+        chosen.or(matrix.pinned.get(name))
+    });
     survives.faults.extend(more.faults.iter().cloned());
     survives.start_up |= more.start_up;
     survives.all |= more.all;
