@@ -72,6 +72,7 @@ fn plan() -> Plan {
         whole_disk: false,
         disk_model: Default::default(),
         sequel: false,
+        bursts: Vec::new(),
         virtual_time: None,
         concurrency: 10,
         rate_per_s: RATE_PER_S,

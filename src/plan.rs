@@ -3,6 +3,7 @@
 //! The same seed and options give a byte-identical plan on every machine. `faultbench plan` prints
 //! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
+pub mod burst;
 mod draw;
 pub mod edit;
 pub mod file;
@@ -43,6 +44,7 @@ use crate::text::names;
 use crate::text::names::counted;
 use crate::topology::node::NodeId;
 use crate::topology::{Role, Topology};
+use burst::Burst;
 use draw::{draw_ops, paced};
 use images::{Ids, PlannedImage};
 pub use op::PlannedOp;
@@ -116,6 +118,9 @@ pub struct Setting {
     /// The number of concurrent clients, spread over the nodes.
     pub concurrency: usize,
     pub rate_per_s: u32,
+    /// Further calls, for which the schedule waits. In the order of their times.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bursts: Vec<Burst>,
     pub time_limit_ms: u64,
     pub op_timeout_ms: u64,
     /// How long the cluster may take to serve again after the last fault is healed.
@@ -243,6 +248,7 @@ impl Setting {
         in_range("--op-timeout in ms", self.op_timeout_ms, 1, TIME_MS_MAX)?;
         let deadline = self.recovery_deadline_ms;
         in_range("--recovery-deadline in ms", deadline, 1, TIME_MS_MAX)?;
+        self.check_bursts()?;
         let claims = self.claims()?;
         let model = model_named(
             self.model
@@ -257,7 +263,8 @@ impl Setting {
 
     /// The number of operations needed to fill the time limit.
     fn ops(&self) -> u64 {
-        u64::from(self.rate_per_s).saturating_mul(self.time_limit_ms) / 1000
+        let paced = u64::from(self.rate_per_s).saturating_mul(self.time_limit_ms) / 1000;
+        paced + self.bursts.iter().map(|it| it.calls).sum::<u64>()
     }
 
     /// Resolves the model names in [`Setting::consistency`].

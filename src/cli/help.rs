@@ -23,7 +23,7 @@ const COMMANDS: [(&str, &str); 6] = [
 const OPTIONS: [(&str, &str); 8] = [
     (
         "Workload",
-        "workload concurrency rate op-timeout plan key-count max-txn-length max-writes-per-key",
+        "workload concurrency rate burst op-timeout plan key-count max-txn-length max-writes-per-key",
     ),
     (
         "System under test",

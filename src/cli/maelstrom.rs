@@ -183,6 +183,7 @@ impl TestOptions {
             whole_disk: false,
             disk_model: Default::default(),
             sequel: false,
+            bursts: Vec::new(),
             virtual_time: None,
             asked: Vec::new(),
             origin: None,

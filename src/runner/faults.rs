@@ -20,6 +20,8 @@ use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use super::sdk::Inbox;
+use super::stop::stop_pair;
+use super::timetable::Timetable;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
@@ -129,17 +131,41 @@ const QUIET: &str = "a program asked for a quiet period";
 /// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
 /// result omits the faults that were scheduled for later.
 pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
+    on_timetable(
+        context,
+        &Arc::new(Timetable::new(&context.plan, load_start)),
+    )
+    .await
+}
+
+pub(super) async fn on_timetable(
+    context: &Arc<RunContext>,
+    table: &Arc<Timetable>,
+) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
     let past = Arc::<Mutex<Past>>::default();
     for n in 0..context.plan.faults.len() {
-        let (context, past) = (Arc::clone(context), Arc::clone(&past));
+        let context = Arc::clone(context);
+        let past = Arc::clone(&past);
+        let table = Arc::clone(table);
         running.spawn(async move {
             let planned = &context.plan.faults[n];
-            let at = |ms| load_start + Duration::from_millis(ms);
-            if planned.is_at_start_up() || !context.stop.sleep_until(at(planned.start_ms)).await {
+            let stop = &context.stop;
+            let times =
+                Duration::from_millis(planned.start_ms)..Duration::from_millis(planned.end_ms);
+            let until = async |time| stop.sleep_until(table.instant(time, stop).await).await;
+            if planned.is_at_start_up() || !until(times.start).await {
                 return None;
+            } else if !table.halts_within(&times) {
+                let end = Until::Time(table.latest(times.end));
+                return run_fault(&context, planned, end, &past).await;
             }
-            run_fault(&context, planned, Until::Time(at(planned.end_ms)), &past).await
+            let (end, told) = stop_pair();
+            let tell = async {
+                until(times.end).await;
+                end.request();
+            };
+            tokio::join!(run_fault(&context, planned, Until::Told(told), &past), tell).0
         });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::demands::Open;
 use super::feed::{self, Begun};
 use super::queue::{OpQueue, Tally};
+use super::timetable::Timetable;
 use super::worker::Worker;
 use super::{LoadSoFar, RunContext, RunFacts, faults};
 use crate::topology::node::NodeId;
@@ -39,21 +40,27 @@ pub(super) async fn run(
     let demands = Open::at(context);
     let feed = context.feed.lock().take();
     // A feed says nothing of the end until it has come.
-    let limit = feed
-        .is_none()
-        .then(|| start + context.plan.setting.time_limit());
+    let has_limit = feed.is_none();
+    let table = Arc::new(Timetable::new(&context.plan, start));
     match feed {
         Some(feed) => {
             let shared = (Arc::clone(context), Arc::clone(&tally));
             feeding.spawn(feed::follow(feed, shared, leader, ended));
         }
-        None => drop(ended.send(begin_all(context, &tally, start))),
+        None => drop(ended.send(begin_all(context, &tally, &table))),
     }
     let mut holders = JoinSet::new();
     let calls = async {
         let mut begun = has_ended.await.expect("following a feed does not panic");
         let is_listed = begun.end.makes_late_calls;
-        let end = limit.filter(|_| !is_listed).unwrap_or_else(Instant::now);
+        let end = match has_limit && !is_listed {
+            true => {
+                table
+                    .instant(context.plan.setting.time_limit(), &context.stop)
+                    .await
+            }
+            false => Instant::now(),
+        };
         context.driver.end_load(end, is_listed);
         while let Some(done) = begun.workers.join_next().await {
             if let Ok(worker) = done {
@@ -65,7 +72,7 @@ pub(super) async fn run(
     let begun = tokio::select! {
         biased;
         begun = calls => begun,
-        never = report(context, &tally, start, &mut facts.standstill) => match never {},
+        never = report(context, &tally, &table, start, &mut facts.standstill) => match never {},
     };
     if let Some(demands) = demands {
         facts.faults = demands.close().await;
@@ -88,21 +95,23 @@ pub(super) async fn run(
 }
 
 /// Starts a task for each worker and each fault of a plan that is known as a whole.
-fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, start: Instant) -> Begun {
+fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, table: &Arc<Timetable>) -> Begun {
     let (plan, setting) = (&context.plan, &context.plan.setting);
-    let queue = Arc::new(OpQueue::new(&plan.ops, start, start + setting.time_limit()));
+    let queue = Arc::new(OpQueue::new(&plan.ops));
     // A `JoinSet` aborts its tasks when dropped.
     let (mut workers, mut faults) = (JoinSet::new(), JoinSet::new());
     for (lane, node) in queue.workers(setting.concurrency, &context.topology) {
         let mut worker = Worker::new(node, context);
         let (queue, tally) = (Arc::clone(&queue), Arc::clone(tally));
+        let table = Arc::clone(table);
         workers.spawn(async move {
-            worker.work(&queue, lane, &tally).await;
+            worker.work(&queue, lane, &table, &tally).await;
             worker
         });
     }
     let for_faults = Arc::clone(context);
-    faults.spawn(async move { faults::carry_out(&for_faults, start).await });
+    let table = Arc::clone(table);
+    faults.spawn(async move { faults::on_timetable(&for_faults, &table).await });
     Begun {
         workers,
         faults,
@@ -115,6 +124,7 @@ fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, start: Instant) -> B
 async fn report(
     context: &RunContext,
     tally: &Tally,
+    table: &Timetable,
     start: Instant,
     standstill: &mut Duration,
 ) -> Infallible {
@@ -125,7 +135,7 @@ async fn report(
         *standstill = due.max(reported).elapsed().max(*standstill);
         context.progress.load(LoadSoFar {
             elapsed: start.elapsed(),
-            limit: context.plan.setting.time_limit(),
+            limit: context.plan.setting.time_limit() + table.halted(),
             issued: tally.issued(),
             succeeded: tally.succeeded(),
         });

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use faultbench_workloads::Call;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::Instant;
 
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
@@ -17,9 +16,6 @@ use crate::topology::node::NodeId;
 /// The planned calls, split into sub-queues called lanes, each in plan order. Each client named in
 /// the plan has its own lane. Unassigned calls go in one lane that several workers share.
 pub struct OpQueue {
-    start: Instant,
-    /// The end of the load phase. Any remaining calls are dropped at this time.
-    end: Instant,
     lanes: Vec<Lane>,
 }
 
@@ -39,7 +35,7 @@ struct Lane {
 }
 
 impl OpQueue {
-    pub fn new(ops: &[PlannedOp], start: Instant, end: Instant) -> OpQueue {
+    pub fn new(ops: &[PlannedOp]) -> OpQueue {
         let mut lanes: BTreeMap<Option<AssignedClient>, Vec<u32>> = BTreeMap::new();
         for (n, op) in (0..).zip(ops) {
             lanes.entry(op.by).or_default().push(n);
@@ -50,8 +46,6 @@ impl OpQueue {
             next: AtomicUsize::new(0),
         };
         OpQueue {
-            start,
-            end,
             lanes: lanes.into_iter().map(lane).collect(),
         }
     }
@@ -73,14 +67,6 @@ impl OpQueue {
         let lane = &self.lanes[lane];
         let n = lane.next.fetch_add(1, Ordering::Relaxed);
         lane.calls.get(n).map(|place| *place as usize)
-    }
-
-    pub fn due(&self, planned: &PlannedOp) -> Instant {
-        self.start + std::time::Duration::from_micros(planned.at_us)
-    }
-
-    pub fn end(&self) -> Instant {
-        self.end
     }
 }
 
@@ -141,8 +127,7 @@ mod tests {
             by,
             call: Call::ReadSet,
         };
-        let now = Instant::now();
-        let queue = OpQueue::new(&makers.map(op), now, now);
+        let queue = OpQueue::new(&makers.map(op));
         let workers = queue.workers(2, &Topology::of(5));
         let expected = [(0, 0), (0, 1), (1, 1), (2, 2)];
         assert_eq!(workers, expected.map(|(lane, node)| (lane, NodeId(node))));

@@ -11,6 +11,7 @@ use std::time::Duration;
 use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tokio::time::Instant;
 
 use super::RunContext;
@@ -18,6 +19,8 @@ use super::client::{Client, Silence, numbered};
 use super::driver::LoadCall;
 use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
+use super::timetable::{Halt, Timetable};
+use crate::plan::burst;
 use crate::topology::node::NodeId;
 use stuck_client::Failing;
 
@@ -347,16 +350,29 @@ impl Worker {
     }
 
     /// Makes the calls in one lane of the queue, each at its planned time, until the load ends.
-    pub async fn work(&mut self, queue: &OpQueue, lane: usize, tally: &Tally) {
+    pub async fn work(&mut self, queue: &OpQueue, lane: usize, table: &Timetable, tally: &Tally) {
+        let context = Arc::clone(&self.context);
+        let limit = context.plan.setting.time_limit();
         while let Some(n) = queue.take(lane) {
-            let context = Arc::clone(&self.context);
             let planned = &context.plan.ops[n];
-            let due = queue.due(planned);
+            let time = Duration::from_micros(planned.at_us);
+            let due = self.wait_for(table.instant(time, &context.stop)).await;
             let is_late = Instant::now() >= due;
             let waits = !is_late || self.holds.is_some();
-            let is_over = |worker: &Worker| Instant::now() >= queue.end() || worker.must_stop();
+            let is_over = |it: &Worker| Instant::now() >= table.latest(limit) || it.must_stop();
             if (waits && !self.until(due).await) || (is_late && is_over(self)) {
                 return;
+            }
+            if let Some(halt) = table.halt_at(time) {
+                if n == halt.last_call {
+                    let took_ms = halt.end(due).as_millis() as u64;
+                    let event = json!({ "at_ms": planned.at_us / 1000, "took_ms": took_ms });
+                    context.recorder.events().write(burst::EVENT, &event);
+                }
+                if Halt::is_overdue(due) {
+                    tally.note_left_out();
+                    continue;
+                }
             }
             self.call_as_planned(&planned.call, tally).await;
         }

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::faults::link::conditions::Conditions;
+use crate::plan::burst::Burst;
 use crate::plan::images::Ids;
 use crate::plan::program::Device;
 use crate::plan::script::Script;
@@ -50,6 +51,7 @@ pub struct RunSpec {
     pub time_limit: Option<Duration>,
     pub concurrency: Option<Concurrency>,
     pub rate: Option<u32>,
+    pub bursts: Vec<Burst>,
     pub virtual_time: Option<VirtualTime>,
     pub simulated: bool,
     /// The user's own test program and its arguments, in place of a workload.
@@ -144,6 +146,7 @@ impl RunSpec {
             upgrades: base.upgrades.into_iter().chain(self.upgrades).collect(),
             images: base.images.into_iter().chain(self.images).collect(),
             consistency: or(self.consistency, base.consistency),
+            bursts: or(self.bursts, base.bursts),
             program: or(self.program, base.program),
             without: or(self.without, base.without),
             nemesis: or(self.nemesis, base.nemesis),

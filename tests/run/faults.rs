@@ -10,6 +10,7 @@ use crate::trials::{Outcome, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     overlapping_partitions_keep_their_own_sides,
     [slow]
+    a_fault_spans_all_calls_of_a_burst,
     link_faults_are_observed,
     cpu_and_memory_faults_are_observed,
     partition_of_a_single_node_cluster_is_skipped,
@@ -55,6 +56,28 @@ fn observed(run: &Ended) -> Vec<String> {
         fault["evidence"]["observed"].as_str().unwrap().to_owned()
     };
     faults.as_array().unwrap().iter().map(of).collect()
+}
+
+fn a_fault_spans_all_calls_of_a_burst() -> Outcome {
+    let lab = Lab::new()?;
+    let run = lab.run(&[
+        "--nodes=3",
+        "--workload=set",
+        "--rate=20",
+        "--time-limit=3s",
+        "--burst=600@2s",
+        "--schedule=delay=1ms on all at 500ms for 1501ms",
+    ]);
+    assert!(matches!(run.code, Some(0 | 4)), "{run}");
+    let history = lab.latest_history();
+    let at = |is_it: &dyn Fn(&Value) -> bool| history.iter().position(is_it).unwrap();
+    let burst = at(&|it| it["f"] == "burst");
+    assert!(burst < at(&|it| it["value"]["event"] == "end"));
+    let adds = history[..burst]
+        .iter()
+        .filter(|it| it["f"] == "add" && it["type"] == "invoke");
+    assert!(adds.count() >= 600);
+    Ok(())
 }
 
 fn link_faults_are_observed() -> Outcome {

@@ -41,6 +41,9 @@ const FAILED_STARTS_MAX: usize = 3;
 /// A campaign stops after this many harness failures in a row, as when the disk is full.
 const BROKEN_RUNS_MAX: usize = 10;
 
+/// A run that wants the machine to itself waits at most this long for the others.
+const DRAINING_MAX: Duration = Duration::from_secs(20);
+
 /// Runs a campaign while time remains.
 pub struct Exploration<'a> {
     pub campaign: &'a mut Campaign,
@@ -99,6 +102,8 @@ pub(super) struct Search<'a> {
     /// The parts of failed runs, and a run that waits to have the machine to itself.
     due: VecDeque<Attempt>,
     running: Vec<Attempt>,
+    /// When that run began to wait.
+    draining_since: Option<Duration>,
     broken_in_a_row: usize,
     /// How long the campaign had searched before it was resumed.
     earlier_s: f64,
@@ -152,6 +157,7 @@ impl<'a> Exploration<'a> {
             singles: Box::new(singles),
             due: VecDeque::new(),
             running: Vec::new(),
+            draining_since: None,
             broken_in_a_row: 0,
         };
         search.resume(earlier);
@@ -313,8 +319,11 @@ impl Search<'_> {
         let attempt = attempt.or_else(|| self.pick())?;
         self.is_time_up = left < TimeLeft::OneRun;
         if attempt.is_exclusive && self.of.headroom.is_some() && !self.running.is_empty() {
-            self.due.push_front(attempt);
-            return None;
+            let now = (self.elapsed)();
+            if now - *self.draining_since.get_or_insert(now) < DRAINING_MAX {
+                self.due.push_front(attempt);
+                return None;
+            }
         }
         Some(attempt).filter(|_| !self.is_time_up)
     }

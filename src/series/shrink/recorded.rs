@@ -15,10 +15,10 @@ use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::Call;
 
 use crate::faults::trigger::Event;
-use crate::plan::edit;
 use crate::plan::origin::{AssignedClient, Origin};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
+use crate::plan::{burst, edit};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -59,6 +59,34 @@ struct Excerpt {
     end: i64,
 }
 
+/// Gives the faults the times at which they were due, with the waits for bursts. The calls get
+/// theirs from the history.
+fn in_real_time(plan: &Plan, history: &[Op]) -> Plan {
+    let mut plan = plan.clone();
+    plan.setting.bursts.clear();
+    let is_burst = |op: &&Op| op.f == burst::EVENT && op.process == Process::Named(HARNESS.into());
+    for op in history.iter().rev().filter(is_burst) {
+        let [at_ms, took_ms] = ["at_ms", "took_ms"].map(|name| {
+            op.value
+                .get(name)
+                .and_then(Value::as_int)
+                .unwrap_or_default()
+                .unsigned_abs()
+        });
+        let faults = plan
+            .faults
+            .iter_mut()
+            .flat_map(|it| [&mut it.start_ms, &mut it.end_ms]);
+        for ms in faults
+            .chain([&mut plan.setting.time_limit_ms])
+            .filter(|it| **it > at_ms)
+        {
+            *ms = ms.saturating_add(took_ms);
+        }
+    }
+    plan
+}
+
 impl Recorded {
     /// Fails if the history does not match the plan.
     pub fn of(plan: &Plan, history: &[Op]) -> Result<Recorded, String> {
@@ -77,7 +105,7 @@ impl Recorded {
         // Of a cluster that did not start, only the faults at start-up remain.
         let load_begin = begin_of(Phase::Load).unwrap_or_default();
         // Adapt the plan to the first elected leader, as the run did (see `Plan::led_by`).
-        let plan = plan.clone();
+        let plan = in_real_time(plan, history);
         let plan = match leaders.first() {
             Some((_, leader)) => plan.led_by(*leader),
             None => plan,
@@ -362,82 +390,4 @@ fn new_leader(op: &Op, topology: &Topology) -> Option<(i64, NodeId)> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::io::Cursor;
-
-    use faultbench_checkers::formats::{self, ReadOptions};
-
-    use super::*;
-    use crate::plan::Setting;
-    use crate::plan::tests::setting;
-
-    /// Three `add` calls are planned. The second call races with the partition, and its element is
-    /// lost. The third call never runs.
-    const HISTORY: &str = r#"
-{"index":0,"time":1000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"load"}}
-{"index":1,"time":1001000000,"type":"info","process":"harness","f":"leader","value":{"node":"n2","leads":true}}
-{"index":2,"time":1010000000,"type":"invoke","process":4,"f":"add","value":1,"node":"n1"}
-{"index":3,"time":1012000000,"type":"ok","process":4,"f":"add","value":1,"node":"n1"}
-{"index":4,"time":1470000000,"type":"invoke","process":5,"f":"add","value":2,"node":"n2"}
-{"index":5,"time":1500000000,"type":"info","process":"nemesis","f":"partition","value":{"fault":1,"event":"begin","what":"partition"}}
-{"index":6,"time":1502000000,"type":"ok","process":5,"f":"add","value":2,"node":"n2"}
-{"index":7,"time":1900000000,"type":"info","process":"nemesis","f":"partition","value":{"fault":1,"event":"end","what":"partition"}}
-{"index":8,"time":2000000000,"type":"info","process":"harness","f":"phase","value":{"phase":"heal"}}
-{"index":9,"time":2100000000,"type":"invoke","process":9,"f":"read","value":null,"node":"n1"}
-{"index":10,"time":2110000000,"type":"ok","process":9,"f":"read","value":[1],"node":"n1"}
-"#;
-
-    fn recorded() -> Recorded {
-        let fault =
-            r#"{"id": 1, "start_ms": 480, "end_ms": 880, "fault": "partition", "on": "leader"}"#;
-        let op = |element| PlannedOp {
-            at_us: 0,
-            by: None,
-            call: Call::Add { element },
-        };
-        let plan = Plan {
-            setting: Setting {
-                workload: "set".into(),
-                ..setting()
-            },
-            faults: vec![serde_json::from_str(fault).unwrap()],
-            ops: [1, 2, 3].map(op).into(),
-        };
-        let input = Box::new(Cursor::new(HISTORY.trim_start()));
-        let history = formats::open(input, "", ReadOptions::default()).unwrap();
-        let history: Vec<Op> = history.map(Result::unwrap).collect();
-        Recorded::of(&plan, &history).unwrap()
-    }
-
-    #[test]
-    fn reconstructed_plan_matches_the_history() {
-        let plan = recorded().plan;
-        let calls = plan.ops.iter().map(|op| (op.at_us, op.by.unwrap()));
-        let by = |client, node| AssignedClient {
-            client,
-            node: NodeId(node),
-        };
-        assert!(calls.eq([(10_000, by(4, 0)), (470_000, by(5, 1))]));
-        assert_eq!(plan.faults.len(), 1);
-        let origin = plan.setting.origin.unwrap();
-        assert_eq!((origin.leader, origin.calls), (Some(NodeId(1)), 2));
-    }
-
-    #[test]
-    fn racing_calls_are_first_moved_after_the_fault() {
-        let lost = Finding {
-            anomaly: "lost",
-            summary: String::new(),
-            ops: vec![6, 10],
-            time: Some(2_110_000_000),
-            details: serde_json::Value::Null,
-        };
-        let starts = recorded().starts(&[&lost]);
-        let fault_at = |plan: &Plan| plan.faults[0].start_ms * 1000;
-        let [after, before] = [&starts[0], &starts[1]];
-        assert_eq!((after.ops.len(), before.ops.len()), (1, 1));
-        assert!(after.ops[0].at_us >= fault_at(after) + 99_000, "{after:?}");
-        assert!(before.ops[0].at_us < fault_at(before), "{before:?}");
-        assert_eq!(starts.last(), Some(&recorded().plan));
-    }
-}
+mod tests;

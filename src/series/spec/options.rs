@@ -286,6 +286,20 @@ pub const OPTIONS: &[RunOption] = &[
         write: |spec| one(spec.rate.as_ref()),
     },
     RunOption {
+        name: "burst",
+        short: None,
+        takes: Takes::List("CALLS@TIME"),
+        help: "Make this many more updates at once, as in 5000@2s. The schedule waits for them, so a \
+               node that is cut off at that time misses them all",
+        read: |spec, text| {
+            for burst in text.split(',') {
+                spec.bursts.push(burst.parse()?);
+            }
+            Ok(())
+        },
+        write: |spec| list(&Vec::from_iter(spec.bursts.iter().map(ToString::to_string))),
+    },
+    RunOption {
         name: "virtual",
         short: None,
         takes: Takes::Nothing,

@@ -124,6 +124,7 @@ impl Dice {
                 .map(|it| it.parse().unwrap()),
             allow_skips: self.coin(),
             sequel: self.coin(),
+            bursts: Vec::from_iter(self.maybe(&["400@1500ms".parse().unwrap()])),
             fault_duration: self.time(),
             fault_gap: self.time(),
             time_limit: self.time(),

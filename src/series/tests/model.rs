@@ -247,7 +247,10 @@ impl Store {
             .iter()
             .filter(|it| it.fault.family() == "partition");
         let gets_snapshot = absences.any(|it| {
-            (it.end_ms - it.start_ms) * u64::from(plan.setting.rate_per_s) > 1_000 * self.log_calls
+            let mut bursts = plan.setting.bursts.iter();
+            bursts.any(|burst| {
+                (it.start_ms..it.end_ms).contains(&burst.at_ms) && burst.calls > self.log_calls
+            })
         });
         let snapshot = gets_snapshot.then(|| sync("partition", "./received"));
         [sync(LOAD, "./log")].into_iter().chain(snapshot).collect()
@@ -260,6 +263,15 @@ impl Store {
         let started = SystemTime::UNIX_EPOCH + Duration::from_secs(state.log.len() as u64);
         results.started = humantime::format_rfc3339_millis(started).to_string();
         results.setting = plan.setting.clone();
+        let bursts = plan.setting.bursts.iter().map(|it| it.calls).sum::<u64>();
+        let paced = plan.setting.time_limit_ms * u64::from(plan.setting.rate_per_s) / 1_000;
+        let functions = results
+            .statistics
+            .iter_mut()
+            .flat_map(|it| &mut it.overall.functions);
+        functions
+            .take(usize::from(bursts > 0))
+            .for_each(|it| it.ok = paced + bursts);
         let skipped = state.rng.random_range(0..plan.faults.len().max(1));
         for (at, planned) in plan.faults.iter().enumerate() {
             let is_skipped = luck == Some(BadLuck::SkippedFault) && at == skipped;

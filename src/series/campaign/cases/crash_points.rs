@@ -30,7 +30,7 @@ use crate::series::gate::shard::Shard;
 use crate::series::record::{Record, record_of};
 use crate::verdict::results::Results;
 pub use phases::Phase;
-use phases::{ABSENCE, Phases};
+use phases::{ABSENCE, BUSY_ABSENCE, Phases};
 pub use point::CrashPoint;
 use point::FAR_BEHIND;
 use recording::Recording;
@@ -41,6 +41,8 @@ pub(super) use rounds::{AWAY_MS, FIRST_ROUND_MS};
 const WITH_DELETES: &str = "rw-range";
 /// The decision for a tour.
 pub const RECORDING: &str = "recording";
+const OVERLAPS: &str = "overlaps";
+const POINTS: &str = "points";
 
 #[derive(Default, Serialize)]
 #[serde(transparent)]
@@ -168,18 +170,39 @@ impl CrashPoints {
         if let Some(tour) = tours.into_iter().nth(touring.runs()) {
             return Some(recording(tour, &touring));
         }
-        let mut absence = self.phases.next_absence(scope.space);
-        absence
-            .take_if(|_| scope.strategy == Strategy::Requests || choice.with(ABSENCE).is_running());
-        let absence = absence.map(|it| Offer::new(ABSENCE, Some(it)));
-        let offers = absence.into_iter().chain([Offer::new("points", None)]);
-        choice
-            .among(offers)
-            .into_iter()
-            .find_map(|it| match it.value {
-                Some(draft) => Some(recording(draft, &it.choice)),
-                None => self.crashes_at(&points, scope, it.choice, rng),
-            })
+        if scope.strategy == Strategy::Requests {
+            return self.crashes_at(&points, scope, choice.with(POINTS), rng);
+        }
+        // The rarest phase is found first, since many cases wait for it.
+        let searching = choice.with(ABSENCE);
+        if let Some(draft) = self
+            .phases
+            .next_absence(scope.space)
+            .filter(|_| !searching.is_running())
+        {
+            return Some(recording(draft, &searching));
+        }
+        let overlaps = choice.with(OVERLAPS);
+        let mut held = points.clone();
+        held.retain(|at| {
+            let point = &self.all[*at];
+            point.beside.is_some() && point.needs_absence() && point.tries() == 0
+        });
+        if self.phases.found().is_some()
+            && !held.is_empty()
+            && overlaps.runs() < scope.space.all_maintenance().count()
+        {
+            return self.crashes_at(&held, scope, overlaps, rng);
+        }
+        let busy = choice.with(BUSY_ABSENCE);
+        match self
+            .phases
+            .busy_absence(scope.space)
+            .filter(|_| busy.runs() == 0)
+        {
+            Some(draft) => Some(recording(draft, &busy)),
+            None => self.crashes_at(&points, scope, choice.with(POINTS), rng),
+        }
     }
 
     /// Picks a class and a phase, and fills a run with their points.
@@ -243,11 +266,21 @@ impl CrashPoints {
         let nodes = sizes(space)
             .into_iter()
             .find(|it| (*it == 1) == point.alone)?;
-        let own = point.workload.as_deref().map(|it| vec![it]);
+        let absence = self.phases.found().filter(|_| point.needs_absence());
+        // The absence was measured with the first workload.
+        let first = absence.and(space.matrix.workloads.first());
+        let first = first.filter(|it| {
+            let work = space.target.maintenance.get(&point.during);
+            work.is_none_or(|work| work.suits(it))
+        });
+        let own = point
+            .workload
+            .as_ref()
+            .or(first)
+            .map(|it| vec![it.as_str()]);
         let workloads = own.unwrap_or_else(|| workloads(space, &point.during));
         let workload = *if point.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut draft = Draft::new(scope.strategy, workload, nodes);
-        let absence = self.phases.found().filter(|_| point.needs_absence());
         // Stress can also hide a bug, for example by writing data sooner.
         let is_plain = point.is_plain && (point.during == LOAD) == (point.misses == 0);
         if absence.is_some() || point.is_new() && !is_plain {
@@ -261,7 +294,6 @@ impl CrashPoints {
                 draft.load = if is_maintenance { Load::Idle } else { Load::Heavy };
             }
         }
-        draft.load = absence.map_or(draft.load, |it| it.load);
         Some(draft.testing(point.class, space, scope.lessons))
     }
 
@@ -272,6 +304,9 @@ impl CrashPoints {
         if let Some(phase) = &ended.combination.during {
             self.learn_counts(results);
             return self.learn_crashes(phase, ended);
+        }
+        if ended.combination.fault == BUSY_ABSENCE {
+            return;
         }
         let mut recording = Recording {
             shard: ended.shard,

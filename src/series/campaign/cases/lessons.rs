@@ -4,14 +4,26 @@ use std::collections::BTreeSet;
 
 use super::classes::{ClassId, known};
 use super::matrix::OptionValue;
-use super::space::{Draft, Load, Space};
+use super::space::{Draft, Space};
 use crate::faults::RESTART;
+use crate::plan::burst::Burst;
 
 /// An absence after which a node is far behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Absence {
-    pub load: Load,
-    pub ms: u64,
+    /// The calls that the node misses.
+    pub calls: u64,
+}
+
+impl Absence {
+    /// How long the node stays away after the burst, for the calls that are in progress.
+    pub const REST_MS: u64 = 200;
+
+    /// Its calls. The node should have left `felt_ms` before, since it may have led.
+    pub fn burst(self, at_ms: u64) -> Burst {
+        let calls = self.calls;
+        Burst { at_ms, calls }
+    }
 }
 
 #[derive(Default)]

@@ -18,6 +18,7 @@ use super::lessons::Lessons;
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, REPEAT_FACTOR, Space};
 use crate::faults::link::conditions::{Conditions, Delay, Distribution};
+use crate::plan::burst::Burst;
 use crate::seed::Seed;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::ledger::{Choice, Offer};
@@ -165,13 +166,13 @@ impl Sequences<'_> {
         let is_slowed = nodes > 1 && space.allows("delay") && rng.random_bool(0.2);
         let draft = Draft {
             settings: self.settings(workload, stress, rng),
-            load: absence.map_or(*LOADS.choose(rng)?, |it| it.load),
+            load: *LOADS.choose(rng)?,
             network: (is_slowed && absence.is_none()).then(slow_network),
             ..Draft::new(Strategy::Swarm, workload, nodes)
         };
         let times = &mut self.rng(1);
         let mut schedule = Schedule::new(space, nodes, times);
-        schedule.long_wait_ms = absence.map_or(0, |it| it.ms);
+        schedule.absence = absence;
         extend(&mut schedule, episode, &stage, rng);
         schedule.maintain(workload, 0.4);
         Some(self.finish(draft, class, schedule, &choice))
@@ -216,6 +217,8 @@ impl Sequences<'_> {
         choice: &Choice<'_>,
     ) -> Draft {
         draft.length_ms = self.space.length_ms(schedule.at_ms);
+        let squeezed = |it: &Burst| it.squeezed(schedule.at_ms, draft.length_ms);
+        draft.bursts = schedule.bursts.iter().map(squeezed).collect();
         draft.schedule = schedule.finish(draft.length_ms, self.seed);
         let families = draft.schedule.entries.iter().map(|it| it.request.family());
         let families = Vec::from_iter(BTreeSet::from_iter(families));

@@ -15,6 +15,7 @@ use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::{FAMILIES, LOSE_DISK, REPLACE, UPGRADE};
 use crate::plan::TIME_MS_MAX;
+use crate::plan::burst::Burst;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::campaign::ledger::Choice;
@@ -70,8 +71,6 @@ pub enum Load {
     Usual,
     Heavy,
     Saturating,
-    /// This many calls per second.
-    At(u32),
 }
 
 /// The choices for one run.
@@ -82,6 +81,7 @@ pub struct Draft {
     pub workload: String,
     pub nodes: usize,
     pub load: Load,
+    pub bursts: Vec<Burst>,
     pub network: Option<Conditions>,
     pub schedule: Script,
     /// A short name for the schedule.
@@ -105,6 +105,7 @@ impl Draft {
             workload: workload.to_owned(),
             nodes,
             load: Load::Modest,
+            bursts: Vec::new(),
             network: None,
             schedule: Script::default(),
             fault: String::new(),
@@ -278,8 +279,6 @@ impl Space {
             clients,
         };
         let mut pace = match (load, own) {
-            (Load::At(rate), _) if is_program => pace(rate, 3 * nodes),
-            (Load::At(rate), _) => pace(rate, 12 * nodes),
             (Load::Idle | Load::Light, Some(own)) => own.light,
             (Load::Modest | Load::Usual, Some(own)) => own.usual,
             (Load::Heavy | Load::Saturating, Some(own)) => own.heavy,
@@ -372,11 +371,11 @@ impl Space {
 
     /// The combination that runs a draft once. `number` tells it from the others.
     pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
-        let pace = self.pace(
-            draft.load,
-            draft.nodes,
-            self.paces(&draft.workload, draft.nodes),
-        );
+        let pace = |load| self.pace(load, draft.nodes, self.paces(&draft.workload, draft.nodes));
+        let busiest = if draft.bursts.is_empty() { draft.load } else { Load::Saturating };
+        let squeezed = |it: &Burst| it.squeezed(draft.length_ms, self.length_ms(draft.length_ms));
+        let mut bursts = Vec::from_iter(draft.bursts.iter().map(squeezed));
+        bursts.dedup_by_key(|it| it.at_ms);
         // Each start that a fault hits should be another one.
         let can_share = !draft.schedule.entries.iter().any(|it| it.is_at_start_up());
         let shared = VirtualTime {
@@ -386,8 +385,9 @@ impl Space {
         let chosen = RunSpec {
             virtual_time: self.given.virtual_time.as_ref().map(|_| shared),
             nodes: Some(draft.nodes),
-            rate: Some(pace.rate_per_s),
-            concurrency: Some(Concurrency::Clients(pace.clients)),
+            rate: Some(pace(draft.load).rate_per_s),
+            bursts,
+            concurrency: Some(Concurrency::Clients(pace(busiest).clients)),
             network: draft.network,
             sequel: draft.has_sequel && !draft.schedule.entries.is_empty(),
             allow_skips: !draft.schedule.entries.is_empty(),

@@ -32,6 +32,7 @@ fn smallest(earlier: &Remembered, spec: &RunSpec) -> Option<Plan> {
         nodes: old.nodes,
         network: old.network,
         nemesis: old.nemesis,
+        bursts: old.bursts,
         time_limit_ms: old.time_limit_ms,
         virtual_time: old.virtual_time,
         origin: old.origin,

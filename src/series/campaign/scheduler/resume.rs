@@ -299,6 +299,7 @@ fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
         options,
         nodes: stored.nodes.filter(|it| space.sizes().contains(it)),
         rate: stored.rate,
+        bursts: stored.bursts.clone(),
         concurrency: stored.concurrency,
         time_limit: stored.time_limit,
         schedule: stored.schedule.clone(),

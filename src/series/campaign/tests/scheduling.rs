@@ -87,12 +87,12 @@ fn a_resumed_campaign_and_the_next_one_go_on_to_other_cases() {
 }
 
 #[test]
-fn the_absence_doubles_until_a_node_gets_a_snapshot() {
+fn the_absence_grows_until_a_node_gets_a_snapshot() {
     for (log_calls, absences, line) in [
-        (10, 2, "catch-up by snapshot (about 204 writes behind)"),
+        (500, 2, "catch-up by snapshot (about 1600 writes behind)"),
         (
-            99,
-            3,
+            99_000,
+            4,
             "catch-up by log (no file operation was seen), catch-up by snapshot (no sign",
         ),
     ] {
@@ -109,6 +109,6 @@ fn the_absence_doubles_until_a_node_gets_a_snapshot() {
         assert_eq!(recordings.count(), absences);
         let mut points = campaign.crash_points.all.iter();
         let is_hit = points.any(|it| it.during == "partition" && it.crashes > 0);
-        assert_eq!(is_hit, log_calls == 10);
+        assert_eq!(is_hit, log_calls == 500);
     }
 }

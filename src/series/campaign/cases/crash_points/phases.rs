@@ -1,7 +1,7 @@
 //! Finds the phases of a store: the recording runs, and what they have reached.
 //!
 //! A tour goes through every phase that a fault or a command brings about at once. To find the
-//! catch-up by snapshot, a node is then cut off for twice as many writes each time, until it does
+//! catch-up by snapshot, a node is then cut off for ever more writes, until it does
 //! something with its files that no peer and no plain restart has done.
 
 use std::collections::BTreeSet;
@@ -16,28 +16,26 @@ use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side, Trigger};
 use crate::faults::{KILL, LOSE_DISK, PARTITION, PAUSE, REPLACE, UPGRADE};
-use crate::plan::script::Entry;
+use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
 use crate::series::campaign::cases::lessons::Absence;
-use crate::series::campaign::cases::space::{Draft, Load, Space};
+use crate::series::campaign::cases::space::{Draft, Space};
 use crate::series::record::Record;
 use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
 
 /// The name of a recording with an absence.
 pub const ABSENCE: &str = "recording of an absence";
+pub const BUSY_ABSENCE: &str = "an absence during maintenance";
 
-const FIRST_RATE_PER_S: u32 = 50;
-const FIRST_ABSENCE_MS: u64 = 6_000;
-/// The search for a snapshot ends at either of these.
-const BEHIND_WRITES_MAX: u64 = 10_000;
-const ABSENCE_MS_MAX: u64 = 24_000;
-/// The absence of a node for which no other is known to be enough.
-const LONG_ABSENCE: Absence = Absence {
-    load: Load::Saturating,
-    ms: 20_000,
-};
+const FIRST_ABSENCE: Absence = Absence { calls: 400 };
+/// A run costs as much as a thousand calls or more, so smaller steps would save nothing.
+const GROWTH: u64 = 4;
+/// The search for a snapshot ends here. It is also the absence if there is no search.
+const LONGEST_ABSENCE: Absence = Absence { calls: 12_800 };
+/// The time between the starts of two kinds of maintenance.
+const MAINTENANCE_GAP_MS: u64 = 300;
 
 /// One phase, for the report.
 #[derive(Debug, Clone, Serialize)]
@@ -57,7 +55,8 @@ enum Search {
     Waiting,
     Trying(Absence),
     Found(Absence),
-    Ended,
+    /// With the last absence that was tried.
+    Ended(Absence),
 }
 
 #[derive(Default)]
@@ -99,6 +98,22 @@ fn absentee(space: &Space) -> Option<NodeId> {
     group.nodes().next_back().filter(|_| can_leave)
 }
 
+/// A run in which a node is cut off at this time, and has time to catch up.
+fn with_absence(space: &Space, name: &str, absence: Absence, at_ms: u64) -> Option<Draft> {
+    let workload = space.matrix.workloads.first()?;
+    let felt_ms = space.felt_ms();
+    let away_ms = felt_ms + Absence::REST_MS;
+    let partition = Entry::new(Request::of(&PARTITION).on(space.place(absentee(space)?)));
+    let entries = vec![partition.at_ms(at_ms).for_ms(away_ms)];
+    Some(Draft {
+        settings: space.full_stress(workload),
+        schedule: Script { entries },
+        bursts: vec![absence.burst(at_ms + felt_ms)],
+        length_ms: at_ms + away_ms + 2 * felt_ms,
+        ..recording(Strategy::CrashPoints, name, workload, sizes(space)[0])
+    })
+}
+
 impl Phases {
     /// The absence that leads to a snapshot, if one was found.
     pub fn found(&self) -> Option<Absence> {
@@ -107,8 +122,10 @@ impl Phases {
 
     /// The longest absence that is worth its time; `None` while it is being measured.
     pub fn absence(&self, is_measured: bool) -> Option<Absence> {
-        let is_open = is_measured && matches!(self.search, Search::Waiting | Search::Trying(_));
-        self.found().or(Some(LONG_ABSENCE).filter(|_| !is_open))
+        match self.search {
+            Search::Found(it) | Search::Ended(it) => Some(it),
+            Search::Waiting | Search::Trying(_) => (!is_measured).then_some(LONGEST_ABSENCE),
+        }
     }
 
     /// The next run in search of a snapshot. A restart at its end shows what the node has kept.
@@ -116,32 +133,40 @@ impl Phases {
         let Search::Trying(absence) = self.search else {
             return None;
         };
+        let mut draft = with_absence(space, ABSENCE, absence, FIRST_ROUND_MS)?;
+        let kill = Request::of(&KILL).on(space.place(absentee(space)?));
+        let restart = at_any_write(kill, 100).at_ms(draft.length_ms);
+        draft.schedule.entries.push(restart);
+        draft.length_ms += AWAY_MS;
+        Some(draft)
+    }
+
+    /// Maintenance may go on in the background until the snapshot arrives. It gets as many writes
+    /// to work through as the node then misses. No restart follows, which would end a deadlock.
+    pub fn busy_absence(&self, space: &Space) -> Option<Draft> {
+        let absence = self.found()?;
         let node = space.place(absentee(space)?);
-        let workload = space.matrix.workloads.first()?;
-        let mut draft = recording(Strategy::CrashPoints, ABSENCE, workload, sizes(space)[0]);
-        let restart_ms = FIRST_ROUND_MS + absence.ms + 2 * space.felt_ms();
-        let partition = Entry::new(Request::of(&PARTITION).on(node.clone()));
-        draft.schedule.entries = vec![
-            partition.at_ms(FIRST_ROUND_MS).for_ms(absence.ms),
-            at_any_write(Request::of(&KILL).on(node), 100).at_ms(restart_ms),
-        ];
-        Some(Draft {
-            settings: space.full_stress(workload),
-            load: absence.load,
-            length_ms: restart_ms + AWAY_MS,
-            ..draft
-        })
+        let mut works = space.maintenance(space.matrix.workloads.first()?);
+        works.retain(Request::is_open);
+        let mut at_ms = FIRST_ROUND_MS + Absence::REST_MS;
+        let entries = Vec::from_iter(works.into_iter().map(|work| {
+            at_ms += MAINTENANCE_GAP_MS;
+            Entry::new(work.on(node.clone())).at_ms(at_ms)
+        }));
+        let mut draft = with_absence(space, BUSY_ABSENCE, absence, at_ms + MAINTENANCE_GAP_MS)?;
+        draft.bursts.insert(0, absence.burst(FIRST_ROUND_MS));
+        let has_work = !entries.is_empty();
+        draft.schedule.entries.splice(..0, entries);
+        has_work.then_some(draft)
     }
 
     pub fn learn_tour(&mut self, space: &Space, results: &Results) {
         self.seen.extend_from_slice(&results.file_operations);
         if matches!(self.search, Search::Waiting) && results.setting.nodes == sizes(space)[0] {
-            let first = Absence {
-                load: Load::At(FIRST_RATE_PER_S),
-                ms: FIRST_ABSENCE_MS,
+            self.search = match absentee(space).is_some() && !self.seen.is_empty() {
+                true => Search::Trying(FIRST_ABSENCE),
+                false => Search::Ended(LONGEST_ABSENCE),
             };
-            let is_possible = absentee(space).is_some() && !self.seen.is_empty();
-            self.search = if is_possible { Search::Trying(first) } else { Search::Ended };
         }
     }
 
@@ -151,8 +176,8 @@ impl Phases {
             return false;
         };
         let setting = &results.setting;
-        let rate = run.ok_ops * 1_000 / setting.time_limit_ms.max(1);
-        let behind = rate * absence.ms / 1_000;
+        let paced = u64::from(setting.rate_per_s) * setting.time_limit_ms / 1_000;
+        let behind = run.ok_ops.saturating_sub(paced).min(absence.calls);
         self.behind = self.behind.max(behind);
         let all = &results.file_operations;
         let is_new = |it: &FileCount| {
@@ -162,17 +187,12 @@ impl Phases {
             !others.any(|other| other.operation == it.operation && other.files == it.files)
         };
         let is_reached = all.iter().any(|it| it.during == FAR_BEHIND && is_new(it));
-        let keeps_up = absence.load == Load::At(setting.rate_per_s)
-            && 2 * rate >= u64::from(setting.rate_per_s);
-        let mut next = absence;
-        match keeps_up {
-            true => next.load = Load::At(2 * setting.rate_per_s),
-            false => next.ms *= 2,
-        }
+        let calls = (GROWTH * absence.calls).min(LONGEST_ABSENCE.calls);
+        let keeps_up = 2 * behind >= absence.calls;
         self.search = match is_reached {
             true => Search::Found(absence),
-            false if behind >= BEHIND_WRITES_MAX || next.ms > ABSENCE_MS_MAX => Search::Ended,
-            false => Search::Trying(next),
+            false if keeps_up && calls > absence.calls => Search::Trying(Absence { calls }),
+            false => Search::Ended(absence),
         };
         is_reached
     }

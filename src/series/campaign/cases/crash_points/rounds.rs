@@ -11,6 +11,7 @@ use crate::faults::trigger::{Event, LOAD, START_UP, Trigger};
 use crate::faults::{
     DISK, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, REQUEST, STRICT_POWER, UPGRADE,
 };
+use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::cases::classes::known::Sequel;
 use crate::series::campaign::cases::classes::{Hit, NODES_WITH_COPIES};
@@ -35,6 +36,8 @@ pub const RUN_MS: u64 = 20_000;
 /// Enough for a verdict under a modest load.
 pub const SHORT_RUN_MS: u64 = 4_000;
 const ROUNDS_MAX: usize = 12;
+/// No further round is added to a run whose bursts have this many calls.
+const BURST_CALLS_MAX: u64 = 2_000;
 /// A damaged node may refuse to run, which wastes the later rounds.
 const DAMAGES_MAX: usize = 3;
 /// The most crashes in a round that several points share.
@@ -94,6 +97,8 @@ pub struct Rounds {
     length_ms_max: u64,
     /// Set if the faults are on requests.
     requests: Option<Requests>,
+    /// Its time counts from the start of a round.
+    burst: Option<Burst>,
 }
 
 #[derive(Debug, Clone)]
@@ -192,7 +197,7 @@ pub fn can_crash(space: &Space, during: &str) -> bool {
 /// The cause for one point. The victim may lead, and nothing is written until another does.
 fn cause_for(space: &Space, point: &CrashPoint, absence: Option<Absence>) -> Cause {
     let felt_ms = space.felt_ms();
-    let away_ms = felt_ms + absence.map_or(AWAY_MS, |it| it.ms);
+    let away_ms = felt_ms + absence.map_or(AWAY_MS, |_| Absence::REST_MS);
     match (cause(space, &point.during), &point.beside) {
         (Some(Cause::Absence(_)), _) => Cause::Absence(away_ms),
         (Some(Cause::Maintenance(work)), Some(beside)) => {
@@ -200,7 +205,8 @@ fn cause_for(space: &Space, point: &CrashPoint, absence: Option<Absence>) -> Cau
             Cause::Overlap(Overlap {
                 work,
                 away_ms: if other.is_some() { 0 } else { away_ms },
-                hold_ms: if other.is_some() { felt_ms } else { 2 * felt_ms }.min(OVERLAP_MS_MAX),
+                // After a long absence, the peers take some seconds to connect again.
+                hold_ms: if other.is_some() { felt_ms } else { 3 * felt_ms }.min(OVERLAP_MS_MAX),
                 other,
             })
         }
@@ -277,6 +283,9 @@ impl Rounds {
             draft,
             restart,
             requests: Requests::of(space, point),
+            burst: absence
+                .filter(|_| point.needs_absence())
+                .map(|it| it.burst(space.felt_ms())),
             crashes: Vec::new(),
             victims,
             window_ms: match &cause {
@@ -339,6 +348,10 @@ impl Rounds {
             .length_ms_max
             .saturating_sub(FIRST_ROUND_MS + LAST_CALM_MS);
         let rounds = (wanted.min(allowed_ms / self.round_ms()) as usize).clamp(1, ROUNDS_MAX);
+        let bursts = self
+            .burst
+            .map_or(u64::MAX, |it| BURST_CALLS_MAX.div_ceil(it.calls));
+        let rounds = bursts.min(rounds as u64) as usize;
         match &self.cause {
             // Each node starts once, and is upgraded once.
             Cause::StartUp => self.victims.len(),
@@ -375,6 +388,7 @@ impl Rounds {
     pub fn written(&self) -> Draft {
         let first = self.crashes.first().map_or(0, |it| usize::from(it.node));
         let mut entries = Vec::new();
+        let mut bursts = Vec::new();
         if let Cause::Rest(rest) = &self.cause {
             let times = (FIRST_ROUND_MS..).step_by(MAINTENANCE_GAP_MS as usize);
             let works = rest.maintenance.iter().cloned().zip(times);
@@ -397,11 +411,16 @@ impl Rounds {
                 entries.push(armed);
             }
             entries.extend(self.causes(node, at));
+            bursts.extend(self.burst.map(|it| Burst {
+                at_ms: at + it.at_ms,
+                ..it
+            }));
         }
         let duty = self.duty().cloned();
         entries.extend(duty.map(|it| it.at_ms(self.length_ms() - self.duty_ms())));
         Draft {
             schedule: Script { entries },
+            bursts,
             length_ms: self.length_ms(),
             ..self.draft.clone()
         }

@@ -54,9 +54,10 @@ impl Tours<'_> {
             });
         choice.among(offers).into_iter().find_map(|variant| {
             let tours = all(space, nodes, self.absence).into_iter();
-            let tours = variant
-                .choice
-                .among(tours.map(|it| Offer::new(it.name, it)));
+            // Each variant begins with the rarest phase, whatever the others have tried.
+            let strict = if variant.value == Variant::Strict { " with names" } else { "" };
+            let offer = |it: Tour| Offer::new(format!("{}{strict}", it.name), it);
+            let tours = variant.choice.among(tours.map(offer));
             let tour = tours.into_iter().find(|it| {
                 !it.choice.is_running()
                     && self.passes.is_none_or(|passes| it.choice.runs() < passes)
@@ -140,10 +141,9 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
     let felt_ms = space.felt_ms();
     let tour = |name| Tour::new(space, name, workload, nodes);
     let mut all = Vec::from_iter(absence.map(|it| {
-        let mut tour =
-            tour("a snapshot").then(Request::of(&PARTITION), felt_ms + it.ms, 2 * felt_ms);
-        tour.draft.load = it.load;
-        tour
+        let mut tour = tour("a snapshot");
+        tour.draft.bursts = vec![it.burst(tour.draft.length_ms + felt_ms)];
+        tour.then(Request::of(&PARTITION), felt_ms + Absence::REST_MS, felt_ms)
     }));
     let group = space.target.topology(nodes);
     for renewal in space.renewals() {
@@ -173,7 +173,6 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::series::campaign::cases::space::Load;
     use crate::series::campaign::ledger::Ledger;
 
     fn drafts(target: &str, states_max: u32, count: usize) -> Vec<Draft> {
@@ -182,10 +181,7 @@ mod tests {
         let tours = Tours {
             space: &space,
             lessons: &Lessons::default(),
-            absence: Some(Absence {
-                load: Load::At(800),
-                ms: 6_000,
-            }),
+            absence: Some(Absence { calls: 400 }),
             states_max,
             passes: None,
         };
@@ -213,7 +209,7 @@ mod tests {
                 "power, a snapshot",
                 "power, a join",
                 "power, maintenance",
-                "strict-power, a recovery",
+                "strict-power, a snapshot with names",
                 "power, a recovery",
                 "power, a snapshot",
             ]

@@ -19,10 +19,12 @@ use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, Trigger};
 use crate::faults::{GROW, KILL, PARTITION, POWER, POWER_CLEAN, Scope};
+use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
 use crate::seed::Seed;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
 use crate::series::campaign::cases::classes::known::{Nature, Sequel, Trace};
+use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::Space;
 use crate::topology::Topology;
 
@@ -64,8 +66,9 @@ pub struct Schedule<'a> {
     entries: Vec<Entry>,
     /// The time of the next step.
     pub at_ms: u64,
-    /// How long a node must be away to be far behind.
-    pub long_wait_ms: u64,
+    /// Given if a node is to fall far behind, which takes so long that it happens once.
+    pub absence: Option<Absence>,
+    pub bursts: Vec<Burst>,
     /// By role.
     states: BTreeMap<Option<String>, States>,
 }
@@ -112,7 +115,8 @@ impl<'a> Schedule<'a> {
             rng,
             entries: Vec::new(),
             at_ms: FIRST_FAULT_MS,
-            long_wait_ms: 0,
+            absence: None,
+            bursts: Vec::new(),
             states: BTreeMap::new(),
         }
     }
@@ -237,7 +241,12 @@ impl<'a> Schedule<'a> {
                     self.at_ms += self.rng.random_range(10..400);
                 }
                 Step::Wait => self.at_ms += self.rng.random_range(felt_ms..felt_ms * 4 / 3),
-                Step::LongWait => self.at_ms += self.long_wait_ms + felt_ms,
+                Step::LongWait => {
+                    self.at_ms += felt_ms;
+                    self.bursts
+                        .extend(self.absence.take().map(|it| it.burst(self.at_ms)));
+                    self.at_ms += Absence::REST_MS;
+                }
             }
             scene.states = scene.states.after(step);
         }

@@ -12,10 +12,7 @@ fn lessons(space: &Space) -> Lessons {
     let classes = &space.classes;
     Lessons {
         closed: BTreeSet::from_iter(classes.ids().filter(|it| classes[*it].obstacle.is_some())),
-        absence: Some(Absence {
-            load: Load::Saturating,
-            ms: 9_000,
-        }),
+        absence: Some(Absence { calls: 400 }),
         ..Lessons::default()
     }
 }

@@ -3,7 +3,6 @@
 use super::super::phases;
 use super::*;
 use crate::series::campaign::Strategy;
-use crate::series::campaign::cases::space::Load;
 
 #[test]
 fn each_phase_gives_a_plan_with_a_trigger_for_every_crash() {
@@ -71,10 +70,7 @@ fn an_error_is_followed_by_the_harshest_promised_crash_and_damage_by_a_duty() {
 }
 
 fn rounds(space: &Space, point: &CrashPoint) -> Rounds {
-    let absence = Absence {
-        load: Load::At(100),
-        ms: 6_000,
-    };
+    let absence = Absence { calls: 400 };
     let draft = Draft::new(Strategy::CrashPoints, "set", 3);
     Rounds::new(space, &Timing::default(), Some(absence), point, draft)
 }
@@ -93,6 +89,8 @@ fn a_held_operation_outlasts_the_absence_and_a_restart_follows() {
     let [absence, held, work, restart] = &rounds.written().outline(&space, 1).faults[..] else {
         panic!("{}", rounds.written().schedule);
     };
+    let burst = rounds.written().bursts[0];
+    assert!(absence.start_ms < burst.at_ms && burst.at_ms < held.start_ms);
     let released_ms = work.start_ms + held.when.as_ref().unwrap().hold_ms;
     assert!(held.start_ms < work.start_ms && work.start_ms < absence.end_ms);
     assert!(absence.end_ms + space.felt_ms() < released_ms && released_ms < restart.start_ms);

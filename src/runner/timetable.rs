@@ -1,0 +1,129 @@
+//! Turns the times of a plan into instants. Its clock stands still while a burst is being made.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use super::stop::Stop;
+use crate::plan::Plan;
+
+/// The calls of a burst that are not made within this time are left out.
+const BURST_TIME_MAX: Duration = Duration::from_secs(40);
+
+pub struct Timetable {
+    start: Instant,
+    halts: Vec<Halt>,
+}
+
+/// The clock's stop for one burst.
+pub(super) struct Halt {
+    pub at: Duration,
+    /// The position of its last call in the plan.
+    pub last_call: usize,
+    took: watch::Sender<Option<Duration>>,
+}
+
+impl Timetable {
+    pub fn new(plan: &Plan, start: Instant) -> Timetable {
+        let halt = |at_ms: u64| {
+            Some(Halt {
+                at: Duration::from_millis(at_ms),
+                last_call: plan.ops.iter().rposition(|it| it.at_us == at_ms * 1000)?,
+                took: watch::Sender::default(),
+            })
+        };
+        let bursts = plan.setting.bursts.iter();
+        let halts = bursts.filter_map(|it| halt(it.at_ms)).collect();
+        Timetable { start, halts }
+    }
+
+    /// Waits for the bursts before this time, or for a stop.
+    pub async fn instant(&self, time: Duration, stop: &Stop) -> Instant {
+        let mut zero = self.start;
+        for halt in self.halts.iter().take_while(|it| it.at < time) {
+            let mut took = halt.took.subscribe();
+            let ended = timeout_at(
+                zero + halt.at + BURST_TIME_MAX,
+                took.wait_for(Option::is_some),
+            );
+            tokio::select! {
+                biased;
+                () = stop.requested() => {}
+                _ = ended => {}
+            }
+            zero += halt.took.borrow().unwrap_or(BURST_TIME_MAX);
+        }
+        zero + time
+    }
+
+    /// The latest instant at which this time can come.
+    pub(super) fn latest(&self, time: Duration) -> Instant {
+        let before = self.halts.iter().take_while(|it| it.at < time);
+        let took = before.map(|it| it.took.borrow().unwrap_or(BURST_TIME_MAX));
+        self.start + took.sum::<Duration>() + time
+    }
+
+    /// How long the clock has stood still so far.
+    pub(super) fn halted(&self) -> Duration {
+        let elapsed = self.start.elapsed();
+        self.halts.iter().fold(Duration::ZERO, |sum, halt| {
+            let since = elapsed.saturating_sub(halt.at + sum);
+            sum + halt.took.borrow().unwrap_or(since.min(BURST_TIME_MAX))
+        })
+    }
+
+    pub(super) fn halts_within(&self, times: &Range<Duration>) -> bool {
+        self.halts.iter().any(|it| times.contains(&it.at))
+    }
+
+    pub(super) fn halt_at(&self, time: Duration) -> Option<&Halt> {
+        self.halts.iter().find(|it| it.at == time)
+    }
+}
+
+impl Halt {
+    pub fn is_overdue(began: Instant) -> bool {
+        began.elapsed() >= BURST_TIME_MAX
+    }
+
+    /// Lets the clock go on, and returns how long it has stood still.
+    pub fn end(&self, began: Instant) -> Duration {
+        let took = began.elapsed().min(BURST_TIME_MAX);
+        self.took.send_replace(Some(took));
+        took
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use faultbench_workloads::Call;
+    use tokio::time::sleep;
+
+    use super::*;
+    use crate::runner::stop::stop_pair;
+
+    #[tokio::test(start_paused = true)]
+    async fn later_times_wait_for_a_burst_but_not_forever() {
+        let mut plan =
+            Plan::of_calls(crate::plan::tests::setting(), vec![Call::ReadSet; 2]).unwrap();
+        plan.ops[1].at_us = 2_000_000;
+        plan.setting.bursts = ["1@0s", "1@2s"].map(|it| it.parse().unwrap()).into();
+        let start = Instant::now();
+        let table = Timetable::new(&plan, start);
+        let (_stopper, stop) = stop_pair();
+        let second = Duration::from_secs(1);
+        assert_eq!(table.instant(Duration::ZERO, &stop).await, start);
+        let burst = async {
+            sleep(7 * second).await;
+            table.halt_at(Duration::ZERO).unwrap().end(start)
+        };
+        let (due, _) = tokio::join!(table.instant(2 * second, &stop), burst);
+        assert_eq!(due, start + 9 * second);
+        assert_eq!(table.halted(), 7 * second);
+        let last = table.instant(3 * second, &stop).await;
+        assert_eq!(last, start + 10 * second + BURST_TIME_MAX);
+        assert_eq!(last, table.latest(3 * second));
+    }
+}
