@@ -26,6 +26,7 @@ mod start;
 pub mod start_up_faults;
 pub mod stop;
 mod suite;
+mod timetable;
 mod trouble;
 mod updates;
 mod waits;
@@ -391,7 +392,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     enter(context, Phase::Recover);
     disks::leave_out_refusing(context).await;
     if let Some(testbed) = &context.testbed {
-        facts.unsettled = membership::join(&**testbed, &spares).await.err();
+        facts.unsettled = membership::join_the_rest(&**testbed, &spares).await.err();
     }
     if !context.lacks_majority() {
         recovery::wait(context, facts).await;

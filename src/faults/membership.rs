@@ -131,6 +131,13 @@ pub async fn leave(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     Ok(changes)
 }
 
+/// Brings back the spares, and the nodes whose join has failed under other faults.
+pub(crate) async fn join_the_rest(testbed: &dyn Testbed, spares: &[NodeId]) -> Changes {
+    let mut nodes = testbed.membership().map_or(Vec::new(), |it| it.outsiders());
+    nodes.retain(|it| !spares.contains(it));
+    join(testbed, &[spares, &nodes].concat()).await
+}
+
 /// Adds the nodes one at a time. Tries every node, even if an earlier one fails.
 pub async fn join(testbed: &dyn Testbed, nodes: &[NodeId]) -> Changes {
     let mut changes = Vec::new();
@@ -149,8 +156,11 @@ async fn join_one(testbed: &dyn Testbed, node: NodeId) -> Result<String, String>
     let lost = testbed.disks()?.empty_disk(node)?;
     let membership = testbed.membership()?;
     let agreed = retry(testbed, || membership.replace_member(node)).await;
-    // Start in joining mode even after a failure. A normal start would bootstrap a new cluster.
-    testbed.restarts()?.start_as(node, StartMode::Joining)?;
+    // A normal start would bootstrap a new cluster, so even a refused node starts in joining mode,
+    // unless the testbed keeps it out.
+    if agreed.is_ok() || !membership.outsiders().contains(&node) {
+        testbed.restarts()?.start_as(node, StartMode::Joining)?;
+    }
     let agreed = agreed?;
     testbed.restarts()?.until_serves(node).await?;
     Ok(format!("with {lost} lost, then {agreed}"))

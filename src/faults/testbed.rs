@@ -275,6 +275,11 @@ pub trait Membership: Sync {
         Box::pin(async { unsupported("removing members") })
     }
 
+    /// The nodes that are out of the cluster, also after a join that has failed.
+    fn outsiders(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
     /// A lock that keeps membership faults from overlapping when one takes longer than planned.
     fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
         None

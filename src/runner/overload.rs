@@ -37,15 +37,26 @@ impl CpuMeter {
 
     /// Describes the first node that was starved, if any.
     pub fn overload(&self, system: &dyn System) -> Option<String> {
+        self.overload_among(system, |_| true)
+    }
+
+    pub(super) fn overload_among(
+        &self,
+        system: &dyn System,
+        counts: impl Fn(NodeId) -> bool,
+    ) -> Option<String> {
         let elapsed = self.start.elapsed();
-        self.before.iter().find_map(|(node, before)| {
-            let now = system.cpu_use(*node)?;
-            let used = CpuUse {
-                ran: now.ran.saturating_sub(before.ran),
-                waited: now.waited.saturating_sub(before.waited),
-            };
-            starved(self.topology.name(*node), used, elapsed)
-        })
+        self.before
+            .iter()
+            .filter(|(node, _)| counts(*node))
+            .find_map(|(node, before)| {
+                let now = system.cpu_use(*node)?;
+                let used = CpuUse {
+                    ran: now.ran.saturating_sub(before.ran),
+                    waited: now.waited.saturating_sub(before.waited),
+                };
+                starved(self.topology.name(*node), used, elapsed)
+            })
     }
 }
 

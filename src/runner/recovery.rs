@@ -17,7 +17,7 @@ const WAITS_MAX: usize = 3;
 pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
     let not_joined = facts.unsettled.take();
-    for _ in 0..WAITS_MAX {
+    for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
         let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
         let ((recovery, settled), stalled) = overload::with_longest_stall(waits).await;
@@ -26,7 +26,15 @@ pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
         excuse_followers(context, facts);
         // Nodes that converge do not say when they are done, so any delay can make them look wrong.
         let is_in_doubt = !facts.has_recovered() || context.workload.converges();
-        let overload = || meter.overload(&*context.system);
+        // By the last wait, a node that serves has had its time to help one that does not.
+        let serves = |node| {
+            facts
+                .recovery
+                .iter()
+                .any(|(own, it)| *own == node && it.is_ok())
+        };
+        let has_hung = wait == WAITS_MAX && facts.recovery.iter().any(|(_, it)| it.is_err());
+        let overload = || meter.overload_among(&*context.system, |it| !(has_hung && serves(it)));
         let stall = || overload::stall(stalled, within);
         facts.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
         if facts.overload.is_none() || context.stop.is_requested() {

@@ -19,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_refused_fault_is_neither_a_pass_nor_a_violation,
     own_probes_do_not_take_a_request_fault,
     a_second_disk_fault_is_refused,
+    a_join_that_fails_is_made_again_after_the_faults,
     a_targets_own_fault_is_in_effect_or_an_error,
     a_crash_fails_the_run_of_a_program_that_passes,
     a_program_that_outlasts_its_limit_is_no_pass,
@@ -143,6 +144,33 @@ fn a_second_disk_fault_is_refused() -> Outcome {
     let run = script(&lab, &["--without=clock"], both);
     assert_eq!(run.code, Some(4), "{run}");
     assert!(run.stderr.contains("n1 has another disk fault"), "{run}");
+    Ok(())
+}
+
+fn a_join_that_fails_is_made_again_after_the_faults() -> Outcome {
+    let once = "if mkdir {dir}/tried; then exit 1; fi";
+    let until_over = "[ -e {dir}/over ]";
+    for (replace, join, exit, said) in [
+        ("true", once, 4, "n3 exited"),
+        (
+            until_over,
+            &*format!("{until_over} || exit 1"),
+            4,
+            "cannot replace n3",
+        ),
+        ("true", "exit 1", 3, "n3 exited"),
+    ] {
+        let lab = Lab::new()?;
+        let target = format!(
+            "nodes = 3\nreplace = ['sh', '-c', '{replace}']\n[[process]]\njoin = ['join']\n\
+             command = ['sh', '-c', 'if [ $0 = join ]; then {join}; fi; touch {{data}}/up; exec sleep 600']\n\
+             ready.command = ['test', '-e', '{{data}}/up']"
+        );
+        fs::write(lab.path("t.toml"), target).unwrap();
+        let options = [PLAIN, "--target=t.toml", "--recovery-deadline=2s"];
+        let text = "faultbench fault start replace:n3; faultbench fault end; touch over";
+        expect(&script(&lab, &options, text), exit, said);
+    }
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use std::time::Instant;
 use super::member::{Crash, Exit};
 use super::nodes::Nodes;
 use super::{Cluster, deliberate, log};
+use crate::faults::testbed::StartMode;
 use crate::runner::client::System;
 use crate::targets::description::Probe;
 use crate::targets::description::restart::Restart;
@@ -49,6 +50,10 @@ impl Cluster {
                 .extend(finished.iter().map(|exit| exit.process));
             // Once the lock is free, another thread may start the node, which clears this.
             let met = self.met_errors(node);
+            // A new member may give up if it cannot reach the others. It joins again at the end.
+            if state.is_joining && !exits.is_empty() && !met.any {
+                state.mode = StartMode::Removed;
+            }
             drop(state);
             for exit in exits {
                 let logs = self.logs(node, exit.process);

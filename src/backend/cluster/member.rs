@@ -95,6 +95,8 @@ pub struct State {
     pub has_listened: bool,
     pub mode: StartMode,
     pub modes: Modes,
+    /// This is its first start as a new member, and it has not served yet.
+    pub is_joining: bool,
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<Crash>,

@@ -113,11 +113,7 @@ impl Processes for Cluster {
     }
 
     fn start(&self, node: NodeId) -> Result<(), String> {
-        let mut state = self.members[node.0].lock();
-        state.is_held_down = false;
-        state.disk.has_refused_to_run &= state.disk.is_left_out;
-        drop(state);
-        self.revive(node)
+        self.release(node, false)
     }
 
     fn revive(&self, node: NodeId) -> Result<(), String> {
@@ -224,6 +220,15 @@ impl Nodes for Cluster {
 }
 
 impl Cluster {
+    fn release(&self, node: NodeId, is_joining: bool) -> Result<(), String> {
+        let mut state = self.members[node.0].lock();
+        state.is_held_down = false;
+        state.is_joining = is_joining;
+        state.disk.has_refused_to_run &= state.disk.is_left_out;
+        drop(state);
+        self.revive(node)
+    }
+
     pub(super) fn stop_node(&self, node: NodeId) -> Result<Option<String>, String> {
         if let Some(tripwires) = self.disks.tripwires(node).filter(|it| it.stop()) {
             tripwires.release(true);
@@ -244,11 +249,15 @@ impl Restarts for Cluster {
 
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
         self.members[node.0].lock().mode = mode;
-        self.start(node)
+        self.release(node, mode == StartMode::Joining)
     }
 
     fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.until_node_serves(node, self.recovery_deadline()))
+        Box::pin(async move {
+            let served = self.until_node_serves(node, self.recovery_deadline()).await;
+            self.members[node.0].lock().is_joining = false;
+            served
+        })
     }
 
     fn commands(&self, node: NodeId) -> Result<Vec<String>, String> {
@@ -380,7 +389,18 @@ impl Resources for Cluster {
 
 impl Membership for Cluster {
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
-        Box::pin(self.remove_by_others(node, true))
+        Box::pin(async move {
+            let replaced = self.remove_by_others(node, true).await;
+            if replaced.is_err() {
+                self.members[node.0].lock().mode = StartMode::Removed;
+            }
+            replaced
+        })
+    }
+
+    fn outsiders(&self) -> Vec<NodeId> {
+        let is_out = |it: &NodeId| self.members[it.0].lock().mode == StartMode::Removed;
+        self.all().filter(is_out).collect()
     }
 
     fn remove_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
