@@ -445,21 +445,6 @@ impl Description {
         own.chain(hooks).chain(self.custom_commands())
     }
 
-    /// Whether each client talks only to its own node. This holds if clients run outside the
-    /// cluster and know no other node's address.
-    pub fn clients_keep_to_their_node(&self) -> bool {
-        let client = self.client.templates().into_iter();
-        let mut templates = client.chain(self.env.values());
-        let names = Vec::from_iter(self.names_of_roles_and_nodes());
-        let of_others = |text: &Template| {
-            self.lists_nodes(text) || text.names(&["first"]) || text.names(&names)
-        };
-        self.clients == ClientPlacement::Outside
-            && self.client != ClientKind::Health
-            && !self.client_finds_primary
-            && !templates.any(of_others)
-    }
-
     /// Every program that the target runs on this machine, with its package if known.
     pub fn programs(&self) -> impl Iterator<Item = (&Template, Option<&str>)> {
         let client = match &self.client {

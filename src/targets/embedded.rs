@@ -56,7 +56,10 @@ fn socket(address: Ipv4Addr) -> SocketAddr {
 }
 
 async fn ask(location: &ClientLocation, op: Op) -> Result<Reply, String> {
-    let node = protocol::Client::connect(socket(location.address())).await;
+    let stream = location
+        .network
+        .dial(location.node, socket(location.address()));
+    let node = stream.await.and_then(protocol::Client::over);
     let mut node = node.map_err(|error| error.to_string())?;
     node.call(&op).await.map_err(|error| error.to_string())
 }

@@ -167,6 +167,21 @@ impl Description {
         }
     }
 
+    /// Whether each client talks only to its own node. This holds if clients run outside the
+    /// cluster and know no other node's address.
+    pub fn clients_keep_to_their_node(&self) -> bool {
+        let client = self.client.templates().into_iter();
+        let mut templates = client.chain(self.env.values());
+        let names = Vec::from_iter(self.names_of_roles_and_nodes());
+        let of_others = |text: &Template| {
+            self.lists_nodes(text) || text.names(&["first"]) || text.names(&names)
+        };
+        self.clients == ClientPlacement::Outside
+            && self.client != ClientKind::Health
+            && !self.client_finds_primary
+            && !templates.any(of_others)
+    }
+
     /// Whether programs of the user run as clients, outside the nodes.
     pub fn has_client_programs(&self) -> bool {
         matches!(self.client, ClientKind::Command(_)) || self.tests.is_some() || self.has_program
