@@ -1,7 +1,10 @@
 //! A harness for tests that may skip themselves at run time, because they lack a database, a
 //! privilege or external data. Cargo's own harness would count skipped tests as passed.
 
+use std::fs::OpenOptions;
+use std::io::Write;
 use std::process::ExitCode;
+use std::time::Instant;
 
 use libtest_mimic::{Arguments, Completion, Trial};
 
@@ -59,6 +62,14 @@ macro_rules! tests {
 }
 pub(crate) use tests;
 
+/// The library cannot report the time of each test.
+fn note_time(name: &str, began: Instant) {
+    let path = concat!(env!("CARGO_TARGET_TMPDIR"), "/test-times.txt");
+    let line = format!("{:.1} {name}\n", began.elapsed().as_secs_f64());
+    let file = OpenOptions::new().append(true).create(true).open(path);
+    drop(file.and_then(|mut it| it.write_all(line.as_bytes())));
+}
+
 /// Runs the tests selected on the command line, with `threads` as the default parallelism. The
 /// output matches `cargo test`; skipped tests appear as ignored, with their reason.
 pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
@@ -73,7 +84,10 @@ pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
             return Trial::ignorable_test(name, || Ok(Completion::ignored_with(SLOW)));
         }
         let trial = Trial::ignorable_test(name, move || {
-            Ok(match (test.body)() {
+            let began = Instant::now();
+            let outcome = (test.body)();
+            note_time(name, began);
+            Ok(match outcome {
                 Ok(()) => Completion::Completed,
                 Err(Skipped(reason)) => Completion::ignored_with(reason),
             })
