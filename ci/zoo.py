@@ -6,7 +6,7 @@ what each tolerates and which bugs showed. Fails if too few bugs are found, or i
 a fixed version.
 
     ci/zoo.py                       # every server, once
-    ci/zoo.py --tries 3 etcd-3.5.1  # only this one, three times
+    ci/zoo.py --tries 3 etcd-3.5.1  # only this one, with three seeds
     ci/zoo.py --tries 0             # the table of the campaigns that are there
 """
 
@@ -30,7 +30,13 @@ Json = dict[str, Any]
 
 def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -> None:
     """Runs one campaign in a new directory, and records its exit code and its times."""
-    into.mkdir(parents=True)
+    gate = into / "store/gate" / f"campaign-{server['target']}"
+    earlier = len(list(into.parent.glob("*/ended.json")))
+    gate.mkdir(parents=True)
+    # A campaign takes its seeds from the number of earlier ones. It learns nothing else from them.
+    memory = {"campaigns": earlier, "sequences": 0, "tried": {}, "has_tried_all_points": False}
+    by_options = {"": {**memory, "findings": []}}
+    (gate / "memory.json").write_text(json.dumps({"version": 1, "by_options": by_options}))
     binary = f"{server['program']}={installed / server['name'] / server['path']}"
     command = ["faultbench", "campaign", server["target"], "--binary", binary]
     if newer := server.get("upgrade-to"):
