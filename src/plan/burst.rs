@@ -113,7 +113,8 @@ mod tests {
             let mut setting = crate::plan::tests::setting();
             setting.rate_per_s = rate;
             setting.time_limit_ms = 2_000;
-            setting.bursts = bursts.into_iter().map(|(at_ms, calls)| Burst { at_ms, calls }).collect();
+            let bursts = bursts.into_iter().map(|(at_ms, calls)| Burst { at_ms, calls });
+            setting.bursts = bursts.collect();
             let times = Vec::from_iter((0..setting.ops()).map(|it| setting.due_us(it)));
             prop_assert!(times.is_sorted() && times.iter().all(|it| *it < 2_000_000));
             for burst in &setting.bursts {

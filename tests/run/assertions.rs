@@ -17,9 +17,10 @@ pub const TESTS: &[Test] = tests![
     a_bad_line_keeps_a_run_from_passing => bad_line("--fabric=user"),
     a_bad_line_is_found_without_namespaces => bad_line("--fabric=loopback"),
     a_flood_loses_nothing_that_came_before => flood("--fabric=user"),
-    a_flood_loses_nothing_without_namespaces => flood("--fabric=loopback"),
     the_rust_sdk_gets_seeded_numbers_on_the_host_and_in_a_container,
     the_python_sdk_reports_its_catalog,
+    [nightly]
+    a_flood_loses_nothing_without_namespaces => flood("--fabric=loopback"),
 ];
 
 pub const RUST_SDK: &str = "--use-the-rust-sdk";

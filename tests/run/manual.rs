@@ -37,9 +37,9 @@ pub const TESTS: &[Test] = tests![
     lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
     a_store_on_s3,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
+    [nightly]
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
-    [nightly]
     debugging,
     storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
 ];

@@ -31,11 +31,12 @@ pub const TESTS: &[Test] = tests![
     [slow]
     local => passes(&LOCAL),
     guest_kernel => passes(&GUEST_KERNEL),
+    suites => suites::none_passes(),
+    once_in_a_series => series::none_passes(),
+    [nightly]
     existing_hosts => passes(&EXISTING_HOSTS),
     maelstrom => passes(&MAELSTROM),
     simulation => passes(&SIMULATION),
-    suites => suites::none_passes(),
-    once_in_a_series => series::none_passes(),
 ];
 
 /// The cells in which a saboteur strikes and may pass, as `(ways, workloads, reason)`.
