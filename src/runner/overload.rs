@@ -46,17 +46,23 @@ impl CpuMeter {
         counts: impl Fn(NodeId) -> bool,
     ) -> Option<String> {
         let elapsed = self.start.elapsed();
-        self.before
-            .iter()
-            .filter(|(node, _)| counts(*node))
-            .find_map(|(node, before)| {
-                let now = system.cpu_use(*node)?;
-                let used = CpuUse {
-                    ran: now.ran.saturating_sub(before.ran),
-                    waited: now.waited.saturating_sub(before.waited),
-                };
-                starved(self.topology.name(*node), used, elapsed)
-            })
+        let mut nodes = self.topology.nodes().filter(|it| counts(*it));
+        nodes.find_map(|it| starved(self.topology.name(it), self.used(system, it)?, elapsed))
+    }
+
+    /// The time in which no thread of the node has waited for a CPU is at least this long.
+    pub(super) fn unhindered(&self, system: &dyn System, node: NodeId) -> Duration {
+        let waited = self.used(system, node).unwrap_or_default().waited;
+        self.start.elapsed().saturating_sub(waited)
+    }
+
+    fn used(&self, system: &dyn System, node: NodeId) -> Option<CpuUse> {
+        let (_, before) = self.before.iter().find(|(own, _)| *own == node)?;
+        let now = system.cpu_use(node)?;
+        Some(CpuUse {
+            ran: now.ran.saturating_sub(before.ran),
+            waited: now.waited.saturating_sub(before.waited),
+        })
     }
 }
 

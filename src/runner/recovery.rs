@@ -17,6 +17,7 @@ const WAITS_MAX: usize = 3;
 pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
     let not_joined = facts.unsettled.take();
+    let all_waits = CpuMeter::start(&*context.system, &context.topology);
     for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
         let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
@@ -26,20 +27,36 @@ pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
         excuse_followers(context, facts);
         // Nodes that converge do not say when they are done, so any delay can make them look wrong.
         let is_in_doubt = !facts.has_recovered() || context.workload.converges();
-        // By the last wait, a node that serves has had its time to help one that does not.
-        let serves = |node| {
-            facts
-                .recovery
-                .iter()
-                .any(|(own, it)| *own == node && it.is_ok())
+        let waited = Waited {
+            is_last: wait == WAITS_MAX,
+            within,
+            recovery: &facts.recovery,
         };
-        let has_hung = wait == WAITS_MAX && facts.recovery.iter().any(|(_, it)| it.is_err());
-        let overload = || meter.overload_among(&*context.system, |it| !(has_hung && serves(it)));
+        let is_owed_time = |it| waited.is_owed_time(it, all_waits.unhindered(&*context.system, it));
+        let overload = || meter.overload_among(&*context.system, is_owed_time);
         let stall = || overload::stall(stalled, within);
         facts.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
         if facts.overload.is_none() || context.stop.is_requested() {
             return;
         }
+    }
+}
+
+/// The end of one wait.
+struct Waited<'a> {
+    is_last: bool,
+    /// The deadline.
+    within: Duration,
+    recovery: &'a [(NodeId, Result<Duration, Unserved>)],
+}
+
+impl Waited<'_> {
+    /// Whether it matters if this node was starved. `unhindered` counts all waits.
+    fn is_owed_time(&self, node: NodeId, unhindered: Duration) -> bool {
+        let serves = (self.recovery.iter()).any(|(own, it)| *own == node && it.is_ok());
+        let has_hung = self.is_last && self.recovery.iter().any(|(_, it)| it.is_err());
+        // By the last wait, a node that serves has had its time to help one that does not.
+        unhindered < self.within && !(has_hung && serves)
     }
 }
 
@@ -87,5 +104,31 @@ impl RunContext {
     pub(super) fn may_be_follower(&self, why: &Unserved) -> bool {
         let has_hung = matches!(why, Unserved::Late(_)) && self.answers.all_took_updates();
         self.system.followers_may_refuse() && !has_hung
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_starved_node_is_owed_one_whole_deadline_unless_it_serves_beside_a_hung_one() {
+        let within = Duration::from_secs(20);
+        let recovery = [
+            (NodeId(0), Ok(Duration::ZERO)),
+            (NodeId(1), Err(Unserved::Late(String::new()))),
+        ];
+        let owed = |is_last, nodes, unhindered_s| {
+            let waited = Waited {
+                is_last,
+                within,
+                recovery: &recovery[..nodes],
+            };
+            [0, 1].map(|it| waited.is_owed_time(NodeId(it), Duration::from_secs(unhindered_s)))
+        };
+        assert_eq!(owed(false, 2, 19), [true, true]);
+        assert_eq!(owed(true, 2, 19), [false, true]);
+        assert_eq!(owed(false, 2, 20), [false, false]);
+        assert!(owed(true, 1, 19)[0], "its replicas may still converge");
     }
 }
