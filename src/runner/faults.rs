@@ -130,15 +130,7 @@ const QUIET: &str = "a program asked for a quiet period";
 
 /// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
 /// result omits the faults that were scheduled for later.
-pub async fn carry_out(context: &Arc<RunContext>, load_start: Instant) -> Vec<FaultRecord> {
-    on_timetable(
-        context,
-        &Arc::new(Timetable::new(&context.plan, load_start)),
-    )
-    .await
-}
-
-pub(super) async fn on_timetable(
+pub(super) async fn carry_out(
     context: &Arc<RunContext>,
     table: &Arc<Timetable>,
 ) -> Vec<FaultRecord> {

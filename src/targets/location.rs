@@ -42,6 +42,11 @@ pub trait Network: Send + Sync {
     /// Connects to `to` on behalf of a client of `node`.
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>>;
 
+    /// Whether an ordinary socket connects as [`Network::dial`] does.
+    fn is_direct(&self) -> bool {
+        false
+    }
+
     /// Starts a program as a client of `node`. Dropping the pipes kills the program.
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String>;
 }
@@ -113,5 +118,44 @@ impl ClientLocation {
         let stream = self.network.dial(self.node, to).await?;
         stream.set_nodelay(true)?;
         Ok(Box::new(stream))
+    }
+
+    /// The address for a library that opens its own socket. Unless the network is direct, that is a
+    /// port on loopback, which passes one connection on to `to`.
+    #[cfg(any(test, feature = "databases"))]
+    pub(super) async fn gateway_to(&self, to: SocketAddr) -> io::Result<SocketAddr> {
+        if self.network.is_direct() {
+            return Ok(to);
+        }
+        let mut server = self.dial_tcp(to).await?;
+        let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let gateway = listener.local_addr()?;
+        tokio::spawn(async move {
+            let accepted = tokio::time::timeout(HANDSHAKE_WITHIN, listener.accept()).await;
+            drop(listener);
+            let (mut client, _) = accepted??;
+            client.set_nodelay(true)?;
+            tokio::io::copy_bidirectional(&mut client, &mut server).await
+        });
+        Ok(gateway)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+    use crate::targets::mock_server::{fixed, location};
+
+    #[tokio::test]
+    async fn a_gateway_takes_a_connection_through_the_network() {
+        let location = location(vec![vec![fixed("pong")]]).await;
+        let gateway = location.gateway_to(location.server()).await.unwrap();
+        let mut stream = TcpStream::connect(gateway).await.unwrap();
+        stream.write_all(b"ping").await.unwrap();
+        let mut answer = [0; 4];
+        stream.read_exact(&mut answer).await.unwrap();
+        assert_eq!(&answer, b"pong");
     }
 }

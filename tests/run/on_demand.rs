@@ -8,7 +8,8 @@ use nix::sys::signal::Signal;
 use crate::blame::expect;
 use crate::faults::needs;
 use crate::lab::{self, Ended, Lab};
-use crate::trials::{Outcome, Test, tests};
+use crate::real;
+use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     a_program_that_dies_in_a_fault_fails_the_run_and_leaves_nothing,
@@ -18,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_fault_without_effect_is_no_pass,
     a_refused_fault_is_neither_a_pass_nor_a_violation,
     own_probes_do_not_take_a_request_fault,
+    the_probes_of_each_client_do_not_take_a_request_fault,
     a_second_disk_fault_is_refused,
     a_join_that_fails_is_made_again_after_the_faults,
     a_targets_own_fault_is_in_effect_or_an_error,
@@ -99,19 +101,39 @@ fn a_refused_fault_is_neither_a_pass_nor_a_violation() -> Outcome {
     Ok(())
 }
 
-fn own_probes_do_not_take_a_request_fault() -> Outcome {
-    let lab = Lab::new()?;
-    let run = script(
-        &lab,
-        &["--without=disk,clock"],
-        r#"for node in n1 n2 n3; do faultbench fault start "request:reset on clients>$node"; done
-        faultbench fault leader
+/// `faults` of them wait for the clients' requests, while only faultbench asks the nodes.
+fn only_probes_are_sent(lab: &Lab, target: &str, faults: usize) {
+    let text = r#"for node in $FAULTBENCH_ADDRESSES; do
+            faultbench fault start "request:reset on clients>${node%=*}"
+        done
+        faultbench fault leader || true
         faultbench fault wait
-        faultbench fault end > ended"#,
-    );
+        faultbench fault end > ended"#;
+    let nodes = format!("--nodes={faults}");
+    let options = ["run", target, &nodes, "--without=disk,clock"];
+    let run = lab.faultbench(&[&options[..], &["--", "sh", "-ec", text]].concat());
     expect(&run, 4, "request");
     let ended = fs::read_to_string(lab.path("ended")).unwrap();
-    assert_eq!(ended.matches("was not observed").count(), 3, "{ended}");
+    assert_eq!(ended.matches("was not observed").count(), faults, "{ended}");
+}
+
+fn own_probes_do_not_take_a_request_fault() -> Outcome {
+    only_probes_are_sent(&Lab::new()?, "raft", 3);
+    Ok(())
+}
+
+fn the_probes_of_each_client_do_not_take_a_request_fault() -> Outcome {
+    if !cfg!(feature = "databases") {
+        return skip("SQL clients need --features databases");
+    }
+    let programs = ["etcd", "mariadbd", "nats-server", "pg_ctlcluster", "java"];
+    let lab = real::lab(&programs)?;
+    for target in ["mariadb", "postgres"] {
+        only_probes_are_sent(&lab, target, 1);
+    }
+    for target in ["etcd", "nats", "zookeeper"] {
+        only_probes_are_sent(&lab, target, 3);
+    }
     Ok(())
 }
 

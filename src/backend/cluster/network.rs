@@ -49,6 +49,10 @@ impl Network for Clients {
         })
     }
 
+    fn is_direct(&self) -> bool {
+        !self.is_unrelayed && self.placement != ClientPlacement::Beside
+    }
+
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
         let (namespace, diversion) = match self.placement {
             ClientPlacement::Outside | ClientPlacement::Moving => {

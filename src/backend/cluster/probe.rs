@@ -1,5 +1,6 @@
 //! Readiness probes.
 
+use std::io;
 use std::time::Duration;
 
 use hyper::{Method, Uri};
@@ -75,13 +76,8 @@ impl Cluster {
             Probe::None => Ok(()),
             Probe::Tcp(address) => {
                 let address = self.target.render(address, &place);
-                let connected = match address.parse() {
-                    Ok(to) => self.watch.dial(node, to).await,
-                    Err(_) => tokio::net::TcpStream::connect(&address).await,
-                };
-                connected
-                    .map(drop)
-                    .map_err(|error| NotReady::yet(format!("{address}: {error}")))
+                let connected = self.reach(node, &address).await;
+                connected.map_err(|error| NotReady::yet(format!("{address}: {error}")))
             }
             Probe::Http(url) => {
                 let url = self.target.render(url, &place);
@@ -108,6 +104,18 @@ impl Cluster {
                     .ok_or_else(|| NotReady::yet(format!("the log does not contain {text:?}")))
             }
         }
+    }
+
+    /// Connects to any of the addresses that the name has.
+    async fn reach(&self, node: NodeId, address: &str) -> io::Result<()> {
+        let mut connected = Err(io::Error::other("the host has no address"));
+        for to in tokio::net::lookup_host(address).await? {
+            connected = self.watch.dial(node, to).await.map(drop);
+            if connected.is_ok() {
+                break;
+            }
+        }
+        connected
     }
 
     async fn get(&self, node: NodeId, url: &str) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! The client for MySQL, MariaDB and compatible databases: Galera, TiDB, Vitess.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use futures_util::future::BoxFuture;
 use mysql_async::prelude::Queryable;
@@ -51,7 +51,6 @@ impl Dialect for Mysql {
         format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")
     }
 
-    /// Connects directly, not through `location`: MySQL clients always run on the client network.
     fn connect<'a>(
         &'a self,
         location: &'a ClientLocation,
@@ -74,8 +73,11 @@ fn tls_options(tls: &Tls, name: String) -> SslOpts {
         .with_danger_tls_hostname_override(Some(name))
 }
 
-fn options(url: &Opts, server: IpAddr, access: &Access) -> OptsBuilder {
-    let mut options = OptsBuilder::from_opts(url.clone()).ip_or_hostname(server.to_string());
+/// The library connects to `gateway`, and expects the certificate of `server`.
+fn options(url: &Opts, server: IpAddr, gateway: SocketAddr, access: &Access) -> OptsBuilder {
+    let mut options = OptsBuilder::from_opts(url.clone())
+        .ip_or_hostname(gateway.ip().to_string())
+        .tcp_port(gateway.port());
     if let Some(tls) = &access.tls {
         options = options.ssl_opts(tls_options(tls, tls.name(server, url.ip_or_hostname())));
     }
@@ -102,7 +104,9 @@ impl Open {
             .map_err(|error| SqlError::Misconfigured(format!("invalid database URL: {error}")))?;
         let server = location.resolve(url.ip_or_hostname(), url.tcp_port()).await;
         let server = server.map_err(SqlError::Refused)?;
-        match Conn::new(options(&url, server.ip(), &location.access)).await {
+        let gateway = location.gateway_to(server).await;
+        let gateway = gateway.map_err(|error| SqlError::Refused(error.to_string()))?;
+        match Conn::new(options(&url, server.ip(), gateway, &location.access)).await {
             Ok(connection) => Ok(Open(connection, location.node_of(server))),
             Err(Error::Server(error)) if MISCONFIGURED.contains(&error.code) => {
                 Err(SqlError::Misconfigured(error.to_string()))
@@ -188,7 +192,8 @@ mod tests {
     #[test]
     fn the_resolved_address_replaces_the_host_name() {
         let url = Opts::from_url("mysql://me@db1:3307/db").unwrap();
-        let used: Opts = options(&url, [10, 77, 0, 1].into(), &Access::default()).into();
+        let server = SocketAddr::from(([10, 77, 0, 1], 3307));
+        let used: Opts = options(&url, server.ip(), server, &Access::default()).into();
         assert_eq!(
             (used.ip_or_hostname(), used.tcp_port()),
             ("10.77.0.1", 3307)

@@ -27,6 +27,10 @@ impl Network for Direct {
         Box::pin(TcpStream::connect(to))
     }
 
+    fn is_direct(&self) -> bool {
+        true
+    }
+
     fn spawn(&self, node: NodeId, command: NodeCommand) -> Result<Pipes, String> {
         let dir = self.logs[node.0].clone();
         let log = fs::create_dir_all(&dir)
