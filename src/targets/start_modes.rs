@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use super::description::{Argv, ClientKind, Description, ProcessKind};
+use super::description::{ClientKind, Description, ProcessKind};
 use super::place::Place;
 use super::{NodeCommand, Target};
 use crate::faults::testbed::StartMode;
@@ -36,13 +36,13 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
                 .to_owned(),
         );
     }
-    let has = |words: fn(&ProcessKind) -> &Argv| {
+    let has = |is_given: fn(&ProcessKind) -> bool| {
         let mut processes = description.all_processes();
-        processes.any(|(_, process)| !words(process).is_empty())
+        processes.any(|(_, process)| is_given(process))
     };
     let missing = match () {
-        () if asks(&CONFIG_DRIFT) && !has(|process| &process.drift) => "drift",
-        () if [&REPLACE, &GROW, &SHRINK].into_iter().any(asks) && !has(|process| &process.join) => {
+        () if asks(&CONFIG_DRIFT) && !has(|it| !it.drift.is_empty()) => "drift",
+        () if [&REPLACE, &GROW, &SHRINK].into_iter().any(asks) && !has(|it| it.join.is_some()) => {
             "join"
         }
         () => return Ok(()),
@@ -67,7 +67,9 @@ impl Target {
         match mode {
             StartMode::Usual | StartMode::Removed => {}
             StartMode::Drifted => command.args.extend(process.drift.iter().map(render)),
-            StartMode::Joining => command.args.extend(process.join.iter().map(render)),
+            StartMode::Joining => command
+                .args
+                .extend(process.join.iter().flatten().map(render)),
             StartMode::Upgraded => {
                 let program = self.render(&process.command[0], place);
                 let newer = self

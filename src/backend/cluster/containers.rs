@@ -140,7 +140,7 @@ impl Cluster {
         let process = self.target.description.processes(place.node).first()?;
         let more = match mode {
             StartMode::Drifted => &process.drift[..],
-            StartMode::Joining => &process.join,
+            StartMode::Joining => process.join.as_deref().unwrap_or_default(),
             StartMode::Usual | StartMode::Removed | StartMode::Upgraded => &[],
         };
         let (command, mut inside) =

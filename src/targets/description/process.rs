@@ -27,9 +27,10 @@ pub struct ProcessKind {
     /// Extra arguments that misconfigure a node during a `config-drift` fault.
     #[serde(default)]
     pub drift: Argv,
-    /// Extra arguments for a node that joins a running cluster during a `replace` fault.
+    /// Extra arguments for a node that joins a running cluster during a `replace` fault. An empty
+    /// list says that it needs none.
     #[serde(default)]
-    pub join: Argv,
+    pub join: Option<Argv>,
     /// The package that provides the program.
     #[serde(default)]
     pub package: Option<String>,
@@ -116,7 +117,7 @@ impl ProcessKind {
             .iter()
             .chain(&self.init)
             .chain(&self.drift)
-            .chain(&self.join)
+            .chain(self.join.iter().flatten())
             .chain(self.files.values())
             .chain(probe)
             .chain(setup)

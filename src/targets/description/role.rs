@@ -172,7 +172,7 @@ impl RoleTable {
                 init: self.init.clone().unwrap_or_default(),
                 start: self.start.unwrap_or_default(),
                 drift: self.drift.clone().unwrap_or_default(),
-                join: self.join.clone().unwrap_or_default(),
+                join: self.join.clone(),
                 package: self.package.clone(),
                 files: self.files.clone().unwrap_or_default(),
                 ready: self.ready.clone(),
