@@ -64,6 +64,7 @@ pub use membership::{GROW, REPLACE, SHRINK};
 pub(crate) use memory::FAMILY as MEMORY;
 pub use one_request::FAMILY as REQUEST;
 pub use packets::DELAY;
+pub(crate) use packets::HOLD;
 pub use partition::FAMILY as PARTITION;
 pub use pause::FAMILY as PAUSE;
 use plain::Inject;

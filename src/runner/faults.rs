@@ -22,6 +22,7 @@ use super::RunContext;
 use super::sdk::Inbox;
 use super::stop::stop_pair;
 use super::timetable::Timetable;
+use crate::faults::HOLD;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
@@ -253,6 +254,15 @@ fn settle_sides(
     record.minority_side.retain(|node| lasting.contains(node));
 }
 
+/// The nodes that a fault has stopped or cut off.
+fn away(planned: &PlannedFault, record: &FaultRecord) -> Vec<NodeId> {
+    match planned.fault.action.outage() {
+        Outage::Nothing => Vec::new(),
+        Outage::Nodes => record.nodes.clone(),
+        Outage::Links => record.minority_side.clone(),
+    }
+}
+
 /// Records the start of a fault, waits until its end, heals it, and records the evidence.
 async fn keep_until(
     context: &RunContext,
@@ -275,11 +285,7 @@ async fn keep_until(
     record.stopped = injected.silenced();
     record.discarded = injected.discarded();
     record.lost_nothing = injected.lost_nothing();
-    let away = match planned.fault.action.outage() {
-        Outage::Nothing => Vec::new(),
-        Outage::Nodes => selected.nodes.clone(),
-        Outage::Links => record.minority_side.clone(),
-    };
+    let away = away(planned, record);
     past.lock().note_begin(&away);
     // A node carries on with its activity when one request fails.
     if let Ok(events) = testbed.events()
@@ -308,7 +314,8 @@ async fn keep_until(
     record.evidence = injected.heal().await;
     past.lock().note_end(&away);
     if let Ok(events) = testbed.events() {
-        events.end_activity(&selected.nodes, record.family, !away.is_empty());
+        let must_recover = !away.is_empty() || record.family == HOLD.name;
+        events.end_activity(&selected.nodes, record.family, must_recover);
     }
     if !silenced.is_empty() {
         record.evidence = contradicted(&context.topology.names(&silenced), &record.evidence);

@@ -242,17 +242,14 @@ impl Store {
             count: 3,
             after_rare: None,
         };
-        let mut absences = plan
-            .faults
-            .iter()
-            .filter(|it| it.fault.family() == "partition");
+        let mut absences = plan.faults.iter().filter(|it| it.fault.family() == "hold");
         let gets_snapshot = absences.any(|it| {
             let mut bursts = plan.setting.bursts.iter();
             bursts.any(|burst| {
                 (it.start_ms..it.end_ms).contains(&burst.at_ms) && burst.calls > self.log_calls
             })
         });
-        let snapshot = gets_snapshot.then(|| sync("partition", "./received"));
+        let snapshot = gets_snapshot.then(|| sync("hold", "./received"));
         [sync(LOAD, "./log")].into_iter().chain(snapshot).collect()
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::classes::{ClassId, known};
 use super::matrix::OptionValue;
 use super::space::{Draft, Space};
-use crate::faults::RESTART;
+use crate::faults::{Family, HOLD, PARTITION, RESTART};
 use crate::plan::burst::Burst;
 
 /// An absence after which a node is far behind.
@@ -16,8 +16,15 @@ pub struct Absence {
 }
 
 impl Absence {
+    /// The fault that keeps the node away. After a partition, TCP may wait for as long again before
+    /// it sends anything. Packets that were held arrive at once.
+    pub const FAMILY: &Family = &HOLD;
     /// How long the node stays away after the burst, for the calls that are in progress.
     pub const REST_MS: u64 = 200;
+
+    pub fn is_allowed(space: &Space) -> bool {
+        space.allows(PARTITION.name) && space.allows(Absence::FAMILY.name)
+    }
 
     /// Its calls. The node should have left `felt_ms` before, since it may have led.
     pub fn burst(self, at_ms: u64) -> Burst {

@@ -108,7 +108,7 @@ fn the_absence_grows_until_a_node_gets_a_snapshot() {
             .filter(|it| it.fault.ends_with("absence"));
         assert_eq!(recordings.count(), absences);
         let mut points = campaign.crash_points.all.iter();
-        let is_hit = points.any(|it| it.during == "partition" && it.crashes > 0);
+        let is_hit = points.any(|it| it.during == "hold" && it.crashes > 0);
         assert_eq!(is_hit, log_calls == 500);
     }
 }

@@ -15,7 +15,7 @@ use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side, Trigger};
-use crate::faults::{KILL, LOSE_DISK, PARTITION, PAUSE, REPLACE, UPGRADE};
+use crate::faults::{KILL, LOSE_DISK, PAUSE, REPLACE, UPGRADE};
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
@@ -94,7 +94,7 @@ fn absentee(space: &Space) -> Option<NodeId> {
         .groups()
         .into_iter()
         .next()?;
-    let can_leave = group.size() >= NODES_WITH_COPIES && space.allows(PARTITION.name);
+    let can_leave = group.size() >= NODES_WITH_COPIES && Absence::is_allowed(space);
     group.nodes().next_back().filter(|_| can_leave)
 }
 
@@ -103,8 +103,8 @@ fn with_absence(space: &Space, name: &str, absence: Absence, at_ms: u64) -> Opti
     let workload = space.matrix.workloads.first()?;
     let felt_ms = space.felt_ms();
     let away_ms = felt_ms + Absence::REST_MS;
-    let partition = Entry::new(Request::of(&PARTITION).on(space.place(absentee(space)?)));
-    let entries = vec![partition.at_ms(at_ms).for_ms(away_ms)];
+    let away = Entry::new(Request::of(Absence::FAMILY).on(space.place(absentee(space)?)));
+    let entries = vec![away.at_ms(at_ms).for_ms(away_ms)];
     Some(Draft {
         settings: space.full_stress(workload),
         schedule: Script { entries },

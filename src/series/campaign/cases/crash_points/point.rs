@@ -10,14 +10,15 @@ use serde::Serialize;
 use crate::faults::request::Request;
 use crate::faults::selector::{NodeSelector, Part};
 use crate::faults::trigger::{Event, Operation};
-use crate::faults::{KILL, LOSE_DISK, PARTITION, REPLACE, REQUEST, corrupt_file};
+use crate::faults::{KILL, LOSE_DISK, REPLACE, REQUEST, corrupt_file};
 use crate::plan::schedule::PlannedFault;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::ClassId;
+use crate::series::campaign::cases::lessons::Absence;
 use crate::topology::Topology;
 
 /// The phase of a node that is far behind.
-pub const FAR_BEHIND: &str = PARTITION.name;
+pub const FAR_BEHIND: &str = Absence::FAMILY.name;
 /// A point is given up after this many runs in which its operation did not happen.
 const MISSES_MAX: u32 = 2;
 /// The highest count at which a repeated operation is picked. A later one may come too late.

@@ -8,9 +8,7 @@ use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, LOAD, START_UP, Trigger};
-use crate::faults::{
-    DISK, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, REQUEST, STRICT_POWER, UPGRADE,
-};
+use crate::faults::{DISK, KILL, PAUSE, POWER, POWER_CLEAN, REQUEST, STRICT_POWER, UPGRADE};
 use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::cases::classes::known::Sequel;
@@ -205,7 +203,7 @@ fn cause_for(space: &Space, point: &CrashPoint, absence: Option<Absence>) -> Cau
             Cause::Overlap(Overlap {
                 work,
                 away_ms: if other.is_some() { 0 } else { away_ms },
-                // After a long absence, the peers take some seconds to connect again.
+                // A node that returns may force an election first.
                 hold_ms: if other.is_some() { felt_ms } else { 3 * felt_ms }.min(OVERLAP_MS_MAX),
                 other,
             })
@@ -429,7 +427,7 @@ impl Rounds {
     /// What brings the node into the phase. A trigger must be armed before its maintenance begins.
     fn causes(&self, node: &Places, at: u64) -> Vec<Entry> {
         let on_node = |request: &Request| Entry::new(request.clone().on(node.clone())).at_ms(at);
-        let absence = |ms| on_node(&Request::of(&PARTITION)).for_ms(ms);
+        let absence = |ms| on_node(&Request::of(Absence::FAMILY)).for_ms(ms);
         match &self.cause {
             Cause::StartUp | Cause::Load | Cause::Rest(_) => Vec::new(),
             Cause::Outage(fault) | Cause::Renewal(fault) => vec![on_node(fault).for_ms(AWAY_MS)],
@@ -444,7 +442,7 @@ impl Rounds {
                     .map(|it| on_node(it).at_ms(held_at + STOPPING_MS));
                 let restart = on_node(&Request::of(&KILL)).for_ms(DOWN_MS);
                 vec![
-                    other.unwrap_or(absence(it.away_ms + STOPPING_MS)),
+                    other.unwrap_or(absence(it.away_ms + AWAY_MS)),
                     on_node(&it.work).at_ms(held_at),
                     restart.at_ms(held_at + it.hold_ms + AWAY_MS),
                 ]
@@ -484,7 +482,7 @@ impl Rounds {
             // The others may take their time to let the node back in.
             Cause::Renewal(_) => entry.at_ms(at + STOPPING_MS),
             Cause::Outage(_) => from_ms(STOPPING_MS),
-            Cause::Absence(away_ms) => from_ms(*away_ms),
+            Cause::Absence(away_ms) => from_ms(away_ms - Absence::REST_MS / 2),
             Cause::Overlap(it) => from_ms(it.away_ms),
             Cause::Maintenance(_) => from_ms(0),
         }

@@ -219,6 +219,17 @@ impl<'a> Schedule<'a> {
         self.walk(scene, &way);
     }
 
+    /// The nodes that are away miss a burst.
+    fn fall_behind(&mut self, scene: &Scene<'_>, absence: Absence) {
+        self.bursts.push(absence.burst(self.at_ms));
+        for (&part, &at) in &scene.absences {
+            let request = &mut self.entries[at].request;
+            if request.is_of(&PARTITION) && Absence::is_allowed(self.space) {
+                *request = Request::of(Absence::FAMILY).on(scene.places(part));
+            }
+        }
+    }
+
     fn walk(&mut self, scene: &mut Scene<'_>, way: &[Step]) {
         let felt_ms = self.space.felt_ms();
         for &step in way {
@@ -243,8 +254,9 @@ impl<'a> Schedule<'a> {
                 Step::Wait => self.at_ms += self.rng.random_range(felt_ms..felt_ms * 4 / 3),
                 Step::LongWait => {
                     self.at_ms += felt_ms;
-                    self.bursts
-                        .extend(self.absence.take().map(|it| it.burst(self.at_ms)));
+                    if let Some(absence) = self.absence.take() {
+                        self.fall_behind(scene, absence);
+                    }
                     self.at_ms += Absence::REST_MS;
                 }
             }
