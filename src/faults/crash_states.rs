@@ -18,6 +18,8 @@ const USUAL_STATES: u32 = 1_000;
 pub(crate) const STARTS_PER_REJOIN: u32 = 8;
 /// A store that names its files after keys has any number of kinds.
 const KINDS_MAX: usize = 1_000;
+/// After a number, this asks for one state of each kind.
+const KINDS: &str = "kinds";
 
 macro_rules! mode {
     ($variant:expr, $about:literal) => {
@@ -26,12 +28,9 @@ macro_rules! mode {
             about: $about,
             is_usual: matches!($variant, Variant::Usual),
             strength: Strength::Drawn {
-                example: "1000 (the most states to try)",
+                example: "1000 (the most states to try) or 50kinds",
                 draw: |_| $variant.action(USUAL_STATES),
-                parse: |text| match text.parse() {
-                    Ok(states @ 1..) => Ok($variant.action(states)),
-                    _ => Err("expected a positive integer".to_owned()),
-                },
+                parse: |text| $variant.parse(text),
             },
         }
     };
@@ -72,6 +71,8 @@ pub enum Variant {
 pub struct CrashStates {
     pub variant: Variant,
     pub states_max: u32,
+    /// Only the first state of each kind is tried.
+    pub(crate) is_by_kind: bool,
 }
 
 /// What became of the crash states of a recording.
@@ -250,7 +251,27 @@ impl Variant {
         Arc::new(CrashStates {
             variant: self,
             states_max,
+            is_by_kind: false,
         })
+    }
+
+    pub(crate) fn by_kind(self, kinds_max: u32) -> Arc<dyn Action> {
+        Arc::new(CrashStates {
+            variant: self,
+            states_max: kinds_max,
+            is_by_kind: true,
+        })
+    }
+
+    fn parse(self, text: &str) -> Result<Arc<dyn Action>, String> {
+        let kinds = text.strip_suffix(KINDS);
+        match kinds.unwrap_or(text).parse() {
+            Ok(most @ 1..) if kinds.is_some() => Ok(self.by_kind(most)),
+            Ok(most @ 1..) => Ok(self.action(most)),
+            _ => Err(format!(
+                "expected a positive integer, which `{KINDS}` may follow"
+            )),
+        }
     }
 
     /// The fault that leaves such states.
@@ -263,12 +284,20 @@ impl Variant {
     }
 }
 
+impl CrashStates {
+    /// The same search in another variant.
+    pub(crate) fn with(self, variant: Variant) -> Arc<dyn Action> {
+        Arc::new(CrashStates { variant, ..self })
+    }
+}
+
 impl fmt::Display for CrashStates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let colon = if self.variant == Variant::Usual { "" } else { ":" };
+        let unit = if self.is_by_kind { KINDS } else { "" };
         write!(
             f,
-            "{}{colon}{}={}",
+            "{}{colon}{}={}{unit}",
             FAMILY.name,
             self.variant.name(),
             self.states_max
@@ -310,6 +339,15 @@ mod tests {
         };
         assert!(counts(2, 0) && counts(3, 1));
         assert!(!counts(3, 0));
+    }
+
+    #[test]
+    fn a_budget_counts_states_or_kinds() {
+        let read = |text| Variant::Kills.parse(text).map(|it| it.to_string()).ok();
+        for text in ["7", "7kinds"] {
+            assert_eq!(read(text), Some(format!("crash-states:kills={text}")));
+        }
+        assert_eq!(["0kinds", "kinds", "7kind"].map(read), [None, None, None]);
     }
 
     #[test]

@@ -42,8 +42,8 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
 fn in_place_of(action: &dyn Action, milder: Milder) -> Arc<dyn Action> {
     let request = match (action.crash_states(), milder) {
         (_, Milder::RollingRestart) => Request::of(&ROLLING_RESTART),
-        (Some(states), Milder::Power) => return Variant::Usual.action(states.states_max),
-        (Some(states), Milder::Kill) => return Variant::Kills.action(states.states_max),
+        (Some(states), Milder::Power) => return states.with(Variant::Usual),
+        (Some(states), Milder::Kill) => return states.with(Variant::Kills),
         (None, Milder::Power) => Request::of(&POWER).in_mode(&POWER_CLEAN),
         (None, Milder::Kill) => Request::of(&KILL),
     };

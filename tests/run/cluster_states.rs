@@ -13,6 +13,8 @@ pub const TESTS: &[Test] = tests![
     a_file_that_is_written_in_place_fails_after_a_kill_and_replays,
     [nightly]
     a_missing_sync_is_named,
+    a_lone_node_has_one_state_of_each_kind,
+    catching_up_belongs_to_the_hold_before_it,
     a_store_that_refuses_a_copy_is_not_accused,
 ];
 
@@ -53,7 +55,8 @@ fn a_correct_cluster_passes_also_in_a_join() -> Outcome {
     let lab = with_disks()?;
     let run = until_covered(|factor| {
         let limit = format!("--time-limit={}s", 3 * factor);
-        let schedule = format!("--schedule=crash-states=24; replace on n3 at {factor}s for 1ms");
+        let schedule =
+            format!("--schedule=crash-states=3kinds; replace on n3 at {factor}s for 1ms");
         lab.run(&[
             "--nodes=3",
             "--workload=set",
@@ -62,7 +65,7 @@ fn a_correct_cluster_passes_also_in_a_join() -> Outcome {
             &schedule,
         ])
     });
-    expect(&run, 0, "picked by 24 starts without peers; 0 failed");
+    expect(&run, 0, "picked by 12 starts without peers; 0 failed");
     let results = run.results();
     let mut kinds = results["crash_states"]["kinds"].as_object().unwrap().iter();
     assert!(
@@ -94,6 +97,43 @@ fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
     }
     let again = lab.faultbench(&["replay", "latest"]);
     expect(&again, 3, "the earlier run has kept");
+    Ok(())
+}
+
+fn a_lone_node_has_one_state_of_each_kind() -> Outcome {
+    let lab = changed("store.toml", "default = 3", "default = 1")?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--rate=30",
+        "--time-limit=2s",
+        "--schedule=crash-states=500kinds",
+    ]);
+    expect(&run, 0, "0 failed");
+    let results = run.results();
+    let states = &results["crash_states"];
+    let kinds = states["kinds"].as_object().unwrap();
+    assert!(kinds.values().all(|it| it == true), "{run}");
+    assert!(kinds.keys().any(|it| it.starts_with("sequel: ")), "{run}");
+    let count = |name: &str| states[name].as_u64().unwrap();
+    assert!(count("tried") - count("of_second_crashes") <= kinds.len() as u64);
+    Ok(())
+}
+
+/// While its packets are held, a follower has nothing to append to its log.
+fn catching_up_belongs_to_the_hold_before_it() -> Outcome {
+    let lab = changed("store.toml", "default = 3", "default = 3")?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--rate=30",
+        "--time-limit=6s",
+        "--schedule=hold on first-followers at 1s for 1s; delay=1ms on n1 when after write:* at 5s",
+    ]);
+    let results = run.results();
+    let all = results["file_operations"].as_array().unwrap().iter();
+    let mut held = all.filter(|it| it["during"] == "hold" && it["operation"] == "write");
+    assert!(held.any(|it| it["files"] == "./log/*.log"), "{run}");
     Ok(())
 }
 

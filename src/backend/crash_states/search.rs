@@ -3,6 +3,7 @@
 mod controls;
 mod members;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Instant;
 
@@ -36,6 +37,8 @@ const STATES_OF_RECOVERY: usize = 12;
 const SLOW_STATES_OF_RECOVERY: usize = 4;
 /// The commonest numbers of writes in a commit that are reported.
 const COMMIT_SIZES_MAX: usize = 3;
+/// The phase after the load of a lone node.
+const SEQUEL: &str = "sequel";
 
 /// A disk's changes, and the calls beside them.
 #[derive(Clone)]
@@ -47,6 +50,8 @@ pub struct Recorded<'a> {
     pub time: Range<Instant>,
     /// The node was down then, and has recovered from these very files.
     down: Option<Instant>,
+    /// When the load ended, if the crashes go on in a sequel.
+    sequel: Option<Instant>,
 }
 
 pub struct Search<'a> {
@@ -87,6 +92,7 @@ impl<'a> Recorded<'a> {
             story,
             time: load.start..load.end.max(sequel_end.unwrap_or(load.end)),
             down: sequel.down_ns.last().map(|it| story.at(*it)),
+            sequel: sequel_end.map(|_| load.end),
         }
     }
 
@@ -199,13 +205,15 @@ impl<'a> Search<'a> {
     fn derive(&mut self, states: &States<'_>, recorded: &Recorded<'_>) -> Vec<Recipe> {
         let is_first_crash = recorded.story.crashes.is_empty();
         let faults = self.faults.iter();
-        let faults = faults.filter(|it| is_first_crash && it.family != FAMILY.name);
+        let faults =
+            faults.filter(|it| is_first_crash && it.family != FAMILY.name && it.observed());
         let mut phases = Vec::from_iter(faults.filter_map(|it| {
             Some(PhaseStart {
                 at: recorded.story.at(it.begin_ns?),
                 name: it.family,
             })
         }));
+        phases.extend(recorded.sequel.map(|at| PhaseStart { at, name: SEQUEL }));
         phases.sort_by_key(|it| it.at);
         let mut recipes = states.derive_in(&phases, recorded.time.clone(), &mut self.rng);
         recipes.retain(|it| recorded.victim.can_crash(it));
@@ -218,13 +226,22 @@ impl<'a> Search<'a> {
     /// The states to try, in order.
     fn pick(&mut self, mut recipes: Vec<Recipe>, recorded: &Recorded<'_>) -> Vec<Recipe> {
         if recorded.story.crashes.is_empty() {
+            let mut kinds = BTreeSet::new();
+            let (firsts, others): (Vec<_>, Vec<_>) = recipes
+                .into_iter()
+                .partition(|it| kinds.insert(it.outline()));
+            recipes = firsts;
+            self.tally.distinct = self.tally.tried + (recipes.len() + others.len()) as u64;
+            let is_tried =
+                |it: &Recipe| self.tally.kinds.get(&it.outline().to_string()) == Some(&true);
+            recipes.retain(|it| !self.of.asked.is_by_kind || !is_tried(it));
+            recipes.extend(others.into_iter().filter(|_| !self.of.asked.is_by_kind));
             // The next compaction may well cover up what an error or a kill has done.
             let aftermaths = recorded.story.aftermaths();
             let is_near = |it: &Recipe| aftermaths.iter().any(|time| time.contains(&it.at));
             recipes.sort_by_key(|it| {
                 !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
             });
-            self.tally.distinct = self.tally.tried + recipes.len() as u64;
             tracing::info!(states = recipes.len(), "crash states derived");
         } else {
             // After the last update, the store has the most to lose.
@@ -332,6 +349,7 @@ impl<'a> Search<'a> {
                     story: &it.story,
                     time: it.time.clone(),
                     down: None,
+                    sequel: None,
                 };
                 Box::pin(self.go_through(&recovery)).await
             }

@@ -3,7 +3,7 @@
 //! To start all nodes and let them elect a leader takes as long as many starts of one node. So each
 //! state first gets a start without peers, and only the suspects and one state of each kind rejoin.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::{Recorded, STATES_PER_REPLAY_MAX, Search, kills_among};
 use crate::backend::crash_states::snapshot::{Restored, Traces};
@@ -15,6 +15,8 @@ use crate::verdict::Symptom;
 
 /// Some nodes always exit without their peers, so only so many suspects with one symptom rejoin.
 const SUSPECTS_PER_SYMPTOM_MAX: u32 = 3;
+/// A search by kind has this many starts without peers for each.
+const STARTS_PER_KIND: u32 = 4;
 
 /// What the members of one cluster share.
 #[derive(Default)]
@@ -60,14 +62,25 @@ impl Search<'_> {
             });
         }
         let mut tried = Tried::default();
-        let states_max = self.of.asked.states_max;
+        let asked = self.of.asked;
+        let kinds = members
+            .iter()
+            .flat_map(|it| &it.recipes)
+            .map(Recipe::outline);
+        let rejoins_max = match asked.is_by_kind {
+            true => asked
+                .states_max
+                .min(BTreeSet::from_iter(kinds).len() as u32),
+            false => asked.states_max.div_ceil(STARTS_PER_REJOIN),
+        };
+        let states_max =
+            if asked.is_by_kind { STARTS_PER_KIND * rejoins_max } else { asked.states_max };
         for (left, member) in (1..=members.len() as u32).rev().zip(&members) {
             let until = self.attempts + (states_max - self.attempts).div_ceil(left);
             self.start_alone(member, until, &mut tried).await?;
         }
-        let rejoins_max = states_max.div_ceil(STARTS_PER_REJOIN) as usize;
         for (left, member) in (1..=members.len()).rev().zip(&members) {
-            let share = (rejoins_max - tried.kinds.len()).div_ceil(left);
+            let share = (rejoins_max as usize - tried.kinds.len()).div_ceil(left);
             self.rejoin_kinds(member, share, &mut tried).await?;
         }
         self.tally.ended_early |= self.is_over();

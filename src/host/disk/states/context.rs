@@ -33,7 +33,8 @@ pub(crate) struct Context {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Outline {
     pub context: Context,
-    place: Place,
+    /// `None` just after a rare operation, where it is chance which common one comes first.
+    place: Option<Place>,
     pub can_lose: bool,
 }
 
@@ -69,7 +70,7 @@ impl Recipe {
     pub(crate) fn outline(&self) -> Outline {
         Outline {
             context: self.context.clone(),
-            place: self.place.clone(),
+            place: (self.context.after_rare.is_none()).then(|| self.place.clone()),
             can_lose: self.shape != Shape::All,
         }
     }
@@ -93,7 +94,10 @@ impl fmt::Display for Outline {
             write!(f, "{rare} and ")?;
         }
         let next = if context.is_before_rename { ", before a rename" } else { "" };
-        write!(f, "{}{next}", self.place)
+        match &self.place {
+            Some(place) => write!(f, "{place}{next}"),
+            None => write!(f, "a common operation{next}"),
+        }
     }
 }
 
@@ -128,7 +132,7 @@ mod tests {
             recipes.map(|it| it.outline().to_string()),
             [
                 "load: kill after write:log",
-                "load: kill after create:tmp and write:log",
+                "load: kill after create:tmp and a common operation",
                 "load: kill after write:log, before a rename",
                 "replace: kill after write:log",
             ]

@@ -27,13 +27,16 @@ use crate::topology::node::NodeId;
 pub(crate) use tours::Tours;
 
 const LOAD_MS: u64 = 2_000;
+const MAINTENANCE_MS: u64 = 600;
 /// The number of states is chosen so that they take about this long.
 const STATES_MS: u64 = 15_000;
 /// The numbers for the first run, before the speed is known.
 const LIBRARY_STATES: u64 = 500;
 const SERVER_STATES: u64 = 24;
-/// The time for one state of a cluster, with its share of the rejoins, until that is measured.
-const CLUSTER_STATE_MS: u64 = 700;
+/// The time for one kind of state of a lone server.
+const KIND_MS: u64 = 2_500;
+/// The time for one rejoin, with its share of the starts without peers, until that is measured.
+const REJOIN_MS: u64 = 6_000;
 const ERRORS_PER_ROUND: u64 = 6;
 /// A library is back at once after an error, and the one operation that it mishandles may be rare.
 /// So some of its runs have many rounds of errors, with a few calls between two errors.
@@ -51,12 +54,13 @@ enum Turn {
     AfterKill,
 }
 
-const TURNS: [Turn; 11] = [
+const TURNS: [Turn; 12] = [
     Turn::Plain(Variant::Usual),
     Turn::Plain(Variant::Strict),
     Turn::After(Operation::Write, Failure::Io),
     Turn::After(Operation::Read, Failure::Io),
     Turn::After(Operation::Sync, Failure::Io),
+    Turn::After(Operation::Rename, Failure::Io),
     Turn::Plain(Variant::Controls),
     Turn::AfterKill,
     Turn::After(Operation::Sync, Failure::DropPages),
@@ -77,14 +81,29 @@ pub struct CrashStates {
     /// The time of the runs of clusters for their states.
     #[serde(skip)]
     clusters_took_ms: u64,
+    #[serde(skip)]
+    rejoins: u64,
+}
+
+/// What the next run of a lone node may be.
+pub(crate) struct Lone<'a> {
+    pub space: &'a Space,
+    pub lessons: &'a Lessons,
+    pub passes: Option<usize>,
+    pub seed: u64,
+    /// For its states.
+    pub time: Duration,
+}
+
+fn count_in(time: Duration, each_ms: u64) -> u32 {
+    let count = time.as_millis() / u128::from(each_ms.max(1));
+    count.try_into().unwrap_or(u32::MAX)
 }
 
 impl CrashStates {
-    /// Those of a cluster for which there is time.
-    pub(crate) fn cluster_states_in(&self, time: Duration) -> u32 {
-        let measured_ms = self.clusters_took_ms.checked_div(self.states.started_alone);
-        let states = time.as_millis() as u64 / measured_ms.unwrap_or(CLUSTER_STATE_MS).max(1);
-        states.try_into().unwrap_or(u32::MAX)
+    pub(crate) fn rejoins_in(&self, time: Duration) -> u32 {
+        let measured_ms = self.clusters_took_ms.checked_div(self.rejoins);
+        count_in(time, measured_ms.unwrap_or(REJOIN_MS))
     }
 
     fn learn_of_lone_node(&mut self, more: &StatesTried) {
@@ -103,7 +122,10 @@ impl CrashStates {
     pub(crate) fn learn(&mut self, more: &StatesTried, nodes: usize) {
         match nodes {
             1 => self.learn_of_lone_node(more),
-            _ => self.clusters_took_ms += more.took_ms,
+            _ => {
+                self.clusters_took_ms += more.took_ms;
+                self.rejoins += more.tried;
+            }
         }
         self.recordings += 1;
         let sum = &mut self.states;
@@ -129,14 +151,14 @@ impl CrashStates {
 
     /// The next run of a lone node, unless the `passes` are over or nothing is left to learn.
     /// `choice` ends with the size of the run.
-    pub(crate) fn next(
-        &self,
-        space: &Space,
-        lessons: &Lessons,
-        choice: &Choice<'_>,
-        passes: Option<usize>,
-        seed: u64,
-    ) -> Option<Draft> {
+    pub(crate) fn next(&self, lone: &Lone<'_>, choice: &Choice<'_>) -> Option<Draft> {
+        let Lone {
+            space,
+            lessons,
+            passes,
+            seed,
+            time,
+        } = *lone;
         let is_promised = |id: &ClassId| space.classes[*id].is_promised;
         let is_open = |turn: Turn| is_open(space, lessons, &turn.classes(space));
         let suits = |turn: &Turn| match turn {
@@ -151,12 +173,18 @@ impl CrashStates {
             turns.map(|it| Offer::new(it, it).promised(it.classes(space).iter().all(is_promised)));
         let mut turns = choice.among(offers).into_iter();
         let mut turn = turns.find(|it| passes.is_none_or(|passes| it.choice.runs() < passes))?;
+        // A library has time for all kinds in each run. If the target is usually a cluster, the
+        // first run is short, as those of the tours are.
+        let is_by_kind = matches!(turn.value, Turn::Plain(Variant::Usual | Variant::Kills))
+            && turn.choice.runs() == usize::from(space.target.nodes.default > 1)
+            && !space.target.is_library();
+        let kinds_max = is_by_kind.then(|| count_in(time, KIND_MS).max(self.states_max(space)));
         let workloads = space.with_crash_states.iter();
         let workload = turn.choice.pick(workloads.map(|it| Offer::new(it, it)))?;
         let classes = turn.value.classes(space).into_iter();
         let draft = turn
             .value
-            .draft(space, workload, self, seed)
+            .draft(space, workload, self, seed, kinds_max)
             .picked(&turn.choice);
         Some(classes.fold(draft, |draft, it| draft.testing(it, space, lessons)))
     }
@@ -170,6 +198,7 @@ impl CrashStates {
             .choose(rng)
             .filter(|_| operation == Operation::Write);
         match (writes, error % 3) {
+            _ if operation == Operation::Rename => 1,
             (None, _) => rng.random_range(1..=USUAL_COMMIT_WRITES),
             (Some(writes), 1) => *writes,
             (Some(_), 2) => 1,
@@ -232,7 +261,7 @@ pub(crate) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
         .iter()
         .filter(|_| space.sizes().contains(&1))
     {
-        let draft = TURNS[0].draft(space, workload, &CrashStates::default(), 1);
+        let draft = TURNS[0].draft(space, workload, &CrashStates::default(), 1, None);
         match check(space, &draft) {
             Ok(()) => all.push(workload.as_str()),
             Err(why) => problem = why,
@@ -243,6 +272,23 @@ pub(crate) fn workloads(space: &Space) -> Result<Vec<&str>, String> {
         }
     }
     if all.is_empty() { Err(problem) } else { Ok(all) }
+}
+
+fn placed(space: &Space, fault: Request) -> Request {
+    if fault.is_open() { fault.on(space.place(NodeId(0))) } else { fault }
+}
+
+fn at_operation(space: &Space, fault: Request, operation: Operation, nth: u32) -> Entry {
+    let event = FileEvent {
+        side: Side::Before,
+        operation,
+        pattern: "*".to_owned(),
+    };
+    let trigger = Trigger {
+        nth,
+        ..Trigger::new(Event::File(event), 1)
+    };
+    Entry::triggered(placed(space, fault), trigger)
 }
 
 impl fmt::Display for Turn {
@@ -259,8 +305,17 @@ impl fmt::Display for Turn {
 }
 
 impl Turn {
-    fn variant(self) -> Variant {
-        if let Turn::Plain(variant) = self { variant } else { Variant::Usual }
+    /// Only strict states show that the failed sync of a directory was ignored.
+    fn variant(self, space: &Space) -> Variant {
+        let strict = || classes_of(space, [Variant::Strict.power_cut()], 1);
+        let is_promised = |id: &ClassId| space.classes[*id].is_promised;
+        match self {
+            Turn::Plain(variant) => variant,
+            Turn::After(Operation::Sync, Failure::Io) if strict().iter().any(is_promised) => {
+                Variant::Strict
+            }
+            _ => Variant::Usual,
+        }
     }
 
     fn has_dense_errors(self, space: &Space) -> bool {
@@ -276,36 +331,36 @@ impl Turn {
             if let Turn::After(_, failure) = self { Some(fail_once(failure)) } else { None };
         classes_of(
             space,
-            [self.variant().power_cut()].into_iter().chain(error),
+            [self.variant(space).power_cut()].into_iter().chain(error),
             1,
         )
     }
 
-    fn draft(self, space: &Space, workload: &str, so_far: &CrashStates, seed: u64) -> Draft {
-        let states_max = so_far.states_max(space);
-        let rng = &mut Seed(seed).stream("campaign", 0);
-        let placed = |it: Request| if it.is_open() { it.on(space.place(NodeId(0))) } else { it };
-        // Controls go through the states once for each class of file, and errors often show at
-        // once.
+    /// Controls go through the states once for each class of file, and errors often show at once.
+    fn states(self, space: &Space, states_max: u32, kinds_max: Option<u32>) -> Entry {
         let is_full = matches!(self, Turn::Plain(it) if it != Variant::Controls);
-        let states =
-            self.variant()
-                .action(if is_full { states_max } else { states_max.div_ceil(3) });
-        let mut entries = vec![Entry::new(Request::of_action(states)).at_ms(0).for_ms(1)];
-        let at_operation = |fault: Request, operation, nth| {
-            let event = FileEvent {
-                side: Side::Before,
-                operation,
-                pattern: "*".to_owned(),
-            };
-            let trigger = Trigger {
-                nth,
-                ..Trigger::new(Event::File(event), 1)
-            };
-            Entry::triggered(placed(fault), trigger)
+        let variant = self.variant(space);
+        let states = match kinds_max {
+            Some(most) => variant.by_kind(most),
+            None if is_full => variant.action(states_max),
+            None => variant.action(states_max.div_ceil(3)),
         };
+        Entry::new(Request::of_action(states)).at_ms(0).for_ms(1)
+    }
+
+    /// With `kinds_max`, it has all maintenance, and tries one state of each kind.
+    fn draft(
+        self,
+        space: &Space,
+        workload: &str,
+        so_far: &CrashStates,
+        seed: u64,
+        kinds_max: Option<u32>,
+    ) -> Draft {
+        let rng = &mut Seed(seed).stream("campaign", 0);
+        let mut entries = vec![self.states(space, so_far.states_max(space), kinds_max)];
         let is_dense = self.has_dense_errors(space);
-        let length_ms = if is_dense { DENSE_LOAD_MS } else { LOAD_MS };
+        let mut length_ms = if is_dense { DENSE_LOAD_MS } else { LOAD_MS };
         let sparse_ms = LOAD_MS / (ERRORS_PER_ROUND + 1);
         let step_ms = if is_dense { DENSE_STEP_MS } else { sparse_ms };
         let fault = match self {
@@ -317,7 +372,7 @@ impl Turn {
                     let nth = so_far.nth(operation, it, rng);
                     Entry {
                         every: is_dense.then_some(round),
-                        ..at_operation(fail_once(failure), operation, nth)
+                        ..at_operation(space, fail_once(failure), operation, nth)
                             .at_ms(it * step_ms - step_ms / 2)
                             .within_ms(step_ms - 1)
                     }
@@ -326,15 +381,28 @@ impl Turn {
             }
             Turn::AfterKill => {
                 entries.push(
-                    at_operation(Request::of(&KILL), Operation::Sync, rng.random_range(1..=8))
-                        .at_ms(LOAD_MS / 4),
+                    at_operation(
+                        space,
+                        Request::of(&KILL),
+                        Operation::Sync,
+                        rng.random_range(1..=8),
+                    )
+                    .at_ms(LOAD_MS / 4),
                 );
                 "crash states after a kill"
             }
         };
-        let is_stressed = so_far.recordings < TURNS.len() || rng.random();
-        let work = space.maintenance(workload).choose(rng).cloned();
-        entries.extend(work.map(|it| Entry::new(placed(it)).at_ms(LOAD_MS / 2).for_ms(sparse_ms)));
+        let is_stressed = kinds_max.is_some() || so_far.recordings < TURNS.len() || rng.random();
+        let mut works = space.maintenance(workload);
+        if kinds_max.is_none() {
+            works = Vec::from_iter(works.choose(rng).cloned());
+        }
+        let times = (LOAD_MS / 2..).step_by(MAINTENANCE_MS as usize);
+        for (work, at_ms) in works.into_iter().zip(times) {
+            let entry = Entry::new(placed(space, work));
+            entries.push(entry.at_ms(at_ms).for_ms(sparse_ms));
+            length_ms = length_ms.max(at_ms + MAINTENANCE_MS);
+        }
         Draft {
             settings: if is_stressed {
                 space.full_stress(workload)

@@ -8,7 +8,7 @@ use super::{Attempt, Search};
 use crate::seed::Seed;
 use crate::series::campaign::cases::classes::ClassId;
 use crate::series::campaign::cases::crash_points::{Drawn, Scope};
-use crate::series::campaign::cases::crash_states::Tours;
+use crate::series::campaign::cases::crash_states::{Lone, Tours};
 use crate::series::campaign::cases::lessons::Lessons;
 use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
 use crate::series::campaign::cases::space::Draft;
@@ -19,6 +19,9 @@ use crate::series::campaign::{Answer, Strategy, cores};
 const DRAWS_MAX: u64 = 8;
 /// The most first cases of a class.
 const FIRST_CASES_MAX: usize = 3;
+/// The decisions for the crash states of a cluster, and of one node.
+const CLUSTER: &str = "cluster";
+const ALONE: &str = "alone";
 
 /// A single fault with one of its seeds.
 #[derive(Clone, Copy)]
@@ -41,6 +44,12 @@ impl<'s> Search<'s> {
         let root = ledger.choice();
         let is_promised = |it: &ClassId| self.of.space.classes[*it].is_promised;
         if let Some(draft) = self.first_case(&root, lessons, is_promised) {
+            return Some(self.add(&draft, None));
+        }
+        let clusters = root.with(Strategy::CrashStates).with(CLUSTER);
+        if self.of.strategies.contains(&Strategy::CrashStates)
+            && let Some(draft) = self.tours(lessons).first_snapshot(&clusters)
+        {
             return Some(self.add(&draft, None));
         }
         let offer = |strategy: &Strategy| {
@@ -172,47 +181,58 @@ impl<'s> Search<'s> {
         drafts.find(|it| self.fits(it))
     }
 
-    /// Those of a cluster take long, so they are cut to half of the time that is left.
-    fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+    /// A server's states take long, so a run gets only so many as fit well into the time left.
+    fn time_for_states(&self) -> Duration {
+        Duration::try_from_secs_f64(self.left_s() * 2.0 / 3.0).unwrap_or_default()
+    }
+
+    fn tours<'a>(&'a self, lessons: &'a Lessons) -> Tours<'a> {
         let campaign = &*self.of.campaign;
-        let time = Duration::try_from_secs_f64(self.left_s() / 2.0).unwrap_or_default();
-        let tours = Tours {
+        Tours {
             space: self.of.space,
             lessons,
             absence: campaign.crash_points.phases.found(),
-            states_max: campaign.crash_states.cluster_states_in(time),
+            rejoins_max: campaign.crash_states.rejoins_in(self.time_for_states()),
             passes: self.of.passes,
-        };
-        if !self.of.space.has_cluster_states {
+        }
+    }
+
+    fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        if !self.has_room_for_states() {
+            return None;
+        } else if !self.of.space.has_cluster_states {
             return self.lone_states(lessons, choice);
         }
-        let sizes = choice.among([Offer::new("cluster", true), Offer::new("alone", false)]);
+        let tours = self.tours(lessons);
+        let mut sizes = choice.among([Offer::new(CLUSTER, true), Offer::new(ALONE, false)]);
+        // A lone node is so much cheaper that it would get many runs before each phase has had one.
+        if tours.has_untried(&choice.with(CLUSTER)) && choice.with(ALONE).runs() > 0 {
+            sizes.sort_by_key(|it| !it.value);
+        }
         sizes.into_iter().find_map(|it| match it.value {
             true => tours.next(&it.choice),
             false => self.lone_states(lessons, &it.choice),
         })
     }
 
-    /// Such a run of a library keeps one core busy, so they leave half of the cores to the others.
+    /// Such runs are long, and each keeps one core busy. Those of a library never wait, so they
+    /// leave half of the cores to the others.
+    fn has_room_for_states(&self) -> bool {
+        let strategy = |it: &Attempt| self.of.campaign.combinations[it.at].strategy;
+        let running = (self.running.iter()).filter(|it| strategy(it) == Strategy::CrashStates);
+        let own = if self.of.space.target.is_library() { cores().div_ceil(2) } else { cores() };
+        running.count() < own + if self.of.strategies.len() > 1 { 0 } else { cores() }
+    }
+
     fn lone_states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
-        let campaign = &*self.of.campaign;
-        let strategy = |it: &Attempt| campaign.combinations[it.at].strategy;
-        let running = self
-            .running
-            .iter()
-            .filter(|it| strategy(it) == Strategy::CrashStates);
-        let at_once = cores().div_ceil(2) + if self.of.strategies.len() > 1 { 0 } else { cores() };
-        if running.count() >= at_once && self.of.space.target.is_library() {
-            return None;
-        }
-        let states = &campaign.crash_states;
-        states.next(
-            self.of.space,
+        let lone = Lone {
+            space: self.of.space,
             lessons,
-            choice,
-            self.of.passes,
-            self.next_seed(),
-        )
+            passes: self.of.passes,
+            seed: self.next_seed(),
+            time: self.time_for_states(),
+        };
+        self.of.campaign.crash_states.next(&lone, choice)
     }
 
     fn scope<'a>(&self, strategy: Strategy, lessons: &'a Lessons) -> Scope<'a>

@@ -1,25 +1,29 @@
 //! Runs that take a cluster through one phase, and then try the crash states of its members.
 
-use super::{classes_of, is_open};
+use std::sync::Arc;
+
+use super::{MAINTENANCE_MS, classes_of, is_open};
 use crate::faults::choice::ALL;
 use crate::faults::crash_states::{STARTS_PER_REJOIN, Variant};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{KILL, LOSE_DISK, PARTITION, RESTART};
+use crate::faults::{Action, KILL, LOSE_DISK, RESTART};
 use crate::plan::script::Entry;
 use crate::series::campaign::Strategy;
-use crate::series::campaign::cases::classes::{ClassId, known};
+use crate::series::campaign::cases::classes::known;
 use crate::series::campaign::cases::crash_points::{self, AWAY_MS, FIRST_ROUND_MS};
 use crate::series::campaign::cases::lessons::{Absence, Lessons};
 use crate::series::campaign::cases::space::{Draft, Space};
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::node::NodeId;
 
-/// The states of a tour's first run. Each further run of it has twice as many, if the time allows.
-const FIRST_STATES: u32 = 16 * STARTS_PER_REJOIN;
-const STATES_MIN: u32 = 4 * STARTS_PER_REJOIN;
-const STATES_MAX: u32 = 128 * STARTS_PER_REJOIN;
-const MAINTENANCE_MS: u64 = 600;
+/// The rejoins of a tour's first run. Its second tries each kind, which for all tours can take half
+/// of a campaign on a small machine. Later runs have twice as many rejoins each time.
+const FIRST_REJOINS: u32 = 16;
+const REJOINS_MIN: u32 = 4;
+const REJOINS_MAX: u32 = 128;
+const SNAPSHOT: &str = "a snapshot";
+const JOIN: &str = "a join";
 
 /// What the generator knows beyond the lessons.
 pub struct Tours<'a> {
@@ -27,48 +31,84 @@ pub struct Tours<'a> {
     pub lessons: &'a Lessons,
     /// The absence that leads to a snapshot, if one was found.
     pub absence: Option<Absence>,
-    /// The states for which there is time.
-    pub states_max: u32,
+    /// The rejoins for which there is time.
+    pub rejoins_max: u32,
     pub passes: Option<usize>,
 }
 
 impl Tours<'_> {
     /// `choice` ends with the size of the run.
     pub fn next(&self, choice: &Choice<'_>) -> Option<Draft> {
+        self.next_of(choice, |_, _| true)
+    }
+
+    /// The first run of the snapshot's tour. That phase is found late, when the other tours have
+    /// used up their share of the time. A join has much the same states, and costs less.
+    pub fn first_snapshot(&self, choice: &Choice<'_>) -> Option<Draft> {
+        let is_due = self.absence.is_some()
+            && choice.runs_with(SNAPSHOT) == 0
+            && self.all().iter().all(|it| it.name != JOIN);
+        is_due.then(|| {
+            self.next_of(choice, |tour, is_promised| {
+                is_promised && tour.name == SNAPSHOT
+            })
+        })?
+    }
+
+    /// Whether there have been fewer runs than one of each tour, and one that is not promised.
+    pub fn has_untried(&self, choice: &Choice<'_>) -> bool {
+        choice.runs() <= self.all().len()
+    }
+
+    fn all(&self) -> Vec<Tour> {
+        size(self.space).map_or(Vec::new(), |nodes| all(self.space, nodes, self.absence))
+    }
+
+    fn next_of(
+        &self,
+        choice: &Choice<'_>,
+        is_wanted: impl Fn(&Tour, bool) -> bool,
+    ) -> Option<Draft> {
         let space = self.space;
         let nodes = size(space).filter(|_| space.has_cluster_states)?;
         let classes = |variant: Variant| classes_of(space, [variant.power_cut()], nodes);
-        let is_promised = |id: &ClassId| space.classes[*id].is_promised;
-        let usual = classes(Variant::Usual);
+        let is_promised = |it| classes(it).iter().all(|id| space.classes[*id].is_promised);
+        let is_open = |it| is_open(space, self.lessons, &classes(it));
         // The other states include those of kills.
-        let has_kills = usual.iter().all(is_promised) && is_open(space, self.lessons, &usual);
+        let has_kills = is_promised(Variant::Usual) && is_open(Variant::Usual);
         let kills = (!has_kills).then_some(Variant::Kills);
         let variants = kills.into_iter().chain([Variant::Usual, Variant::Strict]);
         let offers = variants
-            .filter(|it| {
-                self.states_max >= STATES_MIN && is_open(space, self.lessons, &classes(*it))
-            })
-            .map(|it| {
-                Offer::new(it.power_cut().family(), it)
-                    .promised(classes(it).iter().all(is_promised))
-            });
+            .filter(|it| self.rejoins_max >= REJOINS_MIN && is_open(*it))
+            .map(|it| Offer::new(it.power_cut().family(), it).promised(is_promised(it)));
         choice.among(offers).into_iter().find_map(|variant| {
-            let tours = all(space, nodes, self.absence).into_iter();
-            // Each variant begins with the rarest phase, whatever the others have tried.
+            let is_promised = is_promised(variant.value);
+            let mut tours = self.all();
+            tours.retain(|it| is_wanted(it, is_promised));
+            // Each variant begins with the first phase, whatever the others have tried.
             let strict = if variant.value == Variant::Strict { " with names" } else { "" };
             let offer = |it: Tour| Offer::new(format!("{}{strict}", it.name), it);
-            let tours = variant.choice.among(tours.map(offer));
+            let tours = variant.choice.among(tours.into_iter().map(offer));
             let tour = tours.into_iter().find(|it| {
                 !it.choice.is_running()
                     && self.passes.is_none_or(|passes| it.choice.runs() < passes)
             })?;
-            let wanted =
-                FIRST_STATES.saturating_mul(2u32.saturating_pow(tour.choice.runs() as u32));
-            let states = wanted.min(self.states_max).min(STATES_MAX);
+            let states = self.states(&tour.value, variant.value, tour.choice.runs());
             let draft = tour.value.with(variant.value, states).picked(&tour.choice);
             let classes = classes(variant.value).into_iter();
             Some(classes.fold(draft, |draft, it| draft.testing(it, space, self.lessons)))
         })
+    }
+
+    fn states(&self, tour: &Tour, variant: Variant, runs: usize) -> Arc<dyn Action> {
+        let most = self.rejoins_max.min(REJOINS_MAX);
+        // After a burst, each rejoin has far more data to go through.
+        let first = FIRST_REJOINS / if tour.draft.bursts.is_empty() { 1 } else { 2 };
+        let wanted = first.saturating_mul(2u32.saturating_pow(runs as u32));
+        match runs == 1 {
+            true => variant.by_kind(most),
+            false => variant.action(wanted.min(most) * STARTS_PER_REJOIN),
+        }
     }
 }
 
@@ -88,7 +128,7 @@ pub fn example(space: &Space) -> Result<Draft, String> {
     let tour = all(space, nodes, None)
         .pop()
         .ok_or("there is no workload")?;
-    Ok(tour.with(Variant::Usual, STATES_MIN))
+    Ok(tour.with(Variant::Usual, Variant::Usual.by_kind(REJOINS_MIN)))
 }
 
 struct Tour {
@@ -121,8 +161,8 @@ impl Tour {
         self
     }
 
-    fn with(mut self, variant: Variant, states: u32) -> Draft {
-        let states = Request::of_action(variant.action(states)).on(self.victims);
+    fn with(mut self, variant: Variant, states: Arc<dyn Action>) -> Draft {
+        let states = Request::of_action(states).on(self.victims);
         let entries = &mut self.draft.schedule.entries;
         entries.insert(0, Entry::new(states).at_ms(0).for_ms(1));
         let strict = if variant == Variant::Strict { "strict " } else { "" };
@@ -133,22 +173,18 @@ impl Tour {
     }
 }
 
-/// The rarest phase first. The last tour has the load of every node.
+/// The rare phases first. The last tour has the load of every node.
 fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
     let Some(workload) = space.matrix.workloads.first() else {
         return Vec::new();
     };
     let felt_ms = space.felt_ms();
     let tour = |name| Tour::new(space, name, workload, nodes);
-    let mut all = Vec::from_iter(absence.map(|it| {
-        let mut tour = tour("a snapshot");
-        tour.draft.bursts = vec![it.burst(tour.draft.length_ms + felt_ms)];
-        tour.then(Request::of(&PARTITION), felt_ms + Absence::REST_MS, felt_ms)
-    }));
+    let mut all = Vec::new();
     let group = space.target.topology(nodes);
     for renewal in space.renewals() {
         if !renewal.is_of(&LOSE_DISK) && renewal.may_hit(&group, NodeId(nodes - 1)) {
-            let name = if renewal.family() == known::ROLLBACK { "an upgrade" } else { "a join" };
+            let name = if renewal.family() == known::ROLLBACK { "an upgrade" } else { JOIN };
             let mut tour = tour(name);
             // A new member should have something to copy.
             tour.draft.length_ms += FIRST_ROUND_MS;
@@ -163,6 +199,15 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
         let works = space.maintenance(workload).into_iter();
         all.push(works.fold(tour, |tour, it| tour.then(it, MAINTENANCE_MS, 1)));
     }
+    all.extend(absence.map(|it| {
+        let mut tour = tour(SNAPSHOT);
+        tour.draft.bursts = vec![it.burst(tour.draft.length_ms + felt_ms)];
+        tour.then(
+            Request::of(Absence::FAMILY),
+            felt_ms + Absence::REST_MS,
+            2 * felt_ms,
+        )
+    }));
     all.push(Tour {
         victims: Places::from(&ALL),
         ..tour("a recovery").then(Request::of(&KILL), AWAY_MS, felt_ms)
@@ -175,14 +220,14 @@ mod tests {
     use super::*;
     use crate::series::campaign::ledger::Ledger;
 
-    fn drafts(target: &str, states_max: u32, count: usize) -> Vec<Draft> {
+    fn drafts(target: &str, rejoins_max: u32, count: usize) -> Vec<Draft> {
         let mut space = Space::of_built_in(target);
         space.has_cluster_states = true;
         let tours = Tours {
             space: &space,
             lessons: &Lessons::default(),
             absence: Some(Absence { calls: 400 }),
-            states_max,
+            rejoins_max,
             passes: None,
         };
         let mut ledger = Ledger::default();
@@ -206,12 +251,12 @@ mod tests {
         assert_eq!(
             Vec::from_iter(all.iter().map(|it| it.path.join(", "))),
             [
-                "power, a snapshot",
                 "power, a join",
                 "power, maintenance",
-                "strict-power, a snapshot with names",
-                "power, a recovery",
                 "power, a snapshot",
+                "strict-power, a join with names",
+                "power, a recovery",
+                "power, a join",
             ]
         );
         assert!(
@@ -224,9 +269,9 @@ mod tests {
             all[5]
                 .schedule
                 .to_string()
-                .starts_with("crash-states=256:n3")
+                .starts_with("crash-states=128kinds:n3")
         );
-        assert_eq!(all[2].workload, "rw-range", "only deletes can come back");
+        assert_eq!(all[1].workload, "rw-range", "only deletes can come back");
     }
 
     #[test]
@@ -236,6 +281,6 @@ mod tests {
 
     #[test]
     fn no_run_begins_without_time_for_it() {
-        assert!(drafts("etcd", STATES_MIN - 1, 1).is_empty());
+        assert!(drafts("etcd", REJOINS_MIN - 1, 1).is_empty());
     }
 }
