@@ -106,7 +106,7 @@ fn only_probes_are_sent(lab: &Lab, target: &str, faults: usize) {
     let text = r#"for node in $FAULTBENCH_ADDRESSES; do
             faultbench fault start "request:reset on clients>${node%=*}"
         done
-        faultbench fault leader || true
+        case $FAULTBENCH_ADDRESSES in *" "*) faultbench fault leader ;; esac
         faultbench fault wait
         faultbench fault end > ended"#;
     let nodes = format!("--nodes={faults}");
