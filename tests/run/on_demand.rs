@@ -169,6 +169,7 @@ fn a_second_disk_fault_is_refused() -> Outcome {
     Ok(())
 }
 
+/// A probe that fails is slow, so the exit is collected while it runs.
 fn a_join_that_fails_is_made_again_after_the_faults() -> Outcome {
     let once = "if mkdir {dir}/tried; then exit 1; fi";
     let until_over = "[ -e {dir}/over ]";
@@ -186,10 +187,10 @@ fn a_join_that_fails_is_made_again_after_the_faults() -> Outcome {
         let target = format!(
             "nodes = 3\nreplace = ['sh', '-c', '{replace}']\n[[process]]\njoin = ['join']\n\
              command = ['sh', '-c', 'if [ $0 = join ]; then {join}; fi; touch {{data}}/up; exec sleep 600']\n\
-             ready.command = ['test', '-e', '{{data}}/up']"
+             ready.command = ['sh', '-c', '[ -e {{data}}/up ] || ! sleep 0.6']"
         );
         fs::write(lab.path("t.toml"), target).unwrap();
-        let options = [PLAIN, "--target=t.toml", "--recovery-deadline=2s"];
+        let options = [PLAIN, "--target=t.toml", "--recovery-deadline=4s"];
         let text = "faultbench fault start replace:n3; faultbench fault end; touch over";
         expect(&script(&lab, &options, text), exit, said);
     }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use super::command::NotReady;
+use super::member::Crash;
 use super::nodes::{Nodes, READY_POLL};
 use super::probe::PROBE_TIMEOUT;
 use super::{Cluster, log};
@@ -174,6 +175,9 @@ impl Cluster {
         while let Err(not_yet) = self.serves(node, process, &mut within).await {
             within = within.min(deadline.left());
             self.check_no_exits()?;
+            // Another thread may have collected the exit.
+            let exit = self.members[node.0].lock().exit.clone();
+            exit.map_or(Ok(()), |it| self.fail_start(it))?;
             let what = format!("{} did not become ready", self.name(node, process));
             let waited = deadline.wait(&what, not_yet).await;
             waited.map_err(|why| {
@@ -210,9 +214,11 @@ impl Cluster {
         let restarts = |node: NodeId| self.target.description.restarts(node);
         let mut ended = self.ended().into_iter();
         let first = ended.find(|(node, _, is_excused)| !(*is_excused && restarts(*node)));
-        first.map_or(Ok(()), |(_, crash, _)| {
-            *self.failed_start.lock() = crash.output;
-            Err(crash.message)
-        })
+        first.map_or(Ok(()), |(_, crash, _)| self.fail_start(crash))
+    }
+
+    fn fail_start(&self, crash: Crash) -> Result<(), String> {
+        *self.failed_start.lock() = crash.output;
+        Err(crash.message)
     }
 }

@@ -95,9 +95,9 @@ impl Cluster {
                     crashes.extend((crashes.len() < CRASHES_KEPT_MAX).then(|| crash.clone()));
                 }
                 let may_go_on = is_excused && self.note_exit_for_disk(node);
-                if (may_go_on || is_restarted)
-                    && let Err(error) = self.start_process(node, exit.process)
-                {
+                if !may_go_on && !is_restarted {
+                    self.members[node.0].lock().note_exit(&crash);
+                } else if let Err(error) = self.start_process(node, exit.process) {
                     tracing::warn!("{error}");
                 }
                 all.push((node, crash, is_excused));

@@ -100,6 +100,8 @@ pub struct State {
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<Crash>,
+    /// The end of a process that has not been started since, whether it was excused or not.
+    pub exit: Option<Crash>,
 }
 
 /// See [`DiskReport`](crate::faults::testbed::DiskReport).
@@ -219,11 +221,19 @@ impl State {
 
     pub fn started(&mut self, process: usize, started: Process, log_starts: [u64; 2]) {
         self.log_starts[process] = log_starts;
+        self.exit.take_if(|it| it.process == process);
         if self.is_down() {
             self.paused = false;
             self.incarnation += 1;
         }
         self.processes[process] = Some(started);
+    }
+
+    /// Does nothing if another thread has started the process again.
+    pub fn note_exit(&mut self, exit: &Crash) {
+        if self.must_start(exit.process) {
+            self.exit = Some(exit.clone());
+        }
     }
 
     fn ask_to_end(&mut self) -> Result<(), ProcessError> {
