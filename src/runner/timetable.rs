@@ -88,11 +88,13 @@ impl Halt {
         began.elapsed() >= BURST_TIME_MAX
     }
 
-    /// Lets the clock go on, and returns how long it has stood still.
-    pub fn end(&self, began: Instant) -> Duration {
-        let took = began.elapsed().min(BURST_TIME_MAX);
+    pub fn time_since(began: Instant) -> Duration {
+        began.elapsed().min(BURST_TIME_MAX)
+    }
+
+    /// Lets the clock go on, after it has stood still for so long.
+    pub fn end(&self, took: Duration) {
         self.took.send_replace(Some(took));
-        took
     }
 }
 
@@ -117,7 +119,10 @@ mod tests {
         assert_eq!(table.instant(Duration::ZERO, &stop).await, start);
         let burst = async {
             sleep(7 * second).await;
-            table.halt_at(Duration::ZERO).unwrap().end(start)
+            table
+                .halt_at(Duration::ZERO)
+                .unwrap()
+                .end(Halt::time_since(start))
         };
         let (due, _) = tokio::join!(table.instant(2 * second, &stop), burst);
         assert_eq!(due, start + 9 * second);

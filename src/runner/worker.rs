@@ -365,9 +365,12 @@ impl Worker {
             }
             if let Some(halt) = table.halt_at(time) {
                 if n == halt.last_call {
-                    let took_ms = halt.end(due).as_millis() as u64;
+                    let took = Halt::time_since(due);
+                    let took_ms = took.as_millis() as u64;
                     let event = json!({ "at_ms": planned.at_us / 1000, "took_ms": took_ms });
                     context.recorder.events().write(burst::EVENT, &event);
+                    // Only now, so that the history has the event before all that waits for it.
+                    halt.end(took);
                 }
                 if Halt::is_overdue(due) {
                     tally.note_left_out();
