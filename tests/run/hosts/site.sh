@@ -69,13 +69,14 @@ exec runuser -u root -- redis-server --port 7000 --protected-mode no --save ''
 END
 }
 
-# Starts sshd on port 2222 of every host. db1 is the jump host for db2.
+# Starts sshd on port 2222 of every host. db1 is the jump host for db2. A login has its own home,
+# because the start-up files in the real one may take locks or many seconds.
 ssh_servers() {
     for key in host user stranger; do ssh-keygen -q -t ed25519 -N '' -f $key.key; done
     echo "* $(cat host.key.pub)" >known_hosts
     for n in 1 2 3; do
         on db$n "$(command -v sshd)" -f /dev/null -p 2222 -h "$PWD/host.key" -o PidFile=none \
-            -o StrictModes=no -o AuthorizedKeysFile="$PWD/user.key.pub"
+            -o StrictModes=no -o SetEnv=HOME="$PWD" -o AuthorizedKeysFile="$PWD/user.key.pub"
         printf 'Host db%s\nHostName 10.1.0.%s\nIdentityFile %s\n' $n $n "$PWD/user.key"
         retry listens db$n 2222
     done >ssh_config
