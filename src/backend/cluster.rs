@@ -367,6 +367,7 @@ impl System for Cluster {
         let all = self.target.description.maintenance.iter();
         let suiting = all.filter(|(_, it)| it.suits(&self.target.workload));
         suiting
+            .filter(|(_, it)| it.check_size(self.members.len()).is_ok())
             .map(|(name, _)| crate::text::names::intern(name))
             .collect()
     }

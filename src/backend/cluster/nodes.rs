@@ -63,6 +63,7 @@ pub(super) trait Nodes: Testbed {
         node: NodeId,
     ) -> Result<String, String> {
         if let Some(work) = self.target().description.maintenance.get(name) {
+            work.check_size(self.topology().size())?;
             let within = work.timeout.unwrap_or(COMMAND_TIMEOUT);
             if !work.command.is_empty() {
                 return self

@@ -73,9 +73,19 @@ pub struct Maintenance {
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub workloads: Vec<String>,
+    /// The fewest nodes with which it has any work to do.
+    #[serde(default, rename = "min-nodes")]
+    pub min_nodes: usize,
 }
 
 impl Maintenance {
+    pub(crate) fn check_size(&self, nodes: usize) -> Result<(), String> {
+        match nodes < self.min_nodes {
+            true => Err(format!("needs {} nodes (`min-nodes`)", self.min_nodes)),
+            false => Ok(()),
+        }
+    }
+
     pub(crate) fn suits(&self, workload: &str) -> bool {
         self.workloads.is_empty() || self.workloads.iter().any(|it| it == workload)
     }

@@ -67,9 +67,7 @@ async fn transfer_leader(
         .ok_or_else(|| cannot("the leader is not among the nodes"))?;
     let own = following.iter().find(|(id, _)| *id == member);
     let Some((id, to)) = own.or(following.first()) else {
-        return Ok(format!(
-            "{from} stays the leader, because it is the only member"
-        ));
+        return Err(cannot("no other member can lead"));
     };
     let server = location.server_at(location.addresses[from.0]);
     let mut gateway = Gateway::new(location.clone(), server);

@@ -28,7 +28,7 @@ pub async fn maintain(location: &ClientLocation, name: &str) -> Result<String, S
         _ => return Err(names::missing("maintenance", name, OFFERED.iter().copied())),
     };
     if location.addresses.len() == 1 {
-        return Ok(format!("the only server stays the leader of the {group}"));
+        return Err(format!("no other server can lead the {group}"));
     }
     let mut wire = Wire::open_as(location, location.server(), user).await?;
     let answer = request(&mut wire, &what, &Json::Null).await?;

@@ -230,9 +230,10 @@ impl Classes {
                 }
                 None => {
                     let class = all.iter_mut().find(|it| it.name == known::MAINTENANCE);
-                    class
-                        .into_iter()
-                        .for_each(|it| it.kinds.push(Kind::new(request.clone(), 1)));
+                    let nodes_min = target.maintenance[request.family()].min_nodes;
+                    if let Some(class) = class {
+                        class.kinds.push(Kind::new(request, nodes_min));
+                    }
                 }
             }
         }

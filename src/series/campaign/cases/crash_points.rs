@@ -32,7 +32,6 @@ use crate::verdict::results::Results;
 pub use phases::Phase;
 use phases::{ABSENCE, BUSY_ABSENCE, Phases};
 pub use point::CrashPoint;
-use point::FAR_BEHIND;
 use recording::Recording;
 pub use rounds::Rounds;
 use rounds::Timing;
@@ -308,15 +307,14 @@ impl CrashPoints {
         if ended.combination.fault == BUSY_ABSENCE {
             return;
         }
-        let mut recording = Recording {
+        let recording = Recording {
             shard: ended.shard,
             space,
             results,
             is_plain: ended.combination.setting.is_none(),
-            only: None,
+            is_of_absence: ended.combination.fault == ABSENCE,
         };
-        if ended.combination.fault == ABSENCE {
-            recording.only = Some(FAR_BEHIND);
+        if recording.is_of_absence {
             if !self.phases.learn_absence(run, results) {
                 return;
             }

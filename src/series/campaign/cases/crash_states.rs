@@ -393,7 +393,7 @@ impl Turn {
             }
         };
         let is_stressed = kinds_max.is_some() || so_far.recordings < TURNS.len() || rng.random();
-        let mut works = space.maintenance(workload);
+        let mut works = space.maintenance(workload, 1);
         if kinds_max.is_none() {
             works = Vec::from_iter(works.choose(rng).cloned());
         }

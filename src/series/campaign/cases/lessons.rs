@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::classes::{ClassId, known};
 use super::matrix::OptionValue;
 use super::space::{Draft, Space};
-use crate::faults::{Family, HOLD, PARTITION, RESTART};
+use crate::faults::request::Request;
+use crate::faults::{HOLD, PARTITION, RESTART};
 use crate::plan::burst::Burst;
 
 /// An absence after which a node is far behind.
@@ -16,14 +17,18 @@ pub struct Absence {
 }
 
 impl Absence {
-    /// The fault that keeps the node away. After a partition, TCP may wait for as long again before
-    /// it sends anything. Packets that were held arrive at once.
-    pub const FAMILY: &Family = &HOLD;
     /// How long the node stays away after the burst, for the calls that are in progress.
     pub const REST_MS: u64 = 200;
 
-    pub fn is_allowed(space: &Space) -> bool {
-        space.allows(PARTITION.name) && space.allows(Absence::FAMILY.name)
+    /// The fault that keeps the node away. After a partition, TCP may wait for as long again before
+    /// it sends anything. Packets that were held arrive at once, if the fabric can hold them.
+    pub fn fault(space: &Space) -> Request {
+        Request::of(if space.allows(HOLD.name) { &HOLD } else { &PARTITION })
+    }
+
+    /// Whether this is the phase of a node that returns from an absence.
+    pub fn is_phase(during: &str) -> bool {
+        [HOLD.name, PARTITION.name].contains(&during)
     }
 
     /// Its calls. The node should have left `felt_ms` before, since it may have led.

@@ -116,14 +116,14 @@ impl Sequences<'_> {
         let rng = &mut self.rng(0);
         let runs = choice.runs() as u64;
         let is_of_load = space.classes[class].name == known::LOAD;
+        let nodes = space.sizes()[0];
         let mut workloads = Vec::from_iter(&space.matrix.workloads);
-        workloads.retain(|it| is_of_load || !space.maintenance(it).is_empty());
+        workloads.retain(|it| is_of_load || !space.maintenance(it, nodes).is_empty());
         // Races show best in transactions, and maintenance in what a watch gets.
         let best = if is_of_load { "list-append" } else { "watch" };
         workloads.sort_by_key(|it| *it != best);
         workloads.truncate(if runs == 0 { 1 } else { usize::MAX });
         let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
-        let nodes = space.sizes()[0];
         // Stress slows a store down.
         let stress = if is_of_load && runs == 0 { Stress::None } else { Stress::Some };
         let draft = Draft {

@@ -202,10 +202,15 @@ impl Space {
         models.cloned().unwrap_or_default()
     }
 
-    /// The maintenance for a workload.
-    pub fn maintenance(&self, workload: &str) -> Vec<Request> {
+    /// The maintenance for a workload on so many nodes.
+    pub fn maintenance(&self, workload: &str, nodes: usize) -> Vec<Request> {
         let suits = |it: &Request| self.target.maintenance[it.family()].suits(workload);
-        self.all_maintenance().filter(suits).collect()
+        self.maintenance_of(nodes).filter(suits).collect()
+    }
+
+    pub fn maintenance_of(&self, nodes: usize) -> impl Iterator<Item = Request> {
+        let work = |it: &Request| &self.target.maintenance[it.family()];
+        (self.all_maintenance()).filter(move |it| work(it).check_size(nodes).is_ok())
     }
 
     pub fn all_maintenance(&self) -> impl Iterator<Item = Request> {

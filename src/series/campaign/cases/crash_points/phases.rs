@@ -8,14 +8,13 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::point::FAR_BEHIND;
 use super::rounds::{AWAY_MS, FIRST_ROUND_MS, RECOVERY_MS_MIN, RUN_MS, SHORT_RUN_MS};
 use super::sizes;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, Side, Trigger};
-use crate::faults::{KILL, LOSE_DISK, PAUSE, REPLACE, UPGRADE};
+use crate::faults::{KILL, LOSE_DISK, PARTITION, PAUSE, REPLACE, UPGRADE};
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
@@ -94,7 +93,7 @@ fn absentee(space: &Space) -> Option<NodeId> {
         .groups()
         .into_iter()
         .next()?;
-    let can_leave = group.size() >= NODES_WITH_COPIES && Absence::is_allowed(space);
+    let can_leave = group.size() >= NODES_WITH_COPIES && space.allows(PARTITION.name);
     group.nodes().next_back().filter(|_| can_leave)
 }
 
@@ -103,7 +102,7 @@ fn with_absence(space: &Space, name: &str, absence: Absence, at_ms: u64) -> Opti
     let workload = space.matrix.workloads.first()?;
     let felt_ms = space.felt_ms();
     let away_ms = felt_ms + Absence::REST_MS;
-    let away = Entry::new(Request::of(Absence::FAMILY).on(space.place(absentee(space)?)));
+    let away = Entry::new(Absence::fault(space).on(space.place(absentee(space)?)));
     let entries = vec![away.at_ms(at_ms).for_ms(away_ms)];
     Some(Draft {
         settings: space.full_stress(workload),
@@ -146,7 +145,7 @@ impl Phases {
     pub fn busy_absence(&self, space: &Space) -> Option<Draft> {
         let absence = self.found()?;
         let node = space.place(absentee(space)?);
-        let mut works = space.maintenance(space.matrix.workloads.first()?);
+        let mut works = space.maintenance(space.matrix.workloads.first()?, sizes(space)[0]);
         works.retain(Request::is_open);
         let mut at_ms = FIRST_ROUND_MS + Absence::REST_MS;
         let entries = Vec::from_iter(works.into_iter().map(|work| {
@@ -180,13 +179,16 @@ impl Phases {
         let behind = run.ok_ops.saturating_sub(paced).min(absence.calls);
         self.behind = self.behind.max(behind);
         let all = &results.file_operations;
+        let is_of_copy = |it: &FileCount| {
+            Absence::is_phase(&it.during) || [REPLACE.name, LOSE_DISK.name].contains(&&*it.during)
+        };
         let is_new = |it: &FileCount| {
-            let copies = [FAR_BEHIND, REPLACE.name, LOSE_DISK.name];
-            let others = all.iter().chain(&self.seen);
-            let mut others = others.filter(|it| !copies.contains(&it.during.as_str()));
+            let mut others = all.iter().chain(&self.seen).filter(|it| !is_of_copy(it));
             !others.any(|other| other.operation == it.operation && other.files == it.files)
         };
-        let is_reached = all.iter().any(|it| it.during == FAR_BEHIND && is_new(it));
+        let is_reached = all
+            .iter()
+            .any(|it| Absence::is_phase(&it.during) && is_new(it));
         let calls = (GROWTH * absence.calls).min(LONGEST_ABSENCE.calls);
         let keeps_up = 2 * behind >= absence.calls;
         self.search = match is_reached {
@@ -237,7 +239,7 @@ impl Phases {
         }
         all.extend(
             space
-                .all_maintenance()
+                .maintenance_of(sizes(space)[0])
                 .map(|it| during(it.family(), it.family())),
         );
         let upgrades = space.renewals().iter().any(|it| it.is_of(&UPGRADE));
@@ -300,7 +302,7 @@ fn of_rare_requests(space: &Space, workload: &str, nodes: usize) -> Draft {
             .is_none_or(|role| !role.calls.is_empty())
     });
     let kills = callers.map(|it| Request::of(&KILL).on(space.place(it)));
-    for fault in space.maintenance(workload).into_iter().chain(kills) {
+    for fault in space.maintenance(workload, nodes).into_iter().chain(kills) {
         let entry = Entry::new(fault).at_ms(draft.length_ms).for_ms(AWAY_MS);
         draft.schedule.entries.push(entry);
         draft.length_ms += AWAY_MS + space.felt_ms();
@@ -316,7 +318,7 @@ fn of_files(space: &Space, workload: &str, nodes: usize) -> Draft {
         draft.schedule.entries.push(entry);
         draft.length_ms += lasts_ms + then_ms;
     };
-    for work in space.all_maintenance() {
+    for work in space.maintenance_of(nodes) {
         let work = if work.is_open() { work.on(space.place(NodeId(0))) } else { work };
         add(Entry::new(work), 500, 300);
     }
@@ -340,4 +342,34 @@ fn of_files(space: &Space, workload: &str, nodes: usize) -> Draft {
         }
     }
     draft
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fabric_that_cannot_hold_packets_drops_them() {
+        let mut space = Space::of_built_in("etcd");
+        let phases = Phases {
+            search: Search::Trying(FIRST_ABSENCE),
+            ..Phases::default()
+        };
+        for family in ["hold", "partition"] {
+            let draft = phases.next_absence(&space).unwrap();
+            assert_eq!(draft.outline(&space, 1).faults[0].fault.family(), family);
+            space.excluded.push(family);
+        }
+        assert!(phases.next_absence(&space).is_none());
+    }
+
+    #[test]
+    fn a_lone_node_transfers_no_leadership() {
+        let space = Space::of_built_in("etcd");
+        for tour in tours(&space, Strategy::CrashPoints) {
+            let schedule = tour.schedule.to_string();
+            assert!(schedule.contains("defragment"));
+            assert_eq!(schedule.contains("transfer-leader"), tour.nodes > 1);
+        }
+    }
 }

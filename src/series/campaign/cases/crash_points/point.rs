@@ -17,8 +17,6 @@ use crate::series::campaign::cases::classes::ClassId;
 use crate::series::campaign::cases::lessons::Absence;
 use crate::topology::Topology;
 
-/// The phase of a node that is far behind.
-pub const FAR_BEHIND: &str = Absence::FAMILY.name;
 /// A point is given up after this many runs in which its operation did not happen.
 const MISSES_MAX: u32 = 2;
 /// The highest count at which a repeated operation is picked. A later one may come too late.
@@ -119,13 +117,14 @@ impl CrashPoint {
     }
 
     pub(super) fn needs_absence(&self) -> bool {
-        self.beside.as_ref().unwrap_or(&self.during) == FAR_BEHIND
+        Absence::is_phase(self.beside.as_ref().unwrap_or(&self.during))
     }
 
     /// After a crash, a node goes through such a phase again, so a round serves several points.
     pub(super) fn shares_rounds(&self) -> bool {
-        let repeating = [KILL.name, REPLACE.name, LOSE_DISK.name, FAR_BEHIND];
-        self.strategy() == Strategy::CrashPoints && repeating.contains(&self.during.as_str())
+        let repeating = [KILL.name, REPLACE.name, LOSE_DISK.name];
+        self.strategy() == Strategy::CrashPoints
+            && (repeating.contains(&self.during.as_str()) || Absence::is_phase(&self.during))
     }
 
     fn nodes(&self) -> &str {

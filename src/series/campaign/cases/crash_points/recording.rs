@@ -7,7 +7,6 @@ use std::path::Path;
 
 use sha2::{Digest, Sha256};
 
-use super::point::FAR_BEHIND;
 use super::{CrashPoint, rounds};
 use crate::faults::corrupt_file::{self, Harm};
 use crate::faults::disk_fault::Failure;
@@ -18,6 +17,7 @@ use crate::faults::{
 };
 use crate::runner::disks::FileClass;
 use crate::series::campaign::cases::classes::{ClassId, Hit};
+use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::Space;
 use crate::series::gate::shard::Shard;
 use crate::verdict::results::Results;
@@ -100,8 +100,8 @@ pub struct Recording<'a> {
     pub shard: Shard,
     /// It had no stress settings.
     pub is_plain: bool,
-    /// The only phase that it is of.
-    pub only: Option<&'static str>,
+    /// It is only of the phase after an absence.
+    pub is_of_absence: bool,
 }
 
 impl Recording<'_> {
@@ -199,7 +199,8 @@ impl Recording<'_> {
     /// Holds an operation of some maintenance while its node catches up, or does other maintenance.
     /// The fault only carries the trigger. An operation on a name would block its whole directory.
     fn of_overlaps(&self, seen: &FileCount) -> Vec<CrashPoint> {
-        let works = Vec::from_iter(self.space.all_maintenance().filter(Request::is_open));
+        let works = self.space.maintenance_of(self.results.setting.nodes);
+        let works = Vec::from_iter(works.filter(Request::is_open));
         let mut all = self.results.file_operations.iter();
         let is_own = works.iter().any(|it| it.family() == seen.during)
             && [Operation::Write, Operation::Sync].contains(&seen.operation)
@@ -227,7 +228,8 @@ impl Recording<'_> {
             is_telling: seen.operation == Operation::Sync,
             ..self.point(class, fault.clone(), event.clone())
         };
-        [FAR_BEHIND].into_iter().chain(others).map(point).collect()
+        let absence = Absence::fault(self.space).family();
+        [absence].into_iter().chain(others).map(point).collect()
     }
 
     fn of_file(&self, kept: &FileClass) -> Vec<CrashPoint> {
@@ -295,7 +297,7 @@ impl Recording<'_> {
         for new in of_operations
             .chain(of_files)
             .chain(self.of_requests())
-            .filter(|it| self.is_own(it) && self.only.is_none_or(|only| it.during == only))
+            .filter(|it| self.is_own(it) && (!self.is_of_absence || Absence::is_phase(&it.during)))
         {
             let is_twin = |it: &&mut CrashPoint| {
                 (it.alone, &it.role, &it.event, it.class, it.on_leader)

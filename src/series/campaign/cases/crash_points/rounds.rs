@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::point::{Crash, CrashPoint, FAR_BEHIND};
+use super::point::{Crash, CrashPoint};
 use crate::faults::choice::{ALL, FIRST_FOLLOWERS, FIRST_LEADER, SAME};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
@@ -97,6 +97,8 @@ pub struct Rounds {
     requests: Option<Requests>,
     /// Its time counts from the start of a round.
     burst: Option<Burst>,
+    /// The fault that cuts a node off.
+    absence: Request,
 }
 
 #[derive(Debug, Clone)]
@@ -153,7 +155,7 @@ pub(super) struct Rest {
 }
 
 impl Rest {
-    fn new(space: &Space, point: &CrashPoint, workload: &str, has_peers: bool) -> (Rest, Places) {
+    fn new(space: &Space, point: &CrashPoint, draft: &Draft, has_peers: bool) -> (Rest, Places) {
         let [leader, followers] = [&FIRST_LEADER, &FIRST_FOLLOWERS];
         let on_leader = point.on_leader == Some(true);
         let [victim, other] = if on_leader { [leader, followers] } else { [followers, leader] };
@@ -162,8 +164,9 @@ impl Rest {
             if it.is_open() && point.role.is_none() { it.on(victim.clone()) } else { it }
         };
         let duty = Request::of(&PAUSE).on(Places::Choice(other, point.role.clone()));
+        let works = space.maintenance(&draft.workload, draft.nodes);
         let rest = Rest {
-            maintenance: space.maintenance(workload).into_iter().map(aimed).collect(),
+            maintenance: works.into_iter().map(aimed).collect(),
             duty: has_peers.then(|| Entry::new(duty).for_ms(space.felt_ms())),
             // After its restart, the leader is one no more.
             rounds_max: if on_leader && has_peers { 1 } else { DAMAGES_MAX },
@@ -180,7 +183,7 @@ pub(super) fn cause(space: &Space, during: &str) -> Option<Cause> {
         LOAD => Cause::Load,
         "kill" => Cause::Outage(Request::of(&KILL)),
         "pause" => Cause::Outage(Request::of(&PAUSE)),
-        FAR_BEHIND => Cause::Absence(0),
+        _ if Absence::is_phase(during) => Cause::Absence(0),
         _ => match space.all_maintenance().find(is_named) {
             Some(work) => Cause::Maintenance(work),
             None => Cause::Renewal(space.renewals().into_iter().find(is_named)?.opened()),
@@ -265,7 +268,7 @@ impl Rounds {
         let mut cause = cause_for(space, point, absence);
         if point.on_leader.is_some() {
             let has_peers = victims.len() >= NODES_WITH_COPIES;
-            let (rest, victim) = Rest::new(space, point, &draft.workload, has_peers);
+            let (rest, victim) = Rest::new(space, point, &draft, has_peers);
             cause = Cause::Rest(rest);
             victims = vec![victim];
         }
@@ -284,6 +287,7 @@ impl Rounds {
             burst: absence
                 .filter(|_| point.needs_absence())
                 .map(|it| it.burst(space.felt_ms())),
+            absence: Absence::fault(space),
             crashes: Vec::new(),
             victims,
             window_ms: match &cause {
@@ -427,7 +431,7 @@ impl Rounds {
     /// What brings the node into the phase. A trigger must be armed before its maintenance begins.
     fn causes(&self, node: &Places, at: u64) -> Vec<Entry> {
         let on_node = |request: &Request| Entry::new(request.clone().on(node.clone())).at_ms(at);
-        let absence = |ms| on_node(&Request::of(Absence::FAMILY)).for_ms(ms);
+        let absence = |ms| on_node(&self.absence).for_ms(ms);
         match &self.cause {
             Cause::StartUp | Cause::Load | Cause::Rest(_) => Vec::new(),
             Cause::Outage(fault) | Cause::Renewal(fault) => vec![on_node(fault).for_ms(AWAY_MS)],

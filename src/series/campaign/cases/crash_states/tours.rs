@@ -191,23 +191,20 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
             all.push(tour.then(renewal.opened(), felt_ms, FIRST_ROUND_MS));
         }
     }
-    if let Some(work) = space.all_maintenance().next()
+    if let Some(work) = space.maintenance_of(nodes).next()
         && let Some(workload) = crash_points::workloads(space, work.family()).first()
     {
         let mut tour = Tour::new(space, known::MAINTENANCE, workload, nodes);
         tour.draft.length_ms += FIRST_ROUND_MS;
-        let works = space.maintenance(workload).into_iter();
+        let works = space.maintenance(workload, nodes).into_iter();
         all.push(works.fold(tour, |tour, it| tour.then(it, MAINTENANCE_MS, 1)));
     }
-    all.extend(absence.map(|it| {
+    if let Some(absence) = absence {
         let mut tour = tour(SNAPSHOT);
-        tour.draft.bursts = vec![it.burst(tour.draft.length_ms + felt_ms)];
-        tour.then(
-            Request::of(Absence::FAMILY),
-            felt_ms + Absence::REST_MS,
-            2 * felt_ms,
-        )
-    }));
+        tour.draft.bursts = vec![absence.burst(tour.draft.length_ms + felt_ms)];
+        let away_ms = felt_ms + Absence::REST_MS;
+        all.push(tour.then(Absence::fault(space), away_ms, 2 * felt_ms));
+    }
     all.push(Tour {
         victims: Places::from(&ALL),
         ..tour("a recovery").then(Request::of(&KILL), AWAY_MS, felt_ms)
@@ -272,6 +269,28 @@ mod tests {
                 .starts_with("crash-states=128kinds:n3")
         );
         assert_eq!(all[1].workload, "rw-range", "only deletes can come back");
+    }
+
+    #[test]
+    fn a_snapshot_is_tried_at_once_unless_a_join_has_its_states() {
+        let first = |target: &str, ledger: &Ledger| {
+            let mut space = Space::of_built_in(target);
+            space.has_cluster_states = true;
+            let tours = Tours {
+                space: &space,
+                lessons: &Lessons::default(),
+                absence: Some(Absence { calls: 400 }),
+                rejoins_max: u32::MAX,
+                passes: None,
+            };
+            tours.first_snapshot(&ledger.choice()).map(|it| it.path)
+        };
+        let mut ledger = Ledger::default();
+        assert_eq!(first("etcd", &ledger), None);
+        let path = first("redis-sentinel", &ledger).unwrap();
+        assert_eq!(path, ["kill", SNAPSHOT]);
+        ledger.begin(0, &path);
+        assert_eq!(first("redis-sentinel", &ledger), None);
     }
 
     #[test]

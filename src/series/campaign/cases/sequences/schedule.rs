@@ -224,8 +224,8 @@ impl<'a> Schedule<'a> {
         self.bursts.push(absence.burst(self.at_ms));
         for (&part, &at) in &scene.absences {
             let request = &mut self.entries[at].request;
-            if request.is_of(&PARTITION) && Absence::is_allowed(self.space) {
-                *request = Request::of(Absence::FAMILY).on(scene.places(part));
+            if request.is_of(&PARTITION) {
+                *request = Absence::fault(self.space).on(scene.places(part));
             }
         }
     }
@@ -424,7 +424,7 @@ impl<'a> Schedule<'a> {
 
     /// Repeats each kind of maintenance with this probability.
     pub fn maintain(&mut self, workload: &str, probability: f64) {
-        for work in self.space.maintenance(workload) {
+        for work in self.space.maintenance(workload, self.topology.size()) {
             let at_ms = self.rng.random_range(500..1_500);
             let every_ms = self.rng.random_range(600..2_500);
             let every_ms = every_ms * self.space.felt_ms().max(3_000) / 3_000;

@@ -80,7 +80,7 @@ fn a_held_operation_outlasts_the_absence_and_a_restart_follows() {
     let space = Space::of_built_in("etcd");
     let point = CrashPoint {
         during: "defragment".to_owned(),
-        beside: Some(FAR_BEHIND.to_owned()),
+        beside: Some("hold".to_owned()),
         ..point(&space, "partition", "delay=1ms")
     };
     let mut rounds = rounds(&space, &point);
@@ -98,7 +98,7 @@ fn a_held_operation_outlasts_the_absence_and_a_restart_follows() {
 
 fn check_phases(space: Space, rounds_min: usize) {
     let maintenance = space.target.maintenance.keys().map(String::as_str);
-    for during in [START_UP, LOAD, "kill", "pause", "replace", FAR_BEHIND]
+    for during in [START_UP, LOAD, "kill", "pause", "replace", "hold"]
         .into_iter()
         .chain(maintenance)
     {
