@@ -15,6 +15,7 @@ use super::outcomes::unavailable;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use crate::topology::node::NodeId;
 use tree::{SET, Tree};
 use wire::{NODE_EXISTS, Problem, Request, Session};
 
@@ -67,22 +68,15 @@ impl Driver for ZooKeeper {
         true
     }
 
-    /// A follower does not report its leader, so look for a leader with the same epoch.
     fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let own = ServerRole::read(&wire::about(location, location.address()).await?)?;
-            let mut leader = None;
+            let role = async |address| ServerRole::read(&wire::about(location, address).await?);
+            let own = role(location.address()).await?;
+            let mut all = Vec::new();
             for address in location.addresses.iter() {
-                let other = wire::about(location, *address).await;
-                let other = other.and_then(|text| ServerRole::read(&text));
-                if other.is_some_and(|other| other.leads && other.epoch == own.epoch) {
-                    leader = location.node_at(&address.to_string());
-                }
+                all.push(role(*address).await);
             }
-            Some(NodeStatus {
-                leader,
-                term: own.epoch,
-            })
+            Some(own.status(&all))
         })
     }
 
@@ -112,6 +106,21 @@ impl ServerRole {
             leads: field("Mode: ")? == "leader",
             epoch: change >> u32::BITS,
         })
+    }
+
+    /// A follower does not report its leader, and shows the epoch of its last change until the new
+    /// leader makes one. So it is taken to follow the newest leader among `all` nodes.
+    fn status(&self, all: &[Option<ServerRole>]) -> NodeStatus {
+        let is_its = |it: &&ServerRole| {
+            it.leads && (it.epoch == self.epoch || it.epoch > self.epoch && !self.leads)
+        };
+        let epoch = |node: &NodeId| Some(all[node.0].as_ref().filter(is_its)?.epoch);
+        let leaders = NodeId::all(all.len()).filter(|it| epoch(it).is_some());
+        let leader = leaders.max_by_key(epoch);
+        NodeStatus {
+            leader,
+            term: leader.as_ref().and_then(epoch).unwrap_or(self.epoch),
+        }
     }
 }
 
@@ -191,6 +200,17 @@ mod tests {
             let add = client.call(&Call::Add { element: 1 }).await;
             assert_eq!(add, Outcome::Ok(None));
         }
+    }
+
+    #[test]
+    fn a_follower_has_a_leader_before_the_first_change_of_an_epoch() {
+        let role = |leads, epoch| Some(ServerRole { leads, epoch });
+        let all = [role(false, 2), role(true, 3), role(true, 2), role(false, 4)];
+        let leaders = all
+            .iter()
+            .flatten()
+            .map(|it| Some(it.status(&all).leader?.0));
+        assert_eq!(Vec::from_iter(leaders), [Some(1), Some(1), Some(2), None]);
     }
 
     #[test]
