@@ -17,6 +17,8 @@ use crate::targets::library::Library;
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// Each try may start a process.
+const MAINTENANCE_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Clone)]
 pub enum Unserved {
@@ -87,17 +89,27 @@ impl<'a> Session<'a> {
                 }
                 Step::Read(call) | Step::Update(call) => self.call(call).await?,
                 Step::Updated => updated = Instant::now(),
-                Step::Maintain(name) => {
-                    let done = self
-                        .cluster
-                        .run_fault_step(name, FaultStep::Begin, NodeId(0));
-                    done.await
-                        .map_err(|why| Unserved::Refused { f: name, why })?;
-                }
+                Step::Maintain(name) => self.maintain(name).await?,
                 Step::Restart => self.restart().await?,
             }
         }
         Ok(updated)
+    }
+
+    /// A server may refuse while it is doing such work of its own accord.
+    async fn maintain(&mut self, name: &'static str) -> Result<(), Unserved> {
+        let first = Instant::now();
+        let cluster = self.cluster;
+        while let Err(why) = cluster
+            .run_fault_step(name, FaultStep::Begin, NodeId(0))
+            .await
+        {
+            if self.is_over(first) {
+                return Err(Unserved::Refused { f: name, why });
+            }
+            sleep(MAINTENANCE_PAUSE).await;
+        }
+        Ok(())
     }
 
     /// A new client knows nothing of the last one's session.
