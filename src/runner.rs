@@ -356,10 +356,9 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         return;
     }
     let spares = membership::spares(context.plan.faults.iter().map(|planned| &planned.fault));
-    if let Some(testbed) = &context.testbed
-        && let Err(failure) = membership::leave(&**testbed, &spares).await
-    {
-        facts.setup_failed = Some(failure);
+    if let Err(record) = faults::remove_spares(context, &spares).await {
+        facts.setup_failed = Some(record.evidence.reason().to_owned());
+        facts.faults.push(*record);
         return;
     }
     let is_fed = context.feed.lock().is_some();

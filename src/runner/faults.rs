@@ -22,14 +22,13 @@ use super::RunContext;
 use super::sdk::Inbox;
 use super::stop::stop_pair;
 use super::timetable::Timetable;
-use crate::faults::HOLD;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
 use crate::faults::selector::{NodeSelector, SelectedNodes, cut_off_by, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::trigger::{Armed, Fired, Held, Trigger};
-use crate::faults::{Fault, Outage};
+use crate::faults::{Fault, GROW, HOLD, Outage, membership};
 use crate::plan::schedule::PlannedFault;
 use crate::text::names::Name;
 use crate::topology::Topology;
@@ -164,6 +163,32 @@ pub(super) async fn carry_out(
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
     records.sort_by_key(|record| record.id);
     records
+}
+
+/// Takes out the nodes that `grow` adds. If that fails, the first such fault is to blame.
+pub(super) async fn remove_spares(
+    context: &RunContext,
+    spares: &[NodeId],
+) -> Result<(), Box<FaultRecord>> {
+    let first = context
+        .plan
+        .faults
+        .iter()
+        .find(|it| it.fault.family() == GROW.name);
+    let Some((testbed, first)) = context.testbed.as_ref().zip(first) else {
+        return Ok(());
+    };
+    let began = Instant::now();
+    let left = membership::leave(&**testbed, spares).await;
+    left.map(drop).map_err(|reason| {
+        Box::new(FaultRecord {
+            begin_ns: Some(context.time_ns(began)),
+            end_ns: Some(context.time_ns(Instant::now())),
+            nodes: spares.to_vec(),
+            evidence: Evidence::Indeterminate { reason },
+            ..FaultRecord::skipped(first, &context.topology, String::new())
+        })
+    })
 }
 
 /// Runs a fault that is due.

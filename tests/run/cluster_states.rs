@@ -11,7 +11,9 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_correct_cluster_passes_also_in_a_join,
     a_file_that_is_written_in_place_fails_after_a_kill_and_replays,
+    maintenance_on_a_state_may_be_refused_for_a_while,
     [nightly]
+    a_spare_that_cannot_leave_is_blamed_on_grow,
     a_missing_sync_is_named,
     a_lone_node_has_one_state_of_each_kind,
     catching_up_belongs_to_the_hold_before_it,
@@ -117,6 +119,41 @@ fn a_lone_node_has_one_state_of_each_kind() -> Outcome {
     assert!(kinds.keys().any(|it| it.starts_with("sequel: ")), "{run}");
     let count = |name: &str| states[name].as_u64().unwrap();
     assert!(count("tried") - count("of_second_crashes") <= kinds.len() as u64);
+    Ok(())
+}
+
+fn maintenance_on_a_state_may_be_refused_for_a_while() -> Outcome {
+    let every_other_time = "[maintenance.moody]
+        command = ['sh', '-c', 'mkdir {dir}/busy || ! rmdir {dir}/busy']
+        [maintenance.snapshot]";
+    let lab = changed("store.toml", "[maintenance.snapshot]", every_other_time)?;
+    let run = until_covered(|factor| {
+        drop(fs::remove_dir(lab.path("busy")));
+        lab.run(&[
+            "--target=store.toml",
+            "--nodes=1",
+            "--workload=set",
+            "--rate=30",
+            &format!("--time-limit={}s", 2 * factor),
+            "--schedule=crash-states=4",
+        ])
+    });
+    expect(&run, 0, "0 failed");
+    assert!(run.results()["crash_states"]["with_sequel"].as_u64() > Some(0));
+    Ok(())
+}
+
+fn a_spare_that_cannot_leave_is_blamed_on_grow() -> Outcome {
+    let lab = changed("store.toml", "bash {dir}/admin.sh {ip} 12 REMOVE", "false")?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--schedule=grow at 1s",
+    ]);
+    expect(&run, 3, "cannot remove n3");
+    let fault = &run.results()["faults"][0];
+    assert_eq!(fault["family"], "grow");
+    assert_eq!(fault["evidence"]["state"], "indeterminate");
     Ok(())
 }
 
