@@ -119,6 +119,7 @@ impl Finding {
         let implied = all.iter().filter(|it| it.implied_by == Some(at));
         let sightings = implied.chain([judged]).flat_map(|it| &it.sightings);
         let problem = campaign.accounts[best.run].record.problem();
+        let problem = format!("{}\n{problem}", Sighting::of(best, campaign).text);
         let setting = campaign.tolerance.0[best.class()].setting.as_ref();
         Finding {
             symptom: judged.symptom.clone(),

@@ -12,8 +12,9 @@ const ERROR_CHARS_MAX: usize = 100;
 fn in_own_words(symptom: &Symptom, problem: &str) -> Option<String> {
     let reason = symptom.detail().filter(|_| symptom.is_of_liveness())?;
     let line = problem.lines().find(|it| pattern::message(it) == reason)?;
-    // What comes before is a timestamp, or the other fields of a structured line.
-    let (before, words) = line.split_at(line.find(reason.split(' ').next()?)?);
+    // What comes before is a timestamp, a level's letter, or the other fields of a structured line.
+    let first = reason.split(' ').find(|it| it.len() > 1)?;
+    let (before, words) = line.split_at(line.find(first)?);
     let words = if before.ends_with('"') { words.split('"').next()? } else { words };
     let bracket = if before.ends_with('[') { "[" } else { "" };
     Some(format!(
@@ -23,7 +24,7 @@ fn in_own_words(symptom: &Symptom, problem: &str) -> Option<String> {
     ))
 }
 
-/// `run` is the finding's best, and `problem` its first problem. A trigger is named if no other
+/// `run` is the finding's best, and `problem` what it said. A trigger is named if no other
 /// fault of the same name came before the failure.
 pub(super) fn of(finding: &Finding, run: &Run, problem: &str) -> String {
     let what =
@@ -55,6 +56,7 @@ mod tests {
                 "ValueError: can't map 0 bytes",
                 "ValueError: can't map 0 bytes",
             ),
+            ("7:M 30 Dec 2026 01:25:08.593 # Bad file", "Bad file"),
             ("12:00:01 [FTL] no log", "[FTL] no log"),
             (r#"{"level":"fatal","msg":"bad wal","n":1}"#, "bad wal"),
         ] {
