@@ -24,6 +24,7 @@ use crate::seed::Seed;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::node::NodeId;
+use crate::verdict::results::Results;
 pub(crate) use tours::Tours;
 
 const LOAD_MS: u64 = 2_000;
@@ -83,6 +84,11 @@ pub struct CrashStates {
     clusters_took_ms: u64,
     #[serde(skip)]
     rejoins: u64,
+    /// The CPU time of those runs, and that of the cheapest other run of a cluster.
+    #[serde(skip)]
+    clusters_cpu_ms: u64,
+    #[serde(skip)]
+    cheapest_cpu_ms: Option<u64>,
 }
 
 /// What the next run of a lone node may be.
@@ -104,6 +110,22 @@ impl CrashStates {
     pub(crate) fn rejoins_in(&self, time: Duration) -> u32 {
         let measured_ms = self.clusters_took_ms.checked_div(self.rejoins);
         count_in(time, measured_ms.unwrap_or(REJOIN_MS))
+    }
+
+    /// The CPU time of one rejoin, with its share of the starts without peers. Until that is
+    /// measured, it is taken to cost as much as two short runs.
+    pub(crate) fn rejoin_cpu_ms(&self) -> Option<u64> {
+        let measured_ms = self.clusters_cpu_ms.checked_div(self.rejoins);
+        measured_ms.or(self.cheapest_cpu_ms.map(|it| 2 * it))
+    }
+
+    /// Takes note of any run that has served.
+    pub(crate) fn learn_cost(&mut self, results: &Results) {
+        let cpu_ms = results.cpu_ms.filter(|_| results.setting.nodes > 1);
+        match results.crash_states {
+            Some(_) => self.clusters_cpu_ms += cpu_ms.unwrap_or_default(),
+            None => self.cheapest_cpu_ms = self.cheapest_cpu_ms.into_iter().chain(cpu_ms).min(),
+        }
     }
 
     fn learn_of_lone_node(&mut self, more: &StatesTried) {
@@ -295,7 +317,8 @@ impl fmt::Display for Turn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Turn::Plain(Variant::Controls) => f.write_str("ignored syncs"),
-            Turn::Plain(variant) => write!(f, "{}", variant.power_cut().family()),
+            // Under the label of a cluster's states, they would lose each tie to the other turns.
+            Turn::Plain(variant) => write!(f, "{} alone", variant.power_cut().family()),
             Turn::After(operation, failure) => {
                 write!(f, "{} at a {operation}", fail_once(*failure))
             }
@@ -415,5 +438,29 @@ impl Turn {
             length_ms,
             ..Draft::new(Strategy::CrashStates, workload, 1)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::campaign::ledger::Ledger;
+
+    #[test]
+    fn a_lone_node_begins_with_power_cuts_even_after_those_of_a_cluster() {
+        let mut space = Space::of_built_in("etcd");
+        space.with_crash_states = vec!["set".to_owned()];
+        let mut ledger = Ledger::default();
+        ledger.begin(0, &["cluster".to_owned(), "power".to_owned()]);
+        let lone = Lone {
+            space: &space,
+            lessons: &Lessons::default(),
+            passes: None,
+            seed: 1,
+            time: Duration::from_secs(100),
+        };
+        let choice = ledger.choice().with("alone");
+        let draft = CrashStates::default().next(&lone, &choice).unwrap();
+        assert!(draft.schedule.to_string().starts_with("crash-states=24 "));
     }
 }

@@ -283,6 +283,9 @@ impl Search<'_> {
         if is_decided(run) {
             campaign.exercised.add(run, results, &space.target.log);
         }
+        if run.ok_ops > 0 {
+            campaign.crash_states.learn_cost(results);
+        }
         if let Some(states) = &results.crash_states {
             campaign.crash_states.learn(states, results.setting.nodes);
         }

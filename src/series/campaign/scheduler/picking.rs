@@ -193,6 +193,7 @@ impl<'s> Search<'s> {
             lessons,
             absence: campaign.crash_points.phases.found(),
             rejoins_max: campaign.crash_states.rejoins_in(self.time_for_states()),
+            rejoin_cpu_ms: campaign.crash_states.rejoin_cpu_ms(),
             passes: self.of.passes,
         }
     }

@@ -20,6 +20,8 @@ use crate::topology::node::NodeId;
 /// The rejoins of a tour's first run. Its second tries each kind, which for all tours can take half
 /// of a campaign on a small machine. Later runs have twice as many rejoins each time.
 const FIRST_REJOINS: u32 = 16;
+/// A first run has fewer rejoins if they would take more CPU time, as where each start is a JVM's.
+const FIRST_CPU_MS: u64 = 75_000;
 const REJOINS_MIN: u32 = 4;
 const REJOINS_MAX: u32 = 128;
 const SNAPSHOT: &str = "a snapshot";
@@ -33,6 +35,7 @@ pub struct Tours<'a> {
     pub absence: Option<Absence>,
     /// The rejoins for which there is time.
     pub rejoins_max: u32,
+    pub rejoin_cpu_ms: Option<u64>,
     pub passes: Option<usize>,
 }
 
@@ -104,6 +107,12 @@ impl Tours<'_> {
         let most = self.rejoins_max.min(REJOINS_MAX);
         // After a burst, each rejoin has far more data to go through.
         let first = FIRST_REJOINS / if tour.draft.bursts.is_empty() { 1 } else { 2 };
+        let affordable = self
+            .rejoin_cpu_ms
+            .and_then(|it| FIRST_CPU_MS.checked_div(it));
+        let first = affordable.map_or(first, |it| {
+            it.clamp(REJOINS_MIN.into(), first.into()) as u32
+        });
         let wanted = first.saturating_mul(2u32.saturating_pow(runs as u32));
         match runs == 1 {
             true => variant.by_kind(most),
@@ -218,6 +227,15 @@ mod tests {
     use crate::series::campaign::ledger::Ledger;
 
     fn drafts(target: &str, rejoins_max: u32, count: usize) -> Vec<Draft> {
+        drafts_at(None, target, rejoins_max, count)
+    }
+
+    fn drafts_at(
+        rejoin_cpu_ms: Option<u64>,
+        target: &str,
+        rejoins_max: u32,
+        count: usize,
+    ) -> Vec<Draft> {
         let mut space = Space::of_built_in(target);
         space.has_cluster_states = true;
         let tours = Tours {
@@ -225,6 +243,7 @@ mod tests {
             lessons: &Lessons::default(),
             absence: Some(Absence { calls: 400 }),
             rejoins_max,
+            rejoin_cpu_ms,
             passes: None,
         };
         let mut ledger = Ledger::default();
@@ -281,6 +300,7 @@ mod tests {
                 lessons: &Lessons::default(),
                 absence: Some(Absence { calls: 400 }),
                 rejoins_max: u32::MAX,
+                rejoin_cpu_ms: None,
                 passes: None,
             };
             tours.first_snapshot(&ledger.choice()).map(|it| it.path)
@@ -296,6 +316,18 @@ mod tests {
     #[test]
     fn a_store_that_promises_no_power_cut_gets_kills_first() {
         assert_eq!(drafts("redis-sentinel", u32::MAX, 1)[0].path[0], "kill");
+    }
+
+    #[test]
+    fn a_store_that_starts_slowly_gets_a_smaller_sample() {
+        for (cpu_ms, states) in [(0, 128), (2_000, 128), (12_000, 48), (90_000, 32)] {
+            let first = &drafts_at(Some(cpu_ms), "etcd", u32::MAX, 1)[0];
+            let expected = format!("crash-states={states}:");
+            assert!(
+                first.schedule.to_string().starts_with(&expected),
+                "{cpu_ms}"
+            );
+        }
     }
 
     #[test]
