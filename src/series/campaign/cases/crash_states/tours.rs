@@ -13,7 +13,7 @@ use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::known;
 use crate::series::campaign::cases::crash_points::{self, AWAY_MS, FIRST_ROUND_MS};
 use crate::series::campaign::cases::lessons::{Absence, Lessons};
-use crate::series::campaign::cases::space::{Draft, Space};
+use crate::series::campaign::cases::space::{Draft, Load, Space};
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::node::NodeId;
 
@@ -200,19 +200,32 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
             all.push(tour.then(renewal.opened(), felt_ms, FIRST_ROUND_MS));
         }
     }
-    if let Some(work) = space.maintenance_of(nodes).next()
-        && let Some(workload) = crash_points::workloads(space, work.family()).first()
-    {
-        let mut tour = Tour::new(space, known::MAINTENANCE, workload, nodes);
+    let work = space.maintenance_of(nodes).next();
+    let workloads = work.map_or(Vec::new(), |it| crash_points::workloads(space, it.family()));
+    let maintenance = |name, workload: &&str| {
+        let mut tour = Tour::new(space, name, workload, nodes);
         tour.draft.length_ms += FIRST_ROUND_MS;
         let works = space.maintenance(workload, nodes).into_iter();
-        all.push(works.fold(tour, |tour, it| tour.then(it, MAINTENANCE_MS, 1)));
-    }
+        works.fold(tour, |tour, it| tour.then(it, MAINTENANCE_MS, 1))
+    };
+    all.extend(
+        workloads
+            .first()
+            .map(|it| maintenance("all maintenance", it)),
+    );
     if let Some(absence) = absence {
         let mut tour = tour(SNAPSHOT);
         tour.draft.bursts = vec![absence.burst(tour.draft.length_ms + felt_ms)];
         let away_ms = felt_ms + Absence::REST_MS;
         all.push(tour.then(Absence::fault(space), away_ms, 2 * felt_ms));
+    }
+    // Stress can hide a bug, for example if it leaves no write pending when the maintenance begins.
+    let other = workloads.get(1).or(workloads.first());
+    let plain = other.map(|it| maintenance("maintenance without stress", it));
+    if let Some(mut tour) = plain.filter(|it| !it.draft.settings.is_empty()) {
+        tour.draft.settings.clear();
+        tour.draft.load = Load::Usual;
+        all.push(tour);
     }
     all.push(Tour {
         victims: Places::from(&ALL),
@@ -263,14 +276,15 @@ mod tests {
 
     #[test]
     fn each_phase_has_its_promised_states_before_any_has_more() {
-        let all = drafts("etcd", u32::MAX, 6);
+        let all = drafts("etcd", u32::MAX, 7);
         assert_eq!(
             Vec::from_iter(all.iter().map(|it| it.path.join(", "))),
             [
                 "power, a join",
-                "power, maintenance",
+                "power, all maintenance",
                 "power, a snapshot",
                 "strict-power, a join with names",
+                "power, maintenance without stress",
                 "power, a recovery",
                 "power, a join",
             ]
@@ -282,12 +296,13 @@ mod tests {
                 .starts_with("crash-states=128:n3")
         );
         assert!(
-            all[5]
+            all[6]
                 .schedule
                 .to_string()
                 .starts_with("crash-states=128kinds:n3")
         );
         assert_eq!(all[1].workload, "rw-range", "only deletes can come back");
+        assert!(all[4].workload == "set" && all[4].settings.is_empty());
     }
 
     #[test]
