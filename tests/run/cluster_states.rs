@@ -13,6 +13,7 @@ pub const TESTS: &[Test] = tests![
     a_file_that_is_written_in_place_fails_after_a_kill_and_replays,
     maintenance_on_a_state_may_be_refused_for_a_while,
     [nightly]
+    maintenance_that_a_state_keeps_refusing_fails,
     a_spare_that_cannot_leave_is_blamed_on_grow,
     a_missing_sync_is_named,
     a_lone_node_has_one_state_of_each_kind,
@@ -122,11 +123,14 @@ fn a_lone_node_has_one_state_of_each_kind() -> Outcome {
     Ok(())
 }
 
-fn maintenance_on_a_state_may_be_refused_for_a_while() -> Outcome {
-    let every_other_time = "[maintenance.moody]
-        command = ['sh', '-c', 'mkdir {dir}/busy || ! rmdir {dir}/busy']
-        [maintenance.snapshot]";
-    let lab = changed("store.toml", "[maintenance.snapshot]", every_other_time)?;
+/// The states of a lone node with maintenance whose first call makes `busy`, and succeeds.
+fn with_maintenance(later_calls: &str, check: fn(&Ended)) -> Outcome {
+    let tables = format!(
+        "[maintenance.moody]
+        command = ['sh', '-c', 'mkdir {{dir}}/busy || {later_calls}']
+        [maintenance.snapshot]"
+    );
+    let lab = changed("store.toml", "[maintenance.snapshot]", &tables)?;
     let run = until_covered(|factor| {
         drop(fs::remove_dir(lab.path("busy")));
         lab.run(&[
@@ -138,9 +142,19 @@ fn maintenance_on_a_state_may_be_refused_for_a_while() -> Outcome {
             "--schedule=crash-states=4",
         ])
     });
-    expect(&run, 0, "0 failed");
-    assert!(run.results()["crash_states"]["with_sequel"].as_u64() > Some(0));
+    check(&run);
     Ok(())
+}
+
+fn maintenance_on_a_state_may_be_refused_for_a_while() -> Outcome {
+    with_maintenance("! rmdir {dir}/busy", |run| {
+        expect(run, 0, "0 failed");
+        assert!(run.results()["crash_states"]["with_sequel"].as_u64() > Some(0));
+    })
+}
+
+fn maintenance_that_a_state_keeps_refusing_fails() -> Outcome {
+    with_maintenance("false", |run| expect(run, 3, "`moody` did not succeed"))
 }
 
 fn a_spare_that_cannot_leave_is_blamed_on_grow() -> Outcome {
