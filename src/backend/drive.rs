@@ -263,7 +263,8 @@ async fn start(
     let mut beside = JoinSet::new();
     beside.spawn(watch_start(Arc::clone(nodes), progress, stop.clone()));
     let meter = CpuMeter::start(&**nodes, &plan.setting.topology());
-    let deadline = std::time::Instant::now() + plan.setting.recovery_deadline();
+    let within = plan.setting.recovery_deadline();
+    let deadline = std::time::Instant::now() + within;
     let testbed: Arc<dyn Testbed> = Arc::clone(nodes) as _;
     let (armed, mut faults) = (StartUpFaults::arm(&testbed, &plan).await, Vec::new());
     let ready = tokio::select! {
@@ -279,7 +280,9 @@ async fn start(
     Err(Box::new(RunFacts {
         interrupted: stop.is_requested(),
         setup_failed: problem.filter(|_| !stop.is_requested()),
-        overload: is_late.then(|| meter.overload(&**nodes)).flatten(),
+        overload: is_late
+            .then(|| meter.overload_in_last(&**nodes, within))
+            .flatten(),
         faults,
         ..RunFacts::default()
     }))

@@ -40,12 +40,26 @@ impl CpuMeter {
         self.overload_among(system, |_| true)
     }
 
+    /// Likewise, for a series of waits that had the time `within` each. A node that was started
+    /// late was there only for the last one.
+    pub(crate) fn overload_in_last(&self, system: &dyn System, within: Duration) -> Option<String> {
+        self.first_starved(system, self.start.elapsed().min(within), |_| true)
+    }
+
     pub(super) fn overload_among(
         &self,
         system: &dyn System,
         counts: impl Fn(NodeId) -> bool,
     ) -> Option<String> {
-        let elapsed = self.start.elapsed();
+        self.first_starved(system, self.start.elapsed(), counts)
+    }
+
+    fn first_starved(
+        &self,
+        system: &dyn System,
+        elapsed: Duration,
+        counts: impl Fn(NodeId) -> bool,
+    ) -> Option<String> {
         let mut nodes = self.topology.nodes().filter(|it| counts(*it));
         nodes.find_map(|it| starved(self.topology.name(it), self.used(system, it)?, elapsed))
     }

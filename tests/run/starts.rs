@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     a_setup_that_lacks_its_program_is_not_tried_again,
     [slow]
     a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option,
+    nodes_that_start_in_order_each_have_the_whole_deadline,
     an_interrupt_does_not_wait_for_a_store_to_serve,
     a_store_that_never_answers_is_reported_with_the_deadline,
     recovery_deadline_applies_to_restarted_nodes,
@@ -26,7 +27,7 @@ fn write(lab: &Lab, script: &str, more: &str) -> String {
     fs::write(lab.path("store.sh"), script).unwrap();
     let file = lab.path("store.toml");
     let text = format!(
-        "nodes = 2\nport = 7000\nworkloads = [\"set\"]\nclient = \"resp\"\n\
+        "nodes = {{ default = 2, min = 2, max = 7 }}\nport = 7000\nworkloads = [\"set\"]\nclient = \"resp\"\n\
          [[process]]\ncommand = [\"sh\", \"{{dir}}/store.sh\"]\n{more}\n"
     );
     fs::write(&file, text).unwrap();
@@ -60,6 +61,18 @@ fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Ou
     );
     assert_eq!(occurrences(&run, "PT1S is out of range"), 1, "{run}");
     assert_eq!(occurrences(&run, "did not become ready within"), 1, "{run}");
+    Ok(())
+}
+
+fn nodes_that_start_in_order_each_have_the_whole_deadline() -> Outcome {
+    let lab = Lab::new()?;
+    let script = "if [ $NODE = n7 ]; then echo the last has its turn; exit 3; fi
+        sleep 1; touch up; exec sleep 1000";
+    let more = r#"env.NODE = "{node}"
+        start = "in-order"
+        ready = { command = ["test", "-e", "{data}/up"] }"#;
+    let run = start(&lab, script, more, &["--nodes=7", "--recovery-deadline=5s"]);
+    assert_eq!(occurrences(&run, "the last has its turn"), 1, "{run}");
     Ok(())
 }
 

@@ -76,12 +76,9 @@ impl Cluster {
     /// deadline, the error quotes its log.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
-        let mut deadline = Deadline { start, within };
         self.run_everywhere(&self.target.description.wipe)?;
         self.start_nodes(within).await?;
-        if !self.topology.roles().is_empty() {
-            deadline = Deadline::after(within);
-        }
+        let deadline = Deadline::after(within);
         self.until_set_up(deadline).await?;
         self.show_awaited("the store to accept clients".to_owned());
         self.until_prepared(deadline).await?;

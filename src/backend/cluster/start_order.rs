@@ -17,7 +17,7 @@ use crate::topology::node::NodeId;
 type Stages = watch::Sender<Vec<Option<Stage>>>;
 
 impl Cluster {
-    /// Each group of nodes has the time `within` from when it may start.
+    /// Each process has the time `within` from its own start, however long those before it took.
     pub(super) async fn start_nodes(&self, within: Duration) -> Result<(), String> {
         let layout = &self.target.description.layout;
         let start_together = |a: &NodeId, b: &NodeId| match (layout.get(a.0), layout.get(b.0)) {
@@ -48,18 +48,20 @@ impl Cluster {
         let reach = |stage| {
             stages.send_modify(|all| nodes.iter().for_each(|node| all[node.0] = Some(stage)));
         };
-        let (deadline, once) = (Deadline::after(within), kind.is_some_and(|kind| kind.once));
+        let once = kind.is_some_and(|kind| kind.once);
         let processes = description.processes(nodes[0]);
         for (process, kind) in processes.iter().enumerate() {
-            let until_done = async |node| match once {
+            let until_done = async |node, deadline| match once {
                 true => self.until_finished(node, process, deadline).await,
                 false => self.until_up(node, process, deadline).await,
             };
+            let mut deadline = Deadline::after(within);
             for &node in nodes {
                 self.await_process(node, process);
                 self.start_process(node, process)?;
+                deadline = Deadline::after(within);
                 if kind.start == Start::InOrder {
-                    until_done(node).await?;
+                    until_done(node, deadline).await?;
                     // The node may have copied data from nodes that started earlier. That copy
                     // survives even a strict power cut.
                     if node != nodes[0] || !self.target.whole_disk {
@@ -71,9 +73,10 @@ impl Cluster {
                 reach(Stage::Started);
             }
             for &node in nodes {
-                until_done(node).await?;
+                until_done(node, deadline).await?;
             }
-            self.set_up_after(nodes, process, deadline).await?;
+            self.set_up_after(nodes, process, Deadline::after(within))
+                .await?;
         }
         reach(if once { Stage::Finished } else { Stage::Ready });
         Ok(())
