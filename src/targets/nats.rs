@@ -112,15 +112,17 @@ impl Driver for Nats {
             let Ok(mut wire) = Wire::open(location, location.server()).await else {
                 return false;
             };
-            let Ok(stream) = stream_info(&mut wire).await else {
-                return false;
-            };
-            let replicas = stream["cluster"]["replicas"].as_array();
-            let is_current =
-                |replica: &Json| replica["current"] == true && replica["lag"].is_null();
-            replicas.is_none_or(|replicas| replicas.iter().all(is_current))
+            let stream = stream_info(&mut wire).await;
+            stream.is_ok_and(|it| is_current(&it, &wire.server_name))
         })
     }
+}
+
+/// The leader answers for any server, and lists only its followers.
+fn is_current(stream: &Json, server: &str) -> bool {
+    let replicas = stream["cluster"]["replicas"].as_array().into_iter();
+    let mut own = replicas.flatten().filter(|it| it["name"] == server);
+    own.all(|it| it["current"] == true && it["lag"].is_null())
 }
 
 /// Converts a timestamp such as `2026-12-19T17:52:36.438Z` to a number with the same ordering.
@@ -388,6 +390,17 @@ mod tests {
         let all = [hello].into_iter().chain(answers).collect();
         let mut client = Nats::default().connect(location(vec![all]).await);
         client.call(&Call::Dequeue).await
+    }
+
+    #[test]
+    fn only_the_replica_that_lags_has_not_caught_up() {
+        let stream = json!({ "cluster": { "leader": "n1", "replicas": [
+            { "name": "n2", "current": true },
+            { "name": "n3", "current": true, "lag": 4 },
+            { "name": "n4", "current": false },
+        ] } });
+        let current = ["n1", "n2", "n3", "n4"].map(|it| is_current(&stream, it));
+        assert_eq!(current, [true, true, false, false]);
     }
 
     fn message() -> Answer {
