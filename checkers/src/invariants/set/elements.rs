@@ -253,7 +253,8 @@ impl OneSet {
             missed: absent,
         });
         let is_lost = |absent| seen.is_none_or(|seen| begin(seen) < begin(absent));
-        let left_out = fate.and_then(|fate| self.left_out(fate));
+        let is_owed = |fate: &Fate| fate.acknowledged || is_lost(fate.missed);
+        let left_out = fate.filter(is_owed).and_then(|fate| self.left_out(fate));
         match (seen, fate) {
             _ if left_out.is_some() => verdicts.left_out.extend(left_out),
             (_, Some(fate)) if is_lost(fate.missed) => verdicts.lost.push(lost(fate, reads)),
@@ -282,14 +283,14 @@ impl OneSet {
         found.map(|(reader, read)| (reader, read.of))
     }
 
-    /// Finds a replica whose final read lacks an acknowledged element that another replica has.
+    /// Finds a replica whose final read lacks a known element that another replica has.
     fn left_out(&self, fate: Fate) -> Option<Fate> {
         let has = |read: &Read| read.has(fate.element);
         let mut reads = self.final_reads.values().map(|at| &self.reads[*at]);
         let is_later = |read: &Read| read.of.begin.position > fate.known.position;
         let missed = reads.clone().find(|read| is_later(read) && !has(read))?.of;
         let seen = Some(reads.find(|read| has(read))?.of);
-        fate.acknowledged.then_some(Fate {
+        Some(Fate {
             seen,
             missed,
             ..fate

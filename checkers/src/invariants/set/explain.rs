@@ -83,9 +83,11 @@ impl Explainer<'_> {
     }
 
     fn left_out(&self, fates: &[Fate]) -> Option<Finding> {
-        let example = fates.iter().min_by_key(|fate| fate.known.position)?;
+        let rank = |fate: &&Fate| (!fate.acknowledged, fate.known.position);
+        let example = fates.iter().min_by_key(rank)?;
+        let verb = if example.acknowledged { "acknowledged" } else { "returned" };
         let summary = format!(
-            "{}the store acknowledged element {}, and another replica has it, but the final read \
+            "{}the store {verb} element {}, and another replica has it, but the final read \
              that began {} lacks it",
             self.subject(),
             self.set.element(example.element),
