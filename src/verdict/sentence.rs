@@ -9,6 +9,7 @@ use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
 use crate::plan::Setting;
 use crate::runner::RunFacts;
+use crate::runner::faults::FaultRecord;
 use crate::targets::{self, description::Choices};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
@@ -334,7 +335,7 @@ fn first_problem(part: &Part) -> String {
     }
 }
 
-fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
+pub(super) fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
     let cut_short = if facts.interrupted {
         format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
     } else {
@@ -351,13 +352,18 @@ fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
         let run = if exit == Exit::Safety { "in a run " } else { "" };
         return format!("{run}without faults{cut_short}");
     }
-    let observed = facts.faults.iter().filter(|fault| fault.observed()).count();
+    let is_violation = exit == Exit::Safety;
+    let counts = |it: &FaultRecord| if is_violation { it.was_injected() } else { it.observed() };
+    let count = facts.faults.iter().filter(|it| counts(it)).count();
+    kinds.retain(|kind| {
+        let mut own = facts.faults.iter().filter(|it| it.kind == *kind);
+        count == 0 || own.clone().next().is_none() || own.any(counts)
+    });
     // A violation may occur while no fault is active, so avoid "under". The finding has the timing.
-    let count = if exit == Exit::Safety {
-        let injected = facts.faults.iter().filter(|it| it.was_injected());
-        format!("in a run with {}", counted(injected.count(), "fault"))
+    let count = if is_violation {
+        format!("in a run with {}", counted(count, "fault"))
     } else {
-        format!("under {}", counted(observed, "observed fault"))
+        format!("under {}", counted(count, "observed fault"))
     };
     format!("{count} ({}){cut_short}", kinds.join(", "))
 }

@@ -231,6 +231,25 @@ fn a_kind_of_fault_never_observed_is_not_covered() {
 }
 
 #[test]
+fn the_sentence_names_only_the_faults_that_it_counts() {
+    let mut facts = good_facts();
+    facts.faults.push(FaultRecord {
+        kind: "kill".into(),
+        ..fault(Evidence::Skipped {
+            reason: "its event did not come".into(),
+        })
+    });
+    let setting = Setting {
+        nemesis: vec!["partition".parse().unwrap(), "kill".parse().unwrap()],
+        ..setting()
+    };
+    assert_eq!(
+        sentence::faults_phrase(&setting, &facts, Exit::Valid),
+        "under 1 observed fault (partition)"
+    );
+}
+
+#[test]
 fn one_observed_fault_covers_a_random_mix() {
     let report = report(Validity::Valid);
     let covered = |faults: Vec<FaultRecord>| {
