@@ -185,7 +185,7 @@ impl StatesTried {
         match parts.len() {
             0 => None,
             1 => Some(format!("{all} tried")),
-            _ => Some(format!("{all} tried: {}", parts.join(", "))),
+            _ => Some(format!("{all} tried: {}", parts.join("; "))),
         }
     }
 

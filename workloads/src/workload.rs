@@ -200,8 +200,8 @@ pub trait Workload: Sync + Send {
     }
 }
 
-/// See [`Workload::revision`].
-pub const NUMBERS_PER_REVISION: u64 = 3;
+/// See [`Workload::revision`]. Under stress settings, two revisions can fill a segment of a log.
+pub const NUMBERS_PER_REVISION: u64 = 16;
 const READ_MOMENTS: u64 = 8;
 const RATE_PER_S: u32 = 400;
 const CLIENTS_PER_SERVER: usize = 2;

@@ -19,6 +19,9 @@ use crate::runner::{
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
 
+/// Each of them may take a timeout, so no further update is sent until the next restart.
+const UNSERVED_UPDATES_MAX: u32 = 6;
+
 /// What a run's sequel has done.
 #[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Taken {
@@ -48,6 +51,7 @@ pub(in crate::runner) fn harmed(context: &RunContext, facts: &RunFacts) -> Optio
         && !context.topology.nodes().any(may_refuse)
         && context.files().is_some()
         && facts.final_reads_missing.is_empty()
+        && facts.checks_broken.is_empty()
         && suits(&*context.workload);
     is_due.then_some(nodes)
 }
@@ -77,6 +81,7 @@ pub(in crate::runner) async fn take(
         worker: Worker::new(context.first_server(), context),
         nodes,
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
+        unserved_updates: 0,
         taken: Taken::default(),
     };
     let is_cluster = context.topology.size() > 1;
@@ -87,7 +92,8 @@ pub(in crate::runner) async fn take(
         false => sequel.steps(),
     };
     for step in steps {
-        if context.stop.is_requested() || !facts.has_recovered() {
+        let has_failed = !facts.has_recovered() || !facts.checks_broken.is_empty();
+        if context.stop.is_requested() || has_failed {
             break;
         }
         if is_cluster && matches!(step, Step::Recovered | Step::Read(_)) {
@@ -131,6 +137,7 @@ struct Live<'a> {
     nodes: Vec<NodeId>,
     /// When a fault last crashed a node.
     crashed_ns: Option<i64>,
+    unserved_updates: u32,
     taken: Taken,
 }
 
@@ -180,10 +187,17 @@ impl Live<'_> {
 
     /// Sending it again could apply it twice. The final updates show whether a server takes any.
     async fn update(&mut self, call: &Call) -> Result<(), Unserved> {
-        match self.worker.call(call).await {
-            Err(why @ Unserved::Unavailable(_)) if self.context.system.is_library() => Err(why),
-            _ => Ok(()),
+        if self.unserved_updates >= UNSERVED_UPDATES_MAX {
+            return Ok(());
         }
+        match self.worker.call(call).await {
+            Err(why @ Unserved::Unavailable(_)) if self.context.system.is_library() => {
+                return Err(why);
+            }
+            Err(Unserved::Unavailable(_) | Unserved::Late(_)) => self.unserved_updates += 1,
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Some maintenance cannot be done on a lone node.
@@ -223,6 +237,7 @@ impl Live<'_> {
         self.note_down(began_ns);
         self.testbed.start(node)?;
         self.worker = Worker::new(self.context.first_server(), self.context);
+        self.unserved_updates = 0;
         restarts.until_serves(node).await
     }
 }
