@@ -156,7 +156,7 @@ enum Only {
     Swarm,
     /// A crash or an error at each kind of file operation, and damage to each kind of file
     CrashPoints,
-    /// A recovery from each state that a power cut could leave, for a library or a lone node
+    /// A recovery from each state that a power cut could leave
     CrashStates,
     /// An error, a lost answer or a delay for each kind of request between nodes
     Requests,

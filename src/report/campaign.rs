@@ -377,7 +377,9 @@ fn without_points(campaign: &Campaign) -> impl Iterator<Item = String> {
             .combinations
             .iter()
             .any(|it| it.strategy == strategy && !it.runs.is_empty());
-        (has_run && campaign.crash_points.of(strategy).all.is_empty()).then(|| note.to_owned())
+        let is_wanted = campaign.only.is_empty() || campaign.only.contains(&strategy);
+        let has_none = campaign.crash_points.of(strategy).all.is_empty();
+        (has_run && is_wanted && has_none).then(|| note.to_owned())
     })
 }
 

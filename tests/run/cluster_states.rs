@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     maintenance_that_a_state_keeps_refusing_fails,
     a_spare_that_cannot_leave_is_blamed_on_grow,
     a_missing_sync_is_named,
+    a_campaign_of_states_alone_looks_for_the_snapshot,
     a_lone_node_has_one_state_of_each_kind,
     catching_up_belongs_to_the_hold_before_it,
     a_store_that_refuses_a_copy_is_not_accused,
@@ -168,6 +169,20 @@ fn a_spare_that_cannot_leave_is_blamed_on_grow() -> Outcome {
     let fault = &run.results()["faults"][0];
     assert_eq!(fault["family"], "grow");
     assert_eq!(fault["evidence"]["state"], "indeterminate");
+    Ok(())
+}
+
+fn a_campaign_of_states_alone_looks_for_the_snapshot() -> Outcome {
+    let lab = changed("store.toml", "default = 3", "default = 3")?;
+    let run = lab.faultbench(&[
+        "campaign",
+        "store.toml",
+        "--only=crash-states",
+        "--jobs=2",
+        "--time-limit=90s",
+    ]);
+    expect(&run, 0, "catch-up by snapshot (about");
+    assert!(!run.stdout.contains("crash points"), "{run}");
     Ok(())
 }
 

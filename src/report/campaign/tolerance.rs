@@ -78,7 +78,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             let why = row
                 .obstacle
                 .as_deref()
-                .unwrap_or("no run had it after a write, and a verdict");
+                .unwrap_or("no run with a verdict has had it");
             format!("not tested: {why}")
         }
     };

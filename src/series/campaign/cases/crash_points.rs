@@ -9,6 +9,7 @@ mod phases;
 mod point;
 mod recording;
 mod rounds;
+mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +22,8 @@ use super::classes::ClassId;
 use super::lessons::Lessons;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
-use crate::faults::REQUEST;
 use crate::faults::trigger::{Event, LOAD};
+use crate::faults::{DISK, REQUEST};
 use crate::plan::schedule::PlannedFault;
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::series::campaign::{Answer, Combination, Strategy, Tolerance, is_decided};
@@ -34,8 +35,8 @@ use phases::{ABSENCE, BUSY_ABSENCE, Phases};
 pub use point::CrashPoint;
 use recording::Recording;
 pub use rounds::Rounds;
-use rounds::Timing;
 pub(super) use rounds::{AWAY_MS, FIRST_ROUND_MS};
+use timing::Timing;
 
 const WITH_DELETES: &str = "rw-range";
 /// The decision for a tour.
@@ -147,6 +148,22 @@ impl CrashPoints {
         self.fewest_tries(&self.available(scope))
     }
 
+    /// Only the recordings that find the catch-up by snapshot, for a campaign without crash points.
+    pub(crate) fn next_for_phases(&self, space: &Space, choice: &Choice<'_>) -> Option<Draft> {
+        let touring = choice.with(RECORDING);
+        if touring.runs() > 0 {
+            return self.next_absence(space, choice);
+        }
+        let tours = phases::tours(space, Strategy::CrashPoints);
+        Some(tours.into_iter().next()?.picked(&touring))
+    }
+
+    fn next_absence(&self, space: &Space, choice: &Choice<'_>) -> Option<Draft> {
+        let searching = choice.with(ABSENCE);
+        let draft = self.phases.next_absence(space)?;
+        (!searching.is_running()).then(|| draft.picked(&searching))
+    }
+
     /// The tours come first. `choice` ends with the strategy.
     pub(crate) fn next(
         &mut self,
@@ -173,13 +190,11 @@ impl CrashPoints {
             return self.crashes_at(&points, scope, choice.with(POINTS), rng);
         }
         // The rarest phase is found first, since many cases wait for it.
-        let searching = choice.with(ABSENCE);
-        if let Some(draft) = self
-            .phases
-            .next_absence(scope.space)
-            .filter(|_| !searching.is_running())
-        {
-            return Some(recording(draft, &searching));
+        if let Some(draft) = self.next_absence(scope.space, choice) {
+            return Some(Drawn {
+                draft,
+                rounds: None,
+            });
         }
         let overlaps = choice.with(OVERLAPS);
         let mut held = points.clone();
@@ -284,6 +299,10 @@ impl CrashPoints {
         let is_plain = point.is_plain && (point.during == LOAD) == (point.misses == 0);
         if absence.is_some() || point.is_new() && !is_plain {
             draft.settings = space.full_stress(workload);
+            // Under load, the next snapshot would cover up the harm before the kill shows it.
+            if point.beside.is_some() && point.is_new() {
+                draft.load = Load::Light;
+            }
         } else if !point.is_new() {
             draft.settings = space.stress(workload, rng);
             // On an idle node, nothing covers up what the maintenance has left. A node that was
@@ -392,8 +411,19 @@ impl CrashPoints {
             .iter()
             .filter(|it| it.during == LOAD && it.on_leader.is_none());
         let of_load = BTreeSet::from_iter(of_load.map(key));
-        for point in self.all.iter_mut().filter(|it| it.during != LOAD) {
-            point.is_common = point.after_rare.is_none() && of_load.contains(&key(point));
+        // Peers repair what a node loses by an error, so that shows best on a node without any.
+        let errors = self
+            .all
+            .iter()
+            .filter(|it| it.alone && it.fault.is_of(&DISK));
+        let of_lone_node = BTreeSet::from_iter(errors.map(|it| it.event.to_string()));
+        for point in &mut self.all {
+            let is_of_load =
+                point.during != LOAD && point.after_rare.is_none() && of_load.contains(&key(point));
+            let is_masked = !point.alone
+                && point.fault.is_of(&DISK)
+                && of_lone_node.contains(&point.event.to_string());
+            point.is_common = is_of_load || is_masked;
         }
     }
 }

@@ -303,6 +303,12 @@ impl Search<'_> {
                 faults: &seen.faults,
             };
             points.learn(space, &ended);
+            // Crash states need only the phases of a recording.
+            if self.of.strategies.contains(&Strategy::CrashStates)
+                && !self.of.strategies.contains(&combination.strategy)
+            {
+                points.all.truncate(before);
+            }
             campaign.phases = points.phases.listed(space);
             for point in &mut points.all[before..] {
                 point.earlier = campaign.memory.tries_of(&point.name());

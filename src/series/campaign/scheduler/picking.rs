@@ -204,6 +204,12 @@ impl<'s> Search<'s> {
         } else if !self.of.space.has_cluster_states {
             return self.lone_states(lessons, choice);
         }
+        let points = &self.of.campaign.crash_points;
+        if !self.of.strategies.contains(&Strategy::CrashPoints)
+            && let Some(draft) = points.next_for_phases(self.of.space, choice)
+        {
+            return Some(draft);
+        }
         let tours = self.tours(lessons);
         let mut sizes = choice.among([Offer::new(CLUSTER, true), Offer::new(ALONE, false)]);
         // A lone node is so much cheaper that it would get many runs before each phase has had one.

@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::rounds::{AWAY_MS, FIRST_ROUND_MS, RECOVERY_MS_MIN, RUN_MS, SHORT_RUN_MS};
+use super::rounds::{AWAY_MS, FIRST_ROUND_MS, RUN_MS, SHORT_RUN_MS};
 use super::sizes;
+use super::timing::RECOVERY_MS_MIN;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;

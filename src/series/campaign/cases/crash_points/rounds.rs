@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::point::{Crash, CrashPoint};
+use super::timing::{RECOVERY_MS_MIN, Timing};
 use crate::faults::choice::{ALL, FIRST_FOLLOWERS, FIRST_LEADER, SAME};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
@@ -15,8 +16,6 @@ use crate::series::campaign::cases::classes::known::Sequel;
 use crate::series::campaign::cases::classes::{Hit, NODES_WITH_COPIES};
 use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::{Draft, Space};
-use crate::text::names::Name;
-use crate::verdict::results::Results;
 
 /// The first round comes after the store has some data.
 pub const FIRST_ROUND_MS: u64 = 1_000;
@@ -28,7 +27,6 @@ pub const AWAY_MS: u64 = 800;
 const DOWN_MS: u64 = 100;
 /// The time that a fault needs to stop a node. Until then, a trigger would see the steady load.
 const STOPPING_MS: u64 = 200;
-pub const RECOVERY_MS_MIN: u64 = 1_000;
 /// A run is at least this long, and longer if the store recovers slowly.
 pub const RUN_MS: u64 = 20_000;
 /// Enough for a verdict under a modest load.
@@ -45,36 +43,6 @@ const OVERLAP_MS_MAX: u64 = 8_000;
 /// The time between faults on requests, for the sender to try again.
 const RETRY_MS: u64 = 600;
 const MAINTENANCE_GAP_MS: u64 = 400;
-
-/// How long things have taken in earlier runs.
-#[derive(Default)]
-pub struct Timing {
-    /// The shortest start of a cluster.
-    start_ms: Option<u64>,
-    /// The longest fault of each family.
-    faults_ms: BTreeMap<Name, u64>,
-}
-
-impl Timing {
-    pub fn learn(&mut self, results: &Results) {
-        self.start_ms = self
-            .start_ms
-            .into_iter()
-            .chain(results.times_ms.ready)
-            .min();
-        let observed = results.faults.iter().filter(|it| it.observed());
-        // A fault that has met a crash may have waited for a deadline.
-        for fault in observed.filter(|_| results.verdict.liveness.ok()) {
-            let took_ns = fault.end_ns.unwrap_or_default() - fault.begin_ns.unwrap_or_default();
-            let longest = self.faults_ms.entry(fault.family).or_default();
-            *longest = (*longest).max(took_ns.unsigned_abs() / 1_000_000);
-        }
-    }
-
-    fn recovery_ms(&self) -> u64 {
-        RECOVERY_MS_MIN.max(self.start_ms.unwrap_or_default()) + 500
-    }
-}
 
 /// A run that repeats one phase, with crashes in each round.
 #[derive(Debug, Clone)]
@@ -266,6 +234,10 @@ impl Rounds {
         let victims = space.target.nodes_of(point.role.as_deref(), draft.nodes);
         let mut victims = Vec::from_iter(victims.into_iter().map(|it| space.place(it)));
         let mut cause = cause_for(space, point, absence);
+        // The absence was measured on the last node. The first may be a primary for good.
+        if point.needs_absence() && point.is_new() {
+            victims.drain(..victims.len() - 1);
+        }
         if point.on_leader.is_some() {
             let has_peers = victims.len() >= NODES_WITH_COPIES;
             let (rest, victim) = Rest::new(space, point, &draft, has_peers);

@@ -329,6 +329,29 @@ mod tests {
     }
 
     #[test]
+    fn tours_are_untried_until_each_has_had_its_promised_states() {
+        let mut space = Space::of_built_in("etcd");
+        space.has_cluster_states = true;
+        let tours = Tours {
+            space: &space,
+            lessons: &Lessons::default(),
+            absence: Some(Absence { calls: 400 }),
+            rejoins_max: u32::MAX,
+            rejoin_cpu_ms: None,
+            passes: None,
+        };
+        let mut ledger = Ledger::default();
+        let mut left = Vec::from_iter(tours.all().iter().map(|it| it.name));
+        for at in 0..2 * left.len() {
+            assert_eq!(tours.has_untried(&ledger.choice()), !left.is_empty());
+            let path = tours.next(&ledger.choice()).unwrap().path;
+            left.retain(|it| path != ["power", *it]);
+            ledger.begin(at, &path);
+            ledger.end(at, 10.0, false);
+        }
+    }
+
+    #[test]
     fn a_store_that_promises_no_power_cut_gets_kills_first() {
         assert_eq!(drafts("redis-sentinel", u32::MAX, 1)[0].path[0], "kill");
     }
