@@ -355,6 +355,10 @@ impl System for Cluster {
         Some(self.members[node.0].lock().cpu_use())
     }
 
+    fn is_idle(&self, node: NodeId) -> bool {
+        !self.members[node.0].lock().is_busy()
+    }
+
     fn supports(&self, call: &Call) -> bool {
         self.target.description.supports(call)
     }

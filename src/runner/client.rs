@@ -140,6 +140,11 @@ pub trait System: Send + Sync {
         None
     }
 
+    /// Whether it is known that no thread of the node wants a CPU or waits for a disk right now.
+    fn is_idle(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Where the programs' assertions and requests arrive; `None` if they cannot send any.
     fn inbox(&self) -> Option<&Inbox> {
         None

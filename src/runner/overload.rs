@@ -22,6 +22,8 @@ const STALL_POLL: Duration = Duration::from_millis(200);
 pub struct CpuMeter {
     start: std::time::Instant,
     before: Vec<(NodeId, CpuUse)>,
+    /// For each node, how often it was seen idle.
+    idle_polls: Vec<u32>,
     topology: Topology,
 }
 
@@ -31,6 +33,7 @@ impl CpuMeter {
         CpuMeter {
             start: std::time::Instant::now(),
             before: topology.nodes().map(of).collect(),
+            idle_polls: vec![0; topology.size()],
             topology: topology.clone(),
         }
     }
@@ -64,10 +67,19 @@ impl CpuMeter {
         nodes.find_map(|it| starved(self.topology.name(it), self.used(system, it)?, elapsed))
     }
 
-    /// The time in which no thread of the node has waited for a CPU is at least this long.
+    /// To be called at each poll of [`with_longest_stall`].
+    pub(super) fn poll(&mut self, system: &dyn System) {
+        for node in self.topology.nodes().filter(|it| system.is_idle(*it)) {
+            self.idle_polls[node.0] += 1;
+        }
+    }
+
+    /// The time in which no thread of the node has waited for a CPU. Many threads may wait at once,
+    /// so the sum of their waits can cover all the time of a node that is mostly idle.
     pub(super) fn unhindered(&self, system: &dyn System, node: NodeId) -> Duration {
         let waited = self.used(system, node).unwrap_or_default().waited;
-        self.start.elapsed().saturating_sub(waited)
+        let idle = STALL_POLL * self.idle_polls[node.0];
+        self.start.elapsed().saturating_sub(waited).max(idle)
     }
 
     fn used(&self, system: &dyn System, node: NodeId) -> Option<CpuUse> {
@@ -92,7 +104,10 @@ fn starved(
 }
 
 /// Runs `work`, and returns the longest time for which the runner got no turn meanwhile.
-pub(super) async fn with_longest_stall<T>(work: impl Future<Output = T>) -> (T, Duration) {
+pub(super) async fn with_longest_stall<T>(
+    work: impl Future<Output = T>,
+    mut at_each_poll: impl FnMut(),
+) -> (T, Duration) {
     let (mut work, mut longest) = (std::pin::pin!(work), Duration::ZERO);
     loop {
         let asleep = Instant::now();
@@ -105,6 +120,7 @@ pub(super) async fn with_longest_stall<T>(work: impl Future<Output = T>) -> (T, 
         if let Some(done) = done {
             return (done, longest);
         }
+        at_each_poll();
     }
 }
 
@@ -117,6 +133,37 @@ pub(super) fn stall(stalled: Duration, within: Duration) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::runner::client::Client;
+
+    /// The threads of each node have waited this long in all. Only the first is idle.
+    struct Crowded(Duration);
+
+    impl System for Crowded {
+        fn connect(&self, _node: NodeId) -> Box<dyn Client> {
+            unreachable!("a meter makes no calls")
+        }
+
+        fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
+            let ran = Duration::ZERO;
+            Some(CpuUse {
+                ran,
+                waited: self.0,
+            })
+        }
+
+        fn is_idle(&self, node: NodeId) -> bool {
+            node == NodeId(0)
+        }
+    }
+
+    #[test]
+    fn a_node_was_unhindered_while_it_was_idle_however_long_its_threads_have_waited() {
+        let mut meter = CpuMeter::start(&Crowded(Duration::ZERO), &Topology::of(2));
+        let later = Crowded(Duration::from_secs(3600));
+        (0..10).for_each(|_| meter.poll(&later));
+        assert_eq!(meter.unhindered(&later, NodeId(0)), 10 * STALL_POLL);
+        assert_eq!(meter.unhindered(&later, NodeId(1)), Duration::ZERO);
+    }
 
     #[test]
     fn only_a_node_that_waits_for_a_cpu_is_starved() {

@@ -17,11 +17,12 @@ const WAITS_MAX: usize = 3;
 pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
     let not_joined = facts.unsettled.take();
-    let all_waits = CpuMeter::start(&*context.system, &context.topology);
+    let mut all_waits = CpuMeter::start(&*context.system, &context.topology);
     for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
         let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
-        let ((recovery, settled), stalled) = overload::with_longest_stall(waits).await;
+        let poll = || all_waits.poll(&*context.system);
+        let ((recovery, settled), stalled) = overload::with_longest_stall(waits, poll).await;
         facts.recovery = recovery;
         facts.unsettled = not_joined.clone().or(settled.err());
         excuse_followers(context, facts);
