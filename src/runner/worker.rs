@@ -40,6 +40,8 @@ pub struct Worker {
     holds: Option<i64>,
     /// While a caller asks for them, the elements in the last result.
     shown: Option<Vec<Element>>,
+    /// The next call has this much more time than usual.
+    extension: Duration,
 }
 
 /// Why a call did not succeed, as far as is known.
@@ -83,6 +85,7 @@ impl Worker {
             failing: None,
             holds: None,
             shown: None,
+            extension: Duration::ZERO,
         }
     }
 
@@ -200,7 +203,7 @@ impl Worker {
         };
         let starts = !self.client.is_started();
         let allowance = if starts { self.context.start_allowance.get() } else { Duration::ZERO };
-        let within = timeout + allowance;
+        let within = timeout + allowance + std::mem::take(&mut self.extension);
         let begun = Instant::now();
         let answer = tokio::time::timeout(within, numbered(number, &mut *self.client, call)).await;
         if !self.fresh {
@@ -339,6 +342,20 @@ impl Worker {
                 return Err(self.with_client_errors(unserved));
             }
             tokio::time::sleep(RETRY_PAUSE).await;
+            if matches!(unserved, Unserved::Late(_)) {
+                self.extend_read(call, deadline);
+            }
+        }
+    }
+
+    /// A burst can leave more data than a store reads within the usual timeout. Half of the time
+    /// stays for another try, in case this connection is dead.
+    fn extend_read(&mut self, call: &Call, deadline: Instant) {
+        let setting = &self.context.plan.setting;
+        if call.is_read() && !setting.bursts.is_empty() {
+            let left = deadline.saturating_duration_since(Instant::now());
+            let within = (left / 2).min(setting.op_timeout() * READ_TIMEOUTS_MAX);
+            self.extension = within.saturating_sub(setting.op_timeout());
         }
     }
 
@@ -412,6 +429,9 @@ impl Worker {
 }
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// After a burst, a read that is tried again gets up to this many times the usual timeout.
+const READ_TIMEOUTS_MAX: u32 = 5;
 
 /// During setup, a client counts as broken once it has kept exiting for this long. Until then,
 /// exits are tolerated, because a store may report readiness shortly before it can serve.

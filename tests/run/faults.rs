@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::lab::{Ended, Lab};
+use crate::real;
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -27,6 +28,8 @@ pub const TESTS: &[Test] = tests![
     node_that_ignores_sigterm_does_not_delay_other_faults,
     upgrade_runs_the_new_binary,
     a_new_member_takes_the_place_of_a_lost_one,
+    [nightly]
+    a_read_of_what_a_burst_has_left_may_outlast_the_timeout,
 ];
 
 /// Link faults that are strong enough to hit a busy cluster's packets within one second.
@@ -77,6 +80,33 @@ fn a_fault_spans_all_calls_of_a_burst() -> Outcome {
         .iter()
         .filter(|it| it["f"] == "add" && it["type"] == "invoke");
     assert!(adds.count() >= 600);
+    Ok(())
+}
+
+fn a_read_of_what_a_burst_has_left_may_outlast_the_timeout() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    let slow = "            if command != b'SADD' and len(elements) > 300:
+                __import__('time').sleep(1.5)
+            with lock:";
+    let source = include_str!("../../fixtures/crashes/store.py");
+    fs::write(
+        lab.path("store.py"),
+        source.replace("            with lock:", slow),
+    )
+    .unwrap();
+    let target = include_str!("../../fixtures/crashes/store.toml");
+    fs::write(lab.path("store.toml"), target).unwrap();
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--time-limit=3s",
+        "--rate=100",
+        "--burst=300@2900ms",
+    ]);
+    assert_eq!(run.code, Some(0), "{run}");
+    let history = lab.latest_history();
+    let is_late = |it: &Value| it["f"] == "read" && it["type"] == "info";
+    assert!(history.iter().any(is_late), "{run}");
     Ok(())
 }
 
