@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
 use nix::sys::signal::Signal;
 use serde_json::json;
@@ -18,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option,
     nodes_that_start_in_order_each_have_the_whole_deadline,
     an_interrupt_does_not_wait_for_a_store_to_serve,
+    a_campaign_keeps_no_data_of_an_interrupted_run,
     a_store_that_never_answers_is_reported_with_the_deadline,
     recovery_deadline_applies_to_restarted_nodes,
 ];
@@ -104,6 +106,29 @@ fn an_interrupt_does_not_wait_for_a_store_to_serve() -> Outcome {
     assert_eq!(results["verdict"]["liveness"]["problems"], json!([]));
     assert_eq!(code, Some(4), "{results}");
     lab.wait_until_no_process_is_left();
+    Ok(())
+}
+
+fn a_campaign_keeps_no_data_of_an_interrupted_run() -> Outcome {
+    let lab = Lab::new()?;
+    let script = r#"touch up; echo "$PWD/up" >>"$(dirname "$0")/files"; exec sleep 1000"#;
+    let target = write(&lab, script, READY);
+    let args = [
+        "campaign",
+        &target,
+        "--nemesis=kill",
+        "--jobs=1",
+        NO_DEADLINE,
+    ];
+    let mut campaign = lab.in_background(&args);
+    let files = || fs::read_to_string(lab.path("files")).unwrap_or_default();
+    wait("the start of both nodes", || files().lines().count() == 2);
+    signal(&campaign, Signal::SIGINT);
+    ended(&mut campaign);
+    for file in files().lines().map(Path::new) {
+        assert!(file.ancestors().nth(2).unwrap().is_dir(), "{file:?}");
+        assert!(!file.exists(), "{file:?}");
+    }
     Ok(())
 }
 

@@ -193,6 +193,12 @@ impl Search<'_> {
         if is_time_up { Ending::TimeIsUp } else { ending }
     }
 
+    fn prune(&mut self, run: &Record) {
+        if let Some(pruning) = &mut self.pruning {
+            pruning.after(run, self.of.campaign);
+        }
+    }
+
     /// The position of a run among those in progress.
     fn position(&self, run: &Record) -> usize {
         let is_its = |it: &Attempt| it.case.name == run.case && it.seed == run.seed;
@@ -386,6 +392,7 @@ impl Source for Search<'_> {
         let attempt = self.running.remove(at);
         if ran.is_void() {
             self.ledger.end(attempt.at, 0.0, false);
+            self.prune(&ran.record);
             return Ok(ControlFlow::Continue(()));
         }
         let seen = Seen::from(self.note(&attempt, &ran));
@@ -404,11 +411,8 @@ impl Source for Search<'_> {
         {
             self.separate(attempt.at, rounds, &seen);
         }
-        let campaign = &mut *self.of.campaign;
-        self.pruning
-            .iter_mut()
-            .for_each(|it| it.after(&run, campaign));
-        (self.of.watch)(campaign, &run)?;
+        self.prune(&run);
+        (self.of.watch)(self.of.campaign, &run)?;
         self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);
         self.of.campaign.has_ended_early = self.of.campaign.stopped.is_some();
         Ok(match self.of.campaign.stopped {
