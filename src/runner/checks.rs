@@ -16,11 +16,10 @@ use crate::text::shell::Output;
 pub use rules::{CheckNodes, CheckRules};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// How long a check may keep failing on a new cluster, whose replicas may still be catching up.
-const FIRST_PASS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Requires each check to pass before the load starts. Otherwise a mistake in the check itself
-/// would look like a violation, because many programs exit with 1 after any error.
+/// would look like a violation, because many programs exit with 1 after any error. A new cluster
+/// may still be electing a leader, so a check has as long as after the faults.
 pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
     for check in context.system.checks() {
         // Do not compare the nodes' output yet, because the store is still empty.
@@ -30,7 +29,7 @@ pub(super) async fn before_load(context: &RunContext) -> Result<(), String> {
         };
         let last = until(
             || run(context, &check),
-            FIRST_PASS_WITHIN,
+            context.plan.setting.recovery_deadline(),
             &[CommandResult::Passed],
         )
         .await?;

@@ -132,6 +132,8 @@ pub(super) fn stall(stalled: Duration, within: Duration) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::future::BoxFuture;
+
     use super::*;
     use crate::runner::client::Client;
 
@@ -141,6 +143,10 @@ mod tests {
     impl System for Crowded {
         fn connect(&self, _node: NodeId) -> Box<dyn Client> {
             unreachable!("a meter makes no calls")
+        }
+
+        fn settle(&self, _within: Duration) -> BoxFuture<'_, Result<(), String>> {
+            unreachable!("a meter does not wait")
         }
 
         fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
