@@ -79,6 +79,7 @@ fn inject<F: Future<Output = Changes> + Send + 'static>(
 async fn replace(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, _: FaultEnd) -> Changes {
     let mut changes = Vec::new();
     for node in nodes {
+        until_others_have_joined(&*testbed, &[node]).await?;
         if let Some(killed) = blocking(|| testbed.kill(node))? {
             changes.push(format!("{killed} {}", join_one(&*testbed, node).await?));
         }
@@ -96,6 +97,7 @@ async fn shrink(testbed: Arc<dyn Testbed>, mut nodes: Vec<NodeId>, end: FaultEnd
     if nodes.len() == testbed.topology().servers().count() {
         return Err("a cluster cannot remove all its members".to_owned());
     }
+    until_others_have_joined(&*testbed, &nodes).await?;
     let left = leave(&*testbed, &nodes).await;
     end.wait().await;
     let joined = join(&*testbed, &nodes).await;
@@ -107,6 +109,15 @@ async fn grow(testbed: Arc<dyn Testbed>, nodes: Vec<NodeId>, end: FaultEnd) -> C
     end.wait().await;
     let left = leave(&*testbed, &nodes).await;
     Ok([joined?, left?].concat())
+}
+
+/// Two members without data can be more than a correct store survives.
+async fn until_others_have_joined(testbed: &dyn Testbed, nodes: &[NodeId]) -> Result<(), String> {
+    let others = Vec::from_iter(testbed.topology().servers());
+    for other in others.into_iter().filter(|it| !nodes.contains(it)) {
+        testbed.membership()?.until_joined(other).await?;
+    }
+    Ok(())
 }
 
 /// The spare nodes, which join the cluster during `grow` faults. They are removed before the

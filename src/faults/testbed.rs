@@ -280,6 +280,12 @@ pub trait Membership: Sync {
         Vec::new()
     }
 
+    /// Waits until a new member does its part, as far as its clients can tell. Returns at once for
+    /// any other node, and fails after the recovery deadline.
+    fn until_joined(&self, _node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// A lock that keeps membership faults from overlapping when one takes longer than planned.
     fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
         None

@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     [nightly]
     maintenance_that_a_state_keeps_refusing_fails,
     a_spare_that_cannot_leave_is_blamed_on_grow,
+    a_member_is_replaced_only_once_the_last_one_has_joined,
     a_missing_sync_is_named,
     a_campaign_of_states_alone_looks_for_the_snapshot,
     a_lone_node_has_one_state_of_each_kind,
@@ -169,6 +170,19 @@ fn a_spare_that_cannot_leave_is_blamed_on_grow() -> Outcome {
     let fault = &run.results()["faults"][0];
     assert_eq!(fault["family"], "grow");
     assert_eq!(fault["evidence"]["state"], "indeterminate");
+    Ok(())
+}
+
+fn a_member_is_replaced_only_once_the_last_one_has_joined() -> Outcome {
+    let lab = changed("store.toml", "default = 3", "default = 3")?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--time-limit=10s",
+        "--schedule=replace on n3 at 1s for 100ms; replace on n2 at 1200ms for 100ms; \
+         replace on n1 at 1400ms for 100ms",
+    ]);
+    expect(&run, 0, "under 3 observed faults");
     Ok(())
 }
 

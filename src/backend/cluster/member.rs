@@ -97,6 +97,8 @@ pub struct State {
     pub modes: Modes,
     /// This is its first start as a new member, and it has not served yet.
     pub is_joining: bool,
+    /// It was wiped to join the cluster, and has not been seen to answer a client since.
+    pub is_newcomer: bool,
     /// Incremented each time the node starts.
     incarnation: u64,
     pub crashes: Vec<Crash>,

@@ -389,6 +389,7 @@ impl Resources for Cluster {
 
 impl Membership for Cluster {
     fn replace_member(&self, node: NodeId) -> BoxFuture<'_, Result<String, String>> {
+        self.members[node.0].lock().is_newcomer = true;
         Box::pin(async move {
             let replaced = self.remove_by_others(node, true).await;
             if replaced.is_err() {
@@ -412,8 +413,14 @@ impl Membership for Cluster {
             if before != StartMode::Removed && self.target.says_leader() {
                 tokio::time::sleep(3 * Self::STATUS_WITHIN).await;
             }
-            self.remove_by_others(node, false).await
+            let removed = self.remove_by_others(node, false).await?;
+            self.members[node.0].lock().is_newcomer = false;
+            Ok(removed)
         })
+    }
+
+    fn until_joined(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(self.until_newcomer_answers(node))
     }
 
     fn membership_lock(&self) -> Option<Arc<tokio::sync::Mutex<()>>> {
