@@ -3,6 +3,7 @@
 //! The load average would not tell: a node that hangs does so on a busy machine too. The evidence
 //! is that a node was ready to run for most of the time, and was not given a CPU.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -23,7 +24,7 @@ pub struct CpuMeter {
     start: std::time::Instant,
     before: Vec<(NodeId, CpuUse)>,
     /// For each node, how often it was seen idle.
-    idle_polls: Vec<u32>,
+    idle_polls: BTreeMap<NodeId, u32>,
     topology: Topology,
 }
 
@@ -33,7 +34,7 @@ impl CpuMeter {
         CpuMeter {
             start: std::time::Instant::now(),
             before: topology.nodes().map(of).collect(),
-            idle_polls: vec![0; topology.size()],
+            idle_polls: BTreeMap::new(),
             topology: topology.clone(),
         }
     }
@@ -70,7 +71,7 @@ impl CpuMeter {
     /// To be called at each poll of [`with_longest_stall`].
     pub(super) fn poll(&mut self, system: &dyn System) {
         for node in self.topology.nodes().filter(|it| system.is_idle(*it)) {
-            self.idle_polls[node.0] += 1;
+            *self.idle_polls.entry(node).or_default() += 1;
         }
     }
 
@@ -78,7 +79,7 @@ impl CpuMeter {
     /// so the sum of their waits can cover all the time of a node that is mostly idle.
     pub(super) fn unhindered(&self, system: &dyn System, node: NodeId) -> Duration {
         let waited = self.used(system, node).unwrap_or_default().waited;
-        let idle = STALL_POLL * self.idle_polls[node.0];
+        let idle = STALL_POLL * self.idle_polls.get(&node).copied().unwrap_or(0);
         self.start.elapsed().saturating_sub(waited).max(idle)
     }
 
