@@ -68,10 +68,9 @@ fn a_store_that_is_too_slow_is_reported_with_the_deadline_and_its_option() -> Ou
 
 fn nodes_that_start_in_order_each_have_the_whole_deadline() -> Outcome {
     let lab = Lab::new()?;
-    let script = "if [ $NODE = n7 ]; then echo the last has its turn; exit 3; fi
+    let script = "case $PWD in */n7/*) echo the last has its turn; exit 3; esac
         sleep 1; touch up; exec sleep 1000";
-    let more = r#"env.NODE = "{node}"
-        start = "in-order"
+    let more = r#"start = "in-order"
         ready = { command = ["test", "-e", "{data}/up"] }"#;
     let run = start(&lab, script, more, &["--nodes=7", "--recovery-deadline=5s"]);
     assert_eq!(occurrences(&run, "the last has its turn"), 1, "{run}");
