@@ -117,6 +117,7 @@ fn a_campaign_keeps_no_data_of_an_interrupted_run() -> Outcome {
         &target,
         "--nemesis=kill",
         "--jobs=1",
+        "--",
         NO_DEADLINE,
     ];
     let mut campaign = lab.in_background(&args);
