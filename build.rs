@@ -1,5 +1,6 @@
 //! Records the commit, target and features of the build for `src/text/version.rs`. Sets
-//! `cfg(can_run)` if the build can start clusters, and `cfg(unoptimized)` if it is slow.
+//! `cfg(can_run)` if the build can start clusters, `cfg(has_virtual_time)` if its processor allows
+//! that, and `cfg(unoptimized)` if it is slow.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,8 +14,15 @@ fn main() {
 
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-check-cfg=cfg(can_run)");
-    if var("CARGO_CFG_TARGET_OS") == "linux" && features.contains(&"run") {
+    let processor = var("CARGO_CFG_TARGET_ARCH");
+    let is_supported = ["x86_64", "aarch64"].contains(&processor.as_str());
+    if var("CARGO_CFG_TARGET_OS") == "linux" && is_supported && features.contains(&"run") {
         println!("cargo::rustc-cfg=can_run");
+    }
+
+    println!("cargo::rustc-check-cfg=cfg(has_virtual_time)");
+    if processor == "x86_64" {
+        println!("cargo::rustc-cfg=has_virtual_time");
     }
 
     println!("cargo::rustc-check-cfg=cfg(unoptimized)");

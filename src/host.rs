@@ -8,6 +8,7 @@
 //! - `handover` and `terminal` connect a user's command to a running cluster.
 //! - `sdk` has the library and the output files for assertions in a node's own code.
 //! - `uml` boots the kernel for runs in virtual time.
+//! - `processor` holds all that differs between x86-64 and Arm.
 //! - `abilities` detects which features the host supports, and `machine` describes the host.
 
 pub mod abilities;
@@ -29,6 +30,7 @@ pub mod memory;
 #[cfg(target_env = "gnu")]
 pub mod nss;
 pub mod process;
+mod processor;
 pub mod refused;
 pub mod sandbox;
 pub mod scratch;

@@ -101,6 +101,18 @@ fn unsafe_code_lives_in_host_only() {
 }
 
 #[test]
+fn processors_differ_in_one_place() {
+    let broken = lines_where(|path, line| {
+        let is_allowed = is_test(path) || path == Path::new("src/host/processor.rs");
+        line.contains("target_arch") && !is_allowed
+    });
+    none(
+        "depends on the processor outside src/host/processor.rs",
+        broken,
+    );
+}
+
+#[test]
 fn imports_run_one_way() {
     let forbidden = |top: &str| -> &[&str] {
         match top {

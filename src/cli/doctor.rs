@@ -54,7 +54,7 @@ pub fn main(args: &DoctorArgs) -> CommandResult {
     super::print(if args.json {
         b"{\"can_run\":false}\n"
     } else {
-        b"Runs need Linux. On this system, faultbench can check recorded histories.\n"
+        b"Runs need Linux on x86-64 or 64-bit Arm. On this system, faultbench can check recorded histories.\n"
     });
     Ok(Exit::Harness)
 }

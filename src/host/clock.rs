@@ -17,27 +17,18 @@
 //!
 //! `clone3(2)` fails with ENOSYS, so programs fall back to `clone(2)` as on older kernels.
 
-mod page;
-
-#[cfg(target_arch = "x86_64")]
 mod execution;
-#[cfg(target_arch = "x86_64")]
 mod filter;
-#[cfg(target_arch = "x86_64")]
 mod image;
-#[cfg(target_arch = "x86_64")]
+mod page;
+#[cfg(not(has_virtual_time))]
+mod real_time_only;
 mod remote;
-#[cfg(target_arch = "x86_64")]
-mod shim;
-#[cfg(target_arch = "x86_64")]
+pub(super) mod shim;
 mod tracee;
-#[cfg(target_arch = "x86_64")]
+#[cfg(has_virtual_time)]
 pub mod virtual_time;
-#[cfg(target_arch = "x86_64")]
 mod watch;
-
-#[cfg(not(target_arch = "x86_64"))]
-mod elsewhere;
 
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -46,21 +37,14 @@ use nix::sys::time::TimeValLike;
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 
-#[cfg(not(target_arch = "x86_64"))]
-use elsewhere::Image;
-#[cfg(not(target_arch = "x86_64"))]
-use elsewhere::Watch;
-#[cfg(not(target_arch = "x86_64"))]
-pub use elsewhere::virtual_time;
-#[cfg(target_arch = "x86_64")]
-use image::Image;
-#[cfg(target_arch = "x86_64")]
-use watch::Watch;
-
 use super::listener::Interceptors;
 use super::refused::Refused;
 use crate::faults::skew::{RATE_MAX, Skew};
+use image::Image;
 use page::{Line, Page};
+#[cfg(not(has_virtual_time))]
+pub use real_time_only::virtual_time;
+use watch::Watch;
 
 /// Clocks are clamped to the years 1990 to 2200. Much earlier or later dates break the time
 /// arithmetic of programs and of the kernel.
@@ -75,7 +59,7 @@ pub struct Keeper {
 }
 
 impl Keeper {
-    /// Fails if this architecture or kernel does not support fake clocks.
+    /// Fails if this kernel does not support fake clocks.
     pub fn new() -> Result<Arc<Keeper>, Refused> {
         let image = Arc::new(Image::of_host()?);
         Ok(Arc::new(Keeper { image }))

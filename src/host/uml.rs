@@ -13,8 +13,11 @@ use std::{env, fs};
 pub use guest::{Guest, Heard};
 
 const KERNEL_NAME: &str = "faultbench-kernel";
-pub const HOW_TO_GET: &str =
-    "install a release package, or run `kernel/build.sh --download` in faultbench's source tree";
+pub const HOW_TO_GET: &str = if cfg!(has_virtual_time) {
+    "install a release package, or run `kernel/build.sh --download` in faultbench's source tree"
+} else {
+    "run in real time, or on another machine"
+};
 
 /// A kernel that has the calls and files that this program uses contains this text.
 const PROTOCOL: &str = "faultbench-guest-2.";
@@ -28,6 +31,9 @@ const BOOT_TIME_NS: u64 = 1_767_225_600_000_000_000;
 
 /// Finds the kernel: `$FAULTBENCH_KERNEL`, else next to this program, else in the user's cache.
 pub fn find_kernel() -> Result<PathBuf, String> {
+    if !cfg!(has_virtual_time) {
+        return Err("virtual time needs an x86-64 processor".to_owned());
+    }
     let var = |name| {
         env::var_os(name)
             .filter(|value| !value.is_empty())

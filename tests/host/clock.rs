@@ -32,6 +32,7 @@ pub const TESTS: &[Test] = tests![
     works_with_python => needs("python3", "clock-python"),
     works_with_redis => needs("redis-server", "clock-redis"),
     works_with_etcd => needs("etcd", "clock-etcd"),
+    works_with_static_go => needs(GO_PROGRAM, "clock-go"),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
@@ -42,7 +43,11 @@ pub const SCENARIOS: &[Scenario] = &[
     ("clock-python", python),
     ("clock-redis", redis),
     ("clock-etcd", etcd),
+    ("clock-go", go),
 ];
+
+/// What `ci/arm.sh` builds from `clock/reporter.go`.
+const GO_PROGRAM: &str = "go-time-reporter";
 
 const S: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * S;
@@ -317,6 +322,17 @@ for _ in sys.stdin:
         clock.reset();
         clock.jump(offset);
         python.is_ahead(offset);
+    }
+    0
+}
+
+fn go() -> i32 {
+    let clock = clock();
+    let mut go = TimeReporter::start(&clock, &[GO_PROGRAM]);
+    for offset in [0, HOUR, -HOUR] {
+        clock.reset();
+        clock.jump(offset);
+        go.is_ahead(offset);
     }
     0
 }

@@ -137,9 +137,6 @@ pub fn use_the_rust_sdk() -> ! {
 }
 
 fn the_rust_sdk_gets_seeded_numbers_on_the_host_and_in_a_container() -> Outcome {
-    if !cfg!(target_arch = "x86_64") {
-        return skip("the SDKs' library needs x86-64");
-    }
     let lab = Lab::new()?.with_own_cache();
     let program = std::env::current_exe().unwrap().display().to_string();
     let drawn = |ended: Ended| {

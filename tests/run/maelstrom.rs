@@ -53,7 +53,7 @@ pub fn lab() -> Result<Lab, Skipped> {
             "--node-count=1",
         ];
         let run = Lab::anywhere().faultbench(&args);
-        cfg!(target_arch = "x86_64") && !run.stdout.contains("PTRACE_SEIZE")
+        cfg!(has_virtual_time) && !run.stdout.contains("PTRACE_SEIZE")
     };
     if !IS_ABLE.get_or_init(is_able) {
         return skip("this host does not support fast-forwarding");

@@ -214,9 +214,10 @@ impl Dir {
         self.write(LOCAL_OUTPUT, b"", 0o666)?;
         self.write(RANDOM, &seed.to_le_bytes(), 0o666)?;
         self.write(STOP_FAULTS, stop_faults.as_bytes(), 0o755)?;
-        let is_usable = self.is_contained && library::can_be_in(&self.path);
-        let library = library::bytes().filter(|_| is_usable);
-        library.map_or(Ok(()), |bytes| self.write(library::NAME, bytes, 0o755))
+        if self.is_contained && library::can_be_in(&self.path) {
+            self.write(library::NAME, library::bytes(), 0o755)?;
+        }
+        Ok(())
     }
 
     fn write(&self, file: &str, bytes: &[u8], mode: u32) -> io::Result<()> {

@@ -11,6 +11,7 @@ use libc::{
 
 use super::shim::SHIM;
 use crate::host::bpf::{end, jump, load, statement};
+use crate::host::processor::{ARCHITECTURE as NATIVE, COMPAT, OLD_TIME_CALLS, SHIM_RETURN_CALL};
 
 /// Field offsets in `struct seccomp_data`.
 const NUMBER: u32 = 0;
@@ -18,12 +19,8 @@ const ARCHITECTURE: u32 = 4;
 const INSTRUCTION_POINTER: u32 = 8;
 const ARGUMENTS: u32 = 16;
 
-/// Architecture ids from `linux/audit.h`.
-const X86_64: u32 = 0xc000_003e;
-const I386: u32 = 0x4000_0003;
-/// The 32-bit `execve` and `execveat`. A 32-bit program can use them to start a 64-bit program.
-const I386_EXEC: [u32; 2] = [11, 358];
-/// The lowest x32 system call number. x32 calls would bypass the rules, so they are refused.
+/// No processor has native system calls from this number on. Those of x32 would bypass the rules,
+/// so they are refused.
 const X32: u32 = 0x4000_0000;
 
 /// Redirects a system call to the shim if the call's arguments meet all the conditions.
@@ -63,7 +60,6 @@ const RULES: &[Rule] = &[
     rule(libc::SYS_clock_gettime, &[(0, REALTIME_ALARM)]),
     rule(libc::SYS_clock_gettime, &[(0, TAI)]),
     rule(libc::SYS_gettimeofday, &[]),
-    rule(libc::SYS_time, &[]),
     rule(libc::SYS_clock_nanosleep, &[(0, REALTIME), (1, ABSOLUTE)]),
     rule(libc::SYS_clock_nanosleep, &[(0, TAI), (1, ABSOLUTE)]),
     rule(
@@ -103,12 +99,13 @@ const LOCK_PI: ArgTest = ArgTest::Masked(libc::FUTEX_CMD_MASK as u32, libc::FUTE
 /// Builds the filter, which also reports the system calls in `others` to the listener.
 pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
     let refuse = SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-    let mut program = vec![load(ARCHITECTURE), jump(libc::BPF_JEQ, X86_64, 6, 0)];
+    let mut program = vec![load(ARCHITECTURE), jump(libc::BPF_JEQ, NATIVE, 6, 0)];
+    // A 32-bit program can start a 64-bit program.
     program.extend([
-        jump(libc::BPF_JEQ, I386, 0, 4),
+        jump(libc::BPF_JEQ, COMPAT.architecture, 0, 4),
         load(NUMBER),
-        jump(libc::BPF_JEQ, I386_EXEC[0], 1, 0),
-        jump(libc::BPF_JEQ, I386_EXEC[1], 0, 1),
+        jump(libc::BPF_JEQ, COMPAT.execve, 1, 0),
+        jump(libc::BPF_JEQ, COMPAT.execveat, 0, 1),
         end(SECCOMP_RET_USER_NOTIF),
         end(SECCOMP_RET_ALLOW),
     ]);
@@ -121,9 +118,26 @@ pub(super) fn program(others: &[libc::c_long]) -> Vec<sock_filter> {
     // Callers fall back to clone(2), as they do on kernels before 5.3.
     program.push(jump(libc::BPF_JEQ, libc::SYS_clone3 as u32, 0, 1));
     program.push(end(refuse));
+    if let Some(call) = SHIM_RETURN_CALL {
+        let body = by_caller(SECCOMP_RET_TRAP, SECCOMP_RET_ALLOW);
+        program.push(jump(libc::BPF_JEQ, call as u32, 0, body.len() as u8));
+        program.extend(body);
+    }
     RULES.iter().for_each(|rule| rule.append_to(&mut program));
+    for &call in OLD_TIME_CALLS {
+        rule(call, &[]).append_to(&mut program);
+    }
     program.push(end(SECCOMP_RET_ALLOW));
     program
+}
+
+fn by_caller(from_shim: u32, from_program: u32) -> [sock_filter; 4] {
+    [
+        load(INSTRUCTION_POINTER + 4),
+        jump(libc::BPF_JEQ, (SHIM >> 32) as u32, 0, 1),
+        end(from_shim),
+        end(from_program),
+    ]
 }
 
 impl Rule {
@@ -151,12 +165,7 @@ impl Rule {
             let leaves_if = matches!(is, ArgTest::Different(_) | ArgTest::NotNull);
             exits.push((body.len() - 1, leaves_if));
         }
-        body.extend([
-            load(INSTRUCTION_POINTER + 4),
-            jump(libc::BPF_JEQ, (SHIM >> 32) as u32, 0, 1),
-            end(SECCOMP_RET_ALLOW),
-            end(SECCOMP_RET_TRAP),
-        ]);
+        body.extend(by_caller(SECCOMP_RET_ALLOW, SECCOMP_RET_TRAP));
         for (place, leaves_if) in exits {
             let out = (body.len() - place - 1) as u8;
             let jump = &mut body[place];
@@ -205,7 +214,7 @@ mod tests {
 
     #[test]
     fn only_calls_about_the_wall_clock_are_trapped() {
-        let of = |call, arguments| decide(X86_64, 0x7f00_0000_1000, call, arguments);
+        let of = |call, arguments| decide(NATIVE, 0x7f00_0000_1000, call, arguments);
         let pointer = 0x7f00_0000_0000;
         let wait = |operation| [1, operation, 0, pointer, 0, 0];
         let realtime = libc::FUTEX_WAIT_BITSET as u64 | libc::FUTEX_CLOCK_REALTIME as u64;
@@ -215,7 +224,7 @@ mod tests {
             (libc::SYS_clock_gettime, [0, 1, 0, 0, 0, 0]),
             (libc::SYS_clock_gettime, [11, 1, 0, 0, 0, 0]),
             (libc::SYS_clock_nanosleep, [0, 1, 1, 0, 0, 0]),
-            (libc::SYS_time, [0; 6]),
+            (libc::SYS_gettimeofday, [0; 6]),
             (libc::SYS_rt_sigprocmask, [2, pointer, 0, 8, 0, 0]),
             (libc::SYS_pselect6, [0, 0, 0, 0, 0, 1]),
         ] {
@@ -224,7 +233,7 @@ mod tests {
                 SECCOMP_RET_TRAP,
                 "{call} {arguments:?}"
             );
-            let from_shim = decide(X86_64, SHIM + 100, call, arguments);
+            let from_shim = decide(NATIVE, SHIM + 100, call, arguments);
             assert_eq!(from_shim, SECCOMP_RET_ALLOW, "{call} {arguments:?}");
         }
         for (call, arguments) in [
@@ -250,11 +259,13 @@ mod tests {
         let notified = |architecture, call| {
             decide(architecture, 0x1000, call, [0; 6]) == SECCOMP_RET_USER_NOTIF
         };
-        assert!(notified(X86_64, libc::SYS_execve) && notified(X86_64, libc::SYS_execveat));
-        assert!(notified(I386, 11) && notified(I386, 358));
-        // 59 is olduname on i386.
-        assert!(!notified(I386, 59) && !notified(X86_64, libc::SYS_read));
+        assert!(notified(NATIVE, libc::SYS_execve) && notified(NATIVE, libc::SYS_execveat));
+        assert!(notified(COMPAT.architecture, COMPAT.execve.into()));
+        assert!(notified(COMPAT.architecture, COMPAT.execveat.into()));
+        // This number is another call in the 32-bit interface.
+        assert!(!notified(COMPAT.architecture, libc::SYS_execve));
+        assert!(!notified(NATIVE, libc::SYS_read));
         let refused = SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-        assert_eq!(decide(X86_64, 0, 0x4000_0208, [0; 6]), refused);
+        assert_eq!(decide(NATIVE, 0, 0x4000_0208, [0; 6]), refused);
     }
 }

@@ -8,6 +8,7 @@ use nix::errno::Errno;
 
 use super::page::PAGE_BYTES;
 use super::shim::{self, SHIM, Table};
+use crate::host::processor::{INSTRUCTION_ALIGNMENT_BYTES, SYSCALL, VDSO_PREFIX};
 use crate::host::refused::Refused;
 
 /// Sizes and types of the ELF format (`elf(5)`).
@@ -16,9 +17,6 @@ const SYMBOL_BYTES: usize = 24;
 const SHT_DYNSYM: u32 = 11;
 const SHN_UNDEF: u16 = 0;
 const SHN_ABS: u16 = 0xfff1;
-
-/// The machine code of the instruction `syscall`.
-const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
 /// Maps the name of a vDSO function to the address of its replacement in the shim.
 type Replacement = fn(&[u8]) -> Option<u64>;
@@ -77,9 +75,9 @@ impl Image {
             others: Vec::new(),
         };
         for symbol in symbols(vdso)? {
-            match symbol.name {
-                b"__vdso_clock_gettime" => image.clock_gettime = symbol.value,
-                b"__vdso_gettimeofday" => image.gettimeofday = symbol.value,
+            match symbol.name.strip_prefix(VDSO_PREFIX) {
+                Some(b"clock_gettime") => image.clock_gettime = symbol.value,
+                Some(b"gettimeofday") => image.gettimeofday = symbol.value,
                 _ => {}
             }
             let place = copy + symbol.place;
@@ -139,8 +137,9 @@ impl Image {
 fn find_syscall(code: &[u8]) -> Option<u64> {
     let found = code
         .windows(SYSCALL.len())
+        .step_by(INSTRUCTION_ALIGNMENT_BYTES)
         .position(|bytes| bytes == SYSCALL);
-    Some(found? as u64)
+    Some((found? * INSTRUCTION_ALIGNMENT_BYTES) as u64)
 }
 
 /// Copies our own vDSO, rounded up to whole pages. Its section headers mark where it ends.
@@ -234,7 +233,7 @@ mod tests {
                 None => assert!((vdso..vdso + image.vdso_length).contains(&leads_to)),
             }
         }
-        assert!(faked >= 3);
+        assert!(faked >= 2);
     }
 
     #[test]

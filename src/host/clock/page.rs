@@ -122,10 +122,6 @@ impl Page {
     }
 
     /// The descriptor that processes map to read the page.
-    #[cfg_attr(
-        not(target_arch = "x86_64"),
-        expect(dead_code, reason = "fake clocks require x86-64")
-    )]
     pub(super) fn reader(&self) -> BorrowedFd<'_> {
         self.reader.as_fd()
     }

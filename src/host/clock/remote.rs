@@ -1,16 +1,9 @@
 //! Runs system calls inside a stopped tracee before its program starts.
 
-use std::ops::RangeInclusive;
-
 use nix::errno::Errno;
 
 use super::tracee::{Stop, Tracee};
-
-/// The value of the `cs` register in 64-bit programs.
-const USER_CS: u64 = 0x33;
-
-/// The kernel's own codes for a call that a signal has interrupted (`linux/errno.h`).
-const RESTARTS: RangeInclusive<i64> = 512..=516;
+use crate::host::processor;
 
 /// A tracee whose registers have been saved. `give_back` restores them.
 pub(super) struct Remote<'a> {
@@ -24,10 +17,10 @@ pub(super) struct Remote<'a> {
 impl<'a> Remote<'a> {
     /// Saves the registers and blocks signals. Returns `None` for a 32-bit program.
     pub(super) fn borrow(tracee: &'a mut Tracee) -> Result<Option<Remote<'a>>, Errno> {
-        let registers = tracee.registers()?;
-        if registers.cs != USER_CS {
+        if !processor::is_64_bit(tracee.pid())? {
             return Ok(None);
         }
+        let registers = tracee.registers()?;
         let blocked = tracee.blocked()?;
         tracee.block(!bit(libc::SIGTRAP))?;
         Ok(Some(Remote {
@@ -43,10 +36,10 @@ impl<'a> Remote<'a> {
     }
 
     pub(super) fn stack_pointer(&self) -> u64 {
-        self.registers.rsp
+        processor::stack_pointer(&self.registers)
     }
 
-    /// Runs a system call using the `syscall` instruction at `instruction`. Fails with the call's
+    /// Runs a system call using the instruction at `instruction`. Fails with the call's
     /// errno, or with `ESRCH` if the process is gone.
     pub(super) fn call(
         &mut self,
@@ -54,20 +47,8 @@ impl<'a> Remote<'a> {
         number: libc::c_long,
         arguments: [u64; 6],
     ) -> Result<u64, Errno> {
-        let [rdi, rsi, rdx, r10, r8, r9] = arguments;
-        self.tracee.set_registers(&libc::user_regs_struct {
-            rip: instruction,
-            rax: number as u64,
-            // Prevent the kernel from restarting a previous system call.
-            orig_rax: u64::MAX,
-            rdi,
-            rsi,
-            rdx,
-            r10,
-            r8,
-            r9,
-            ..self.registers
-        })?;
+        let calling = processor::calling(&self.registers, instruction, number, arguments);
+        self.tracee.set_registers(&calling)?;
         loop {
             self.tracee.step()?;
             match self.tracee.wait()? {
@@ -77,11 +58,10 @@ impl<'a> Remote<'a> {
                 Stop::Interrupted | Stop::Executed => {}
             }
         }
-        let result = self.tracee.registers()?.rax as i64;
-        // A pause has interrupted the call. The next step takes the signal.
-        if RESTARTS.contains(&-result) {
+        let Some(result) = processor::result(&self.tracee.registers()?, instruction) else {
+            // A pause has interrupted the call. The next step takes the signal.
             return self.call(instruction, number, arguments);
-        }
+        };
         // The kernel returns errors as small negative numbers.
         if (-4095..0).contains(&result) {
             return Err(Errno::from_raw(-result as i32));

@@ -1,85 +1,75 @@
-//! The fake clock's machine code. It is assembled from `shim.s` and copied into node processes.
+//! The fake clock's machine code. It is assembled from the processor's `shim.s` and copied into
+//! node processes.
 
-use std::arch::global_asm;
+use crate::host::processor::{PAGE_BYTES_MAX, UNUSED_ADDRESS, VDSO_PREFIX};
 
-use super::page::PAGE_BYTES;
-
-/// The fixed address of the clock page. Kernels, loaders, the JVM and sanitizers leave it unused.
-pub(super) const PAGE: u64 = 0x5480_0000_0000;
+/// The fixed address of the clock page.
+pub(super) const PAGE: u64 = UNUSED_ADDRESS;
 /// The address of the code, directly after the page.
-pub(super) const SHIM: u64 = PAGE + PAGE_BYTES as u64;
+pub(in crate::host) const SHIM: u64 = PAGE + PAGE_BYTES_MAX;
 
 /// Bit set of the wall clocks: REALTIME, its COARSE and ALARM variants, and TAI.
-pub(super) const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
+pub(in crate::host) const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
     | 1 << libc::CLOCK_REALTIME_COARSE
     | 1 << libc::CLOCK_REALTIME_ALARM
     | 1 << libc::CLOCK_TAI;
 
 /// The handler uses the signal stack if there is one, because goroutine stacks are small.
-const SA_FLAGS: i32 = libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER | SA_RESTORER;
+pub(in crate::host) const SA_FLAGS: i32 =
+    libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER | SA_RESTORER;
 /// A kernel constant that libc does not export.
 const SA_RESTORER: i32 = 0x0400_0000;
 
 /// Blocks signals while the handler runs, except for signals that the handler itself can raise.
-const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
+pub(in crate::host) const SA_MASK: u64 = !(1 << (libc::SIGSYS - 1)
     | 1 << (libc::SIGSEGV - 1)
     | 1 << (libc::SIGBUS - 1)
     | 1 << (libc::SIGTRAP - 1));
 
 /// Only deadlines between 1987 and 2242 are treated as wall clock times.
-const DEADLINE_S_MIN: i64 = 1 << 29;
-const DEADLINE_S_MAX: i64 = 1 << 33;
+pub(in crate::host) const DEADLINE_S_MIN: i64 = 1 << 29;
+pub(in crate::host) const DEADLINE_S_MAX: i64 = 1 << 33;
 /// Deadlines are clamped to about two years from the clock's reference point. Conversion to host
 /// time multiplies that distance by at most 16, so a converted deadline is never before 1970.
-const DISTANCE_NS_MAX: i64 = 1 << 56;
+pub(in crate::host) const DISTANCE_NS_MAX: i64 = 1 << 56;
 
-/// Offsets in the `ucontext_t` a signal handler gets.
-const UC_MCONTEXT: usize = std::mem::offset_of!(libc::ucontext_t, uc_mcontext);
-const UC_STACK: usize = std::mem::offset_of!(libc::ucontext_t, uc_stack);
+/// Assembles a processor's shim, with its own operands and those that all shims use.
+macro_rules! assemble {
+    ($source:expr, $($operands:tt)*) => {
+        use $crate::host::clock::shim;
 
-const fn register(index: i32) -> usize {
-    UC_MCONTEXT + index as usize * size_of::<libc::greg_t>()
+        std::arch::global_asm!(
+            $source,
+            SHIM = const shim::SHIM,
+            PAGE_BYTES_MAX = const super::PAGE_BYTES_MAX,
+            WALL_CLOCKS = const shim::WALL_CLOCKS,
+            CLOCK_TAI = const libc::CLOCK_TAI,
+            SA_FLAGS = const shim::SA_FLAGS,
+            SA_MASK = const shim::SA_MASK,
+            SIGSYS = const libc::SIGSYS,
+            DEADLINE_S_MIN = const shim::DEADLINE_S_MIN,
+            DEADLINE_S_MAX = const shim::DEADLINE_S_MAX,
+            DISTANCE_NS_MAX = const shim::DISTANCE_NS_MAX,
+            UC_STACK_START = const std::mem::offset_of!(libc::ucontext_t, uc_stack.ss_sp),
+            UC_STACK_SIZE = const std::mem::offset_of!(libc::ucontext_t, uc_stack.ss_size),
+            SYS_clock_gettime = const libc::SYS_clock_gettime,
+            SYS_gettimeofday = const libc::SYS_gettimeofday,
+            SYS_futex = const libc::SYS_futex,
+            SYS_futex_waitv = const libc::SYS_futex_waitv,
+            SYS_clock_nanosleep = const libc::SYS_clock_nanosleep,
+            SYS_timerfd_settime = const libc::SYS_timerfd_settime,
+            SYS_timer_settime = const libc::SYS_timer_settime,
+            SYS_rt_sigprocmask = const libc::SYS_rt_sigprocmask,
+            SYS_rt_sigaction = const libc::SYS_rt_sigaction,
+            SYS_rt_sigsuspend = const libc::SYS_rt_sigsuspend,
+            SYS_rt_sigreturn = const libc::SYS_rt_sigreturn,
+            SYS_ppoll = const libc::SYS_ppoll,
+            SYS_pselect6 = const libc::SYS_pselect6,
+            $($operands)*
+        );
+    };
 }
-
-global_asm!(
-    include_str!("shim.s"),
-    SHIM = const SHIM,
-    PAGE_BYTES = const PAGE_BYTES,
-    WALL_CLOCKS = const WALL_CLOCKS,
-    CLOCK_TAI = const libc::CLOCK_TAI,
-    CLOCK_REALTIME_COARSE = const libc::CLOCK_REALTIME_COARSE,
-    SA_FLAGS = const SA_FLAGS,
-    SA_MASK = const SA_MASK,
-    SIGSYS = const libc::SIGSYS,
-    DEADLINE_S_MIN = const DEADLINE_S_MIN,
-    DEADLINE_S_MAX = const DEADLINE_S_MAX,
-    DISTANCE_NS_MAX = const DISTANCE_NS_MAX,
-    UC_STACK_START = const UC_STACK + std::mem::offset_of!(libc::stack_t, ss_sp),
-    UC_STACK_SIZE = const UC_STACK + std::mem::offset_of!(libc::stack_t, ss_size),
-    UC_RDI = const register(libc::REG_RDI),
-    UC_RSI = const register(libc::REG_RSI),
-    UC_RDX = const register(libc::REG_RDX),
-    UC_R10 = const register(libc::REG_R10),
-    UC_R8 = const register(libc::REG_R8),
-    UC_R9 = const register(libc::REG_R9),
-    UC_RAX = const register(libc::REG_RAX),
-    UC_RIP = const register(libc::REG_RIP),
-    UC_RSP = const register(libc::REG_RSP),
-    SYS_clock_gettime = const libc::SYS_clock_gettime,
-    SYS_gettimeofday = const libc::SYS_gettimeofday,
-    SYS_time = const libc::SYS_time,
-    SYS_futex = const libc::SYS_futex,
-    SYS_futex_waitv = const libc::SYS_futex_waitv,
-    SYS_clock_nanosleep = const libc::SYS_clock_nanosleep,
-    SYS_timerfd_settime = const libc::SYS_timerfd_settime,
-    SYS_timer_settime = const libc::SYS_timer_settime,
-    SYS_rt_sigprocmask = const libc::SYS_rt_sigprocmask,
-    SYS_rt_sigaction = const libc::SYS_rt_sigaction,
-    SYS_rt_sigsuspend = const libc::SYS_rt_sigsuspend,
-    SYS_rt_sigreturn = const libc::SYS_rt_sigreturn,
-    SYS_ppoll = const libc::SYS_ppoll,
-    SYS_pselect6 = const libc::SYS_pselect6,
-);
+pub(in crate::host) use assemble;
 
 unsafe extern "C" {
     static faultbench_clock_shim: u8;
@@ -132,7 +122,7 @@ pub(super) fn sigaction() -> u64 {
 
 /// The address of the shim function that replaces a vDSO symbol, if any.
 pub(super) fn replacement(symbol: &[u8]) -> Option<u64> {
-    match symbol.strip_prefix(b"__vdso_").unwrap_or(symbol) {
+    match symbol.strip_prefix(VDSO_PREFIX).unwrap_or(symbol) {
         b"clock_gettime" => Some(address(&raw const faultbench_clock_gettime)),
         b"gettimeofday" => Some(address(&raw const faultbench_clock_gettimeofday)),
         b"time" => Some(address(&raw const faultbench_clock_time)),

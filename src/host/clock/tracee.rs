@@ -5,6 +5,8 @@
 
 use nix::errno::Errno;
 
+use crate::host::processor;
+
 /// A kernel constant that libc does not export.
 const PTRACE_EVENT_STOP: i32 = 128;
 
@@ -35,14 +37,6 @@ impl Tracee {
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         tracee.request(libc::PTRACE_SEIZE, 0, options)?;
         Ok(tracee)
-    }
-
-    /// Creates a handle for use when the calling thread has several tracees.
-    pub(super) fn among_others(thread: i32) -> Tracee {
-        Tracee {
-            pid: thread,
-            is_alone: false,
-        }
     }
 
     /// The thread id, which changes to the process id after an exec.
@@ -83,22 +77,11 @@ impl Tracee {
     }
 
     pub(super) fn registers(&self) -> Result<libc::user_regs_struct, Errno> {
-        // SAFETY: the structure holds only integers, so zero is valid.
-        let mut registers: libc::user_regs_struct = unsafe { std::mem::zeroed() };
-        self.request(
-            libc::PTRACE_GETREGS,
-            0,
-            (&raw mut registers).expose_provenance(),
-        )?;
-        Ok(registers)
+        processor::registers(self.pid)
     }
 
     pub(super) fn set_registers(&self, registers: &libc::user_regs_struct) -> Result<(), Errno> {
-        self.request(
-            libc::PTRACE_SETREGS,
-            0,
-            (&raw const *registers).expose_provenance(),
-        )
+        processor::set_registers(self.pid, registers)
     }
 
     /// The tracee's signal mask.
@@ -116,6 +99,24 @@ impl Tracee {
 
     pub(super) fn release(self) -> Result<(), Errno> {
         self.request(libc::PTRACE_DETACH, 0, 0)
+    }
+
+    fn request(&self, request: libc::c_uint, address: usize, data: usize) -> Result<(), Errno> {
+        // SAFETY: all pointers come from the other methods. Each pointer refers to live memory of
+        // the size that the request expects.
+        Errno::result(unsafe { libc::ptrace(request, self.pid, address, data) }).map(drop)
+    }
+}
+
+/// What only fast-forwarding needs.
+#[cfg(has_virtual_time)]
+impl Tracee {
+    /// Creates a handle for use when the calling thread has several tracees.
+    pub(super) fn among_others(thread: i32) -> Tracee {
+        Tracee {
+            pid: thread,
+            is_alone: false,
+        }
     }
 
     /// Attaches without stopping the thread.
@@ -137,12 +138,6 @@ impl Tracee {
             (&raw mut id).expose_provenance(),
         )?;
         Ok(id as i32)
-    }
-
-    fn request(&self, request: libc::c_uint, address: usize, data: usize) -> Result<(), Errno> {
-        // SAFETY: all pointers come from the methods above. Each pointer refers to live memory of
-        // the size that the request expects.
-        Errno::result(unsafe { libc::ptrace(request, self.pid, address, data) }).map(drop)
     }
 }
 

@@ -10,15 +10,12 @@ use nix::errno::Errno;
 use crate::host::bpf::{end, jump, load};
 use crate::host::files::resolve;
 use crate::host::process::user::User;
+use crate::host::processor::{ARCHITECTURE, OLD_CHOWN_CALLS};
 use crate::host::sandbox::user::privileged;
 use crate::targets::description::container::Privileges;
 
-/// The calls that [`Method::Fake`] turns into successes.
+/// The calls that [`Method::Fake`] turns into successes, along with [`OLD_CHOWN_CALLS`].
 const FAKED: &[libc::c_long] = &[
-    #[cfg(target_arch = "x86_64")]
-    libc::SYS_chown,
-    #[cfg(target_arch = "x86_64")]
-    libc::SYS_lchown,
     libc::SYS_fchown,
     libc::SYS_fchownat,
     libc::SYS_setuid,
@@ -29,15 +26,6 @@ const FAKED: &[libc::c_long] = &[
     libc::SYS_setresgid,
     libc::SYS_setgroups,
 ];
-
-/// The architecture whose numbers are in [`FAKED`] (`linux/audit.h`).
-const NATIVE: Option<u32> = if cfg!(target_arch = "x86_64") {
-    Some(0xc000_003e)
-} else if cfg!(target_arch = "aarch64") {
-    Some(0xc000_00b7)
-} else {
-    None
-};
 
 /// Images use ids up to that of `nobody`.
 const IDS_MIN: u64 = 65_535;
@@ -162,10 +150,14 @@ impl Identity {
 fn faking_filter(answered: &[libc::c_long]) -> Vec<sock_filter> {
     let allow = end(libc::SECCOMP_RET_ALLOW);
     // `struct seccomp_data` begins with the call's number and the architecture.
-    let native = NATIVE.map(|native| [load(4), jump(libc::BPF_JEQ, native, 1, 0), allow]);
-    let mut program = Vec::from_iter(native.into_iter().flatten());
-    program.push(load(0));
-    for call in FAKED.iter().filter(|it| !answered.contains(it)) {
+    let mut program = vec![
+        load(4),
+        jump(libc::BPF_JEQ, ARCHITECTURE, 1, 0),
+        allow,
+        load(0),
+    ];
+    let faked = OLD_CHOWN_CALLS.iter().chain(FAKED);
+    for call in faked.filter(|it| !answered.contains(it)) {
         // An error number of 0 is a success.
         let succeed = end(libc::SECCOMP_RET_ERRNO);
         program.extend([jump(libc::BPF_JEQ, *call as u32, 0, 1), succeed]);

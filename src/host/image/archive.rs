@@ -12,8 +12,9 @@ use flate2::bufread::MultiGzDecoder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::config::{self, architecture};
+use super::config;
 use super::{IMAGE_BYTES_MAX, IMAGE_FILES_MAX};
+use crate::host::processor::IMAGE_ARCHITECTURE;
 
 /// The largest manifest, index or configuration, and the largest header of a tar entry.
 const METADATA_BYTES_MAX: u64 = 8 << 20;
@@ -157,7 +158,7 @@ impl Archive {
         Err(io::Error::other(format!(
             "the archive lists this file, but lacks it; pull the image with `--platform linux/{}` \
              and save it again, or write the archive with `skopeo copy`",
-            architecture()
+            IMAGE_ARCHITECTURE
         )))
     }
 
@@ -213,7 +214,7 @@ impl Archive {
 
     /// Follows indexes to the first manifest for this platform.
     fn for_this_machine(&self, mut candidates: Vec<Descriptor>) -> Result<Listed, String> {
-        let fits = |it: &Platform| it.os == "linux" && it.architecture == architecture();
+        let fits = |it: &Platform| it.os == "linux" && it.architecture == IMAGE_ARCHITECTURE;
         candidates.reverse();
         for _ in 0..MANIFESTS_MAX {
             candidates.retain(|one| one.platform.as_ref().is_none_or(fits));
@@ -231,7 +232,7 @@ impl Archive {
             candidates.extend(manifest.manifests.into_iter().flatten().rev());
             candidates.truncate(MANIFESTS_MAX);
         }
-        Err(format!("it has no image for linux/{}", architecture()))
+        Err(format!("it has no image for linux/{}", IMAGE_ARCHITECTURE))
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::host::processor::IMAGE_ARCHITECTURE;
 use crate::targets::description::container::HealthTimes;
 
 /// How to run an image. Builders write `null`, or nothing, for what they do not set.
@@ -81,29 +82,18 @@ impl Config {
     }
 }
 
-/// This machine's architecture, by the name that images use.
-pub(super) fn architecture() -> &'static str {
-    match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        "powerpc64" => "ppc64le",
-        "x86" => "386",
-        other => other,
-    }
-}
-
 /// Returns the configuration and the digests of the uncompressed layers.
 pub(super) fn parse(bytes: &[u8]) -> Result<(Config, Vec<String>), String> {
     let document: Document = serde_json::from_slice(bytes)
         .map_err(|error| format!("the image's configuration is not valid: {error}"))?;
     let given = |name: Option<String>| name.filter(|name| !name.is_empty());
     let os = given(document.os).unwrap_or_else(|| "linux".to_owned());
-    let found = given(document.architecture).unwrap_or_else(|| architecture().to_owned());
-    if os != "linux" || found != architecture() {
+    let found = given(document.architecture).unwrap_or_else(|| IMAGE_ARCHITECTURE.to_owned());
+    if os != "linux" || found != IMAGE_ARCHITECTURE {
         return Err(format!(
             "the image is for {os}/{found}, but this machine needs linux/{}; pull or build it for \
              that platform",
-            architecture()
+            IMAGE_ARCHITECTURE
         ));
     }
     let layers = document.rootfs.diff_ids.unwrap_or_default();

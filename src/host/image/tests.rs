@@ -8,6 +8,7 @@ use serde_json::json;
 use tar::EntryType::{self, Char, Directory, Link, Regular, Symlink};
 
 use super::*;
+use crate::host::processor::IMAGE_ARCHITECTURE;
 
 /// An entry's name, type, and contents or link target. Directories belong to user 999.
 type Entry<'a> = (&'a str, EntryType, &'a str);
@@ -89,7 +90,7 @@ fn oci(layers: &[Vec<u8>]) -> Vec<u8> {
     let packed = Vec::from_iter(packed.map(|(layer, pack)| blob(pack(layer))));
     let manifest = json!({ "config": blob(config(layers)), "layers": packed });
     let mut ours = blob(manifest.to_string().into());
-    ours["platform"] = json!({ "os": "linux", "architecture": config::architecture() });
+    ours["platform"] = json!({ "os": "linux", "architecture": IMAGE_ARCHITECTURE });
     let other = json!({ "digest": "sha256:0", "platform": { "os": "x", "architecture": "y" } });
     let index = blob(json!({ "manifests": [other, ours] }).to_string().into());
     all.push((

@@ -8,14 +8,10 @@ use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF, c_long, sock_filter};
 
 use super::{Call, Installer, Listener, channel, filter};
 use crate::host::bpf::{end, jump, load};
+use crate::host::processor::ARCHITECTURE;
 use crate::host::refused::Refused;
 
 const MEANING: &str = "cannot intercept a node's connections or syncs";
-
-#[cfg(target_arch = "x86_64")]
-const ARCHITECTURE: u32 = 0xc000_003e;
-#[cfg(target_arch = "aarch64")]
-const ARCHITECTURE: u32 = 0xc000_00b7;
 
 pub(in crate::host) trait Interceptor: Send + Sync {
     fn calls(&self) -> &'static [c_long];

@@ -13,29 +13,17 @@ pub const PATH: &str = "/usr/lib/libvoidstar.so";
 const DIR: &str = "/usr/lib";
 pub const NAME: &str = "libvoidstar.so";
 
-/// `None` on other processors.
-pub fn bytes() -> Option<&'static [u8]> {
-    #[cfg(target_arch = "x86_64")]
-    return Some(x86_64::bytes());
-    #[cfg(not(target_arch = "x86_64"))]
-    None
+unsafe extern "C" {
+    safe static faultbench_sdk_library: u8;
+    safe static faultbench_sdk_library_end: u8;
 }
 
-#[cfg(target_arch = "x86_64")]
-mod x86_64 {
-    std::arch::global_asm!(include_str!("library.s"));
-
-    unsafe extern "C" {
-        safe static faultbench_sdk_library: u8;
-        safe static faultbench_sdk_library_end: u8;
-    }
-
-    pub fn bytes() -> &'static [u8] {
-        let start = &raw const faultbench_sdk_library;
-        let end = &raw const faultbench_sdk_library_end;
-        // SAFETY: the two symbols enclose constant data of this program.
-        unsafe { std::slice::from_raw_parts(start, end.addr() - start.addr()) }
-    }
+/// The shared object, which `processor` assembles.
+pub fn bytes() -> &'static [u8] {
+    let start = &raw const faultbench_sdk_library;
+    let end = &raw const faultbench_sdk_library_end;
+    // SAFETY: the two symbols enclose constant data of this program.
+    unsafe { std::slice::from_raw_parts(start, end.addr() - start.addr()) }
 }
 
 /// Whether a library in this directory can be loaded. Go's SDK panics if it finds one that cannot.
@@ -56,7 +44,6 @@ pub fn add_to_sandbox(scratch: &Path) {
 
 fn add(scratch: &Path) -> io::Result<()> {
     super::check_own_mounts()?;
-    let bytes = bytes().ok_or_else(|| io::Error::other("it needs x86-64"))?;
     if fs::read_to_string("/proc/self/mountinfo")?.contains(&format!(" {DIR}/")) {
         return Err(io::Error::other(format!("it would hide mounts in {DIR}")));
     }
@@ -64,7 +51,7 @@ fn add(scratch: &Path) -> io::Result<()> {
         mount(Some(kind), at, Some(kind), flags, Some(options))
     };
     new("tmpfs", scratch, MsFlags::empty(), "mode=755")?;
-    let added = fs::write(scratch.join(NAME), bytes).and_then(|()| {
+    let added = fs::write(scratch.join(NAME), bytes()).and_then(|()| {
         use std::os::fd::AsRawFd;
         // A descriptor spares us from escaping the commas and colons in a path.
         let layer = fs::File::open(scratch)?;

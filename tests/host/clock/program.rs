@@ -72,7 +72,11 @@ fn by_system_call() -> Vec<(&'static str, Duration)> {
             "gettimeofday",
             Duration::from_secs(time.tv_sec as u64) + micros,
         ));
-        let seconds = libc::syscall(libc::SYS_time, none);
+    }
+    #[cfg(target_arch = "x86_64")]
+    {
+        // SAFETY: time(2) takes a null pointer.
+        let seconds = unsafe { libc::syscall(libc::SYS_time, null_mut::<libc::c_void>()) };
         // `time` truncates to seconds. Adding 500 ms limits the error to half a second.
         times.push((
             "time",
@@ -265,7 +269,32 @@ fn blocks_signals() -> i32 {
         let interrupted = libc::pselect(0, none, none, none, forever, &raw const all_but_one);
         assert_eq!(interrupted, -1);
     }
+    #[cfg(target_arch = "aarch64")]
+    keeps_registers();
     0
+}
+
+/// A compiler may keep values in any register but x0 across a system call.
+#[cfg(target_arch = "aarch64")]
+fn keeps_registers() {
+    let set = u64::MAX;
+    let mut before: [u64; 18] = std::array::from_fn(|index| 1000 + index as u64);
+    before[..4].copy_from_slice(&[libc::SIG_BLOCK as u64, (&raw const set).addr() as u64, 0, 8]);
+    before[8] = libc::SYS_rt_sigprocmask as u64;
+    let mut x = before;
+    // SAFETY: the call only reads `set`.
+    unsafe {
+        std::arch::asm!(
+            "svc #0",
+            inout("x0") x[0], inout("x1") x[1], inout("x2") x[2], inout("x3") x[3],
+            inout("x4") x[4], inout("x5") x[5], inout("x6") x[6], inout("x7") x[7],
+            inout("x8") x[8], inout("x9") x[9], inout("x10") x[10], inout("x11") x[11],
+            inout("x12") x[12], inout("x13") x[13], inout("x14") x[14], inout("x15") x[15],
+            inout("x16") x[16], inout("x17") x[17],
+        );
+    }
+    assert_eq!(x[0], 0);
+    assert_eq!(x[1..], before[1..]);
 }
 
 /// Calls exec from a thread other than the main thread.

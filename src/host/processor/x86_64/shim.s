@@ -1,5 +1,5 @@
 # Replacements for the vDSO's clock functions. This code is copied to SHIM in every process with a
-# fake clock. The clock page (page.rs) is mapped directly before it.
+# fake clock. The clock page (clock/page.rs) is mapped directly before it.
 #
 # Register use follows the System V ABI. The code refers to no outside addresses except the clock
 # page and the entries of the table below.
@@ -10,7 +10,7 @@
 faultbench_clock_shim:
 .Lshim:
 
-# Filled in for each process: the location of its real vDSO and clock functions (image.rs).
+# Filled in for each process: the location of its real vDSO and clock functions (clock/image.rs).
 .Ltrue_vdso:            .quad 0
 .Ltrue_vdso_length:     .quad 0
 .Ltrue_clock_gettime:   .quad 0
@@ -99,7 +99,7 @@ faultbench_clock_time:
 # inverse rate (both with 32 fractional bits). The writer fills the inactive slot and then switches
 # to it, so a writer that dies midway blocks no reader. Readers retry if the generation changed.
 .Lline:
-    lea     rdx, [rip + .Lshim - {PAGE_BYTES}]
+    lea     rdx, [rip + .Lshim - {PAGE_BYTES_MAX}]
 2:  mov     rax, [rdx]
     mov     ecx, eax
     and     ecx, 1
@@ -166,7 +166,7 @@ faultbench_clock_time:
     jmp     .Lscale
 2:  ret
 
-# ---- System calls the filter (filter.rs) turned into SIGSYS ----
+# ---- System calls the filter (clock/filter.rs) turned into SIGSYS ----
 
 # void handler(int edi, siginfo_t *rsi, ucontext_t *rdx). Registers need not be saved, because
 # sigreturn restores them from the ucontext_t, which rbp points to here.

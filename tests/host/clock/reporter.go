@@ -1,0 +1,45 @@
+// Answers each line with the time in nanoseconds. Before each answer, signals arrive while the
+// program reads the clock, and just as it unblocks them. Go treats both cases specially on Arm.
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+func setMask(mask uint64) {
+	const sigSetMask = 2
+	syscall.RawSyscall6(syscall.SYS_RT_SIGPROCMASK, sigSetMask, uintptr(unsafe.Pointer(&mask)), 0, 8, 0, 0)
+}
+
+func main() {
+	runtime.LockOSThread()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGUSR1)
+	reader := make(chan int)
+	go func() {
+		runtime.LockOSThread()
+		reader <- syscall.Gettid()
+		for {
+			time.Now()
+		}
+	}()
+	other := <-reader
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		for round := 0; round < 20; round++ {
+			syscall.Tgkill(os.Getpid(), other, syscall.SIGUSR1)
+			<-signals
+			setMask(1 << (syscall.SIGUSR1 - 1))
+			syscall.Tgkill(os.Getpid(), syscall.Gettid(), syscall.SIGUSR1)
+			setMask(0)
+			<-signals
+		}
+		fmt.Println(time.Now().UnixNano())
+	}
+}
