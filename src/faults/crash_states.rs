@@ -48,7 +48,7 @@ pub const FAMILY: Family = Family {
         ),
         mode!(
             Variant::Controls,
-            "also ignore the syncs of each class of file, and say if that is caught"
+            "also ignore the syncs of each file group, and say if that is caught"
         ),
         mode!(
             Variant::Kills,

@@ -125,6 +125,9 @@ pub struct Description {
     /// What the makers do not promise under certain faults.
     #[serde(default)]
     pub caveat: Vec<Caveat>,
+    /// For each promise, weak setting or caveat, a link to the place in the store's manual.
+    #[serde(default)]
+    pub(crate) manual: BTreeMap<String, String>,
     /// Without a client, a run checks only crashes and the recovery of health checks.
     #[serde(default)]
     pub client: ClientKind,
@@ -353,6 +356,7 @@ impl Description {
         self.check_security()?;
         self.check_promises()?;
         self.check_caveats()?;
+        self.check_manual()?;
         self.log.check()?;
         self.check_unsupported()?;
         self.check_options()?;

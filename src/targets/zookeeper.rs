@@ -1,6 +1,6 @@
 //! The ZooKeeper driver. Registers and the set's elements are znodes. Transactions use `multi`.
 //!
-//! A server answers reads from its local state. Sending `sync` before a read makes the server catch
+//! A server answers reads from its local state. A write or a `sync` before the read makes it catch
 //! up with the leader first.
 
 mod digest;
@@ -16,17 +16,21 @@ use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
-use tree::{SET, Tree};
+use tree::{CatchUp, SET, Tree};
 use wire::{NODE_EXISTS, Problem, Request, Session};
 
 struct ZooKeeper {
     /// Whether servers catch up with the leader before they answer a read.
-    sync: bool,
+    catch_up: CatchUp,
 }
 
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
-    let sync = options.get("sync").is_some_and(|chosen| chosen == "on");
-    Ok(Box::new(ZooKeeper { sync }))
+    let catch_up = match options.get("sync").map(String::as_str) {
+        Some("write") => CatchUp::ByWrite,
+        Some("on") => CatchUp::BySync,
+        _ => CatchUp::Never,
+    };
+    Ok(Box::new(ZooKeeper { catch_up }))
 }
 
 fn root(location: &ClientLocation) -> String {
@@ -37,7 +41,7 @@ impl Driver for ZooKeeper {
     fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         Box::new(Connection {
             location,
-            sync: self.sync,
+            catch_up: self.catch_up,
             open: None,
         })
     }
@@ -127,7 +131,7 @@ impl ServerRole {
 /// A client of one server.
 struct Connection {
     location: ClientLocation,
-    sync: bool,
+    catch_up: CatchUp,
     open: Option<Session>,
 }
 
@@ -144,7 +148,7 @@ impl Client for Connection {
             let mut tree = Tree {
                 session,
                 root: root(&self.location),
-                sync: self.sync,
+                catch_up: self.catch_up,
             };
             let made = tree.make(call).await;
             self.open = Some(tree.session).filter(Session::is_open);
@@ -191,7 +195,9 @@ mod tests {
             // The first session ends during a transaction, before anything has been written.
             let first = [welcome()].into_iter().chain(end).collect();
             let second = vec![welcome(), answered(1, 0, &empty)];
-            let driver = ZooKeeper { sync: false };
+            let driver = ZooKeeper {
+                catch_up: CatchUp::Never,
+            };
             let mut client = driver.connect(location(vec![first, second]).await);
             let read = Step::Read { key: 1 };
             let txn = Call::Txn { ops: vec![read] };

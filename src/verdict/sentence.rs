@@ -154,11 +154,13 @@ fn keeps_promise(setting: &Setting) -> bool {
     options(setting).is_empty() || setting.options.iter().all(is_stress)
 }
 
-/// What the target's makers do not promise under the faults of this run.
+/// What the target's makers do not promise with the settings and the faults of this run.
 pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
     let families: Vec<&str> = begun.map(|fault| fault.family).collect();
-    targets::describe(&setting.target).map_or(Vec::new(), |target| target.caveats(&families))
+    targets::describe(&setting.target).map_or(Vec::new(), |target| {
+        [target.weaknesses(setting), target.caveats(&families)].concat()
+    })
 }
 
 /// A note for a failed run in which most nodes lost their disks, which few stores can survive.

@@ -7,6 +7,7 @@ use std::fmt;
 use std::ops::Range;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
+use faultbench_checkers::check::{assertions, suite};
 use serde::{Deserialize, Serialize};
 
 use super::logs::assertion::Reason;
@@ -114,6 +115,18 @@ impl Symptom {
     }
 
     /// Whether it has that name, whatever its detail.
+    /// Whether clients got wrong answers, as opposed to a failed assertion, check or command.
+    pub(crate) fn is_of_answers(&self) -> bool {
+        let of_the_stores_own = [
+            assertions::FAILED,
+            suite::FAILED,
+            "nodes-disagree",
+            "failed-check",
+        ];
+        matches!(self, Symptom::Anomaly { .. })
+            && !of_the_stores_own.iter().any(|it| self.is_named(it))
+    }
+
     pub fn is_named(&self, name: &str) -> bool {
         self.name() == name
     }

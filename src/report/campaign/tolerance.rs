@@ -6,6 +6,7 @@ use std::fmt::Write;
 use crate::report::layout::counted;
 use crate::runner::disks::Reaction;
 use crate::series::campaign::{Answer, Campaign, Row};
+use crate::text::clip::escaped;
 use crate::text::names::joined;
 use crate::verdict::symptom::Harm;
 
@@ -28,7 +29,8 @@ pub fn lines(campaign: &Campaign) -> Vec<Line<'_>> {
     rows.into_iter().map(line).collect()
 }
 
-/// One line for the untested classes that are not promised, and one for those that cannot apply.
+/// One line for the untested classes that are not promised, one for those that cannot apply,
+/// and the caveats.
 pub fn left_out(campaign: &Campaign) -> Vec<String> {
     let mut untested = Vec::new();
     let mut obstacles = BTreeMap::<&str, Vec<&str>>::new();
@@ -53,7 +55,36 @@ pub fn left_out(campaign: &Campaign) -> Vec<String> {
             .then(|| format!("Neither promised nor tested: {}.", untested.join(", "))),
         (!obstacles.is_empty()).then(|| format!("Cannot apply: {}.", obstacles.join("; "))),
     ];
-    lines.into_iter().flatten().collect()
+    lines
+        .into_iter()
+        .flatten()
+        .chain(caveats(campaign))
+        .collect()
+}
+
+/// The caveats of the classes that have failed.
+fn caveats(campaign: &Campaign) -> Vec<String> {
+    let mut classes = BTreeMap::<&str, Vec<&str>>::new();
+    for row in campaign
+        .tolerance
+        .0
+        .iter()
+        .filter(|it| it.answer == Answer::Fails)
+    {
+        if let Some(caveat) = &row.caveat {
+            classes.entry(caveat).or_default().push(row.name);
+        }
+    }
+    let lines = |(caveat, names): (&&str, &Vec<&str>)| {
+        [
+            format!("Documented: {}", escaped(caveat)),
+            format!(
+                "To count such answers, pass --survives {}.",
+                names.join(",")
+            ),
+        ]
+    };
+    classes.iter().flat_map(lines).collect()
 }
 
 fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
@@ -85,7 +116,11 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
     Line {
         row,
         title: &row.title,
-        promise: if row.is_promised { "promised" } else { "not promised" },
+        promise: match row.is_promised {
+            true if row.caveat.is_some() => "must recover",
+            true => "promised",
+            false => "not promised",
+        },
         answer,
     }
 }

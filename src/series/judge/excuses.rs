@@ -151,14 +151,15 @@ impl<'a> Scales<'a> {
         }
         let before_cut = self.promised_before_cut(&suspects, failure);
         let is_its_cut = |it: &Fault| before_cut.is_some() && it.word == Milder::Power.word();
-        if let Some(fault) = harshest(&suspects, |it| !policy.promises(it) && !is_its_cut(it)) {
+        let is_excuse = |it: &Fault| !policy.rules_out(it, failure);
+        if let Some(fault) = harshest(&suspects, |it| is_excuse(it) && !is_its_cut(it)) {
             return claim(
                 Standing::Unpromised,
                 Some(fault),
                 vec![without_class(run, fault.class)],
             );
         }
-        if let Some(fault) = before_cut.filter(|_| suspects.iter().any(|it| !policy.promises(it))) {
+        if let Some(fault) = before_cut.filter(|_| suspects.iter().any(|it| is_excuse(it))) {
             return Claim {
                 passes_min: PASSES_WITH_CUT_MIN,
                 ..claim(
@@ -180,7 +181,7 @@ impl<'a> Scales<'a> {
     fn promised_before_cut(&self, suspects: &[&'a Fault], failure: &Failure) -> Option<&'a Fault> {
         let fault = harshest(suspects, |it| {
             let class = self.policy.classes.get(it.class);
-            class.is_some_and(|it| it.is_promised && it.needs_power_cut)
+            class.is_some_and(|it| it.rules_out(failure.symptom.as_ref()) && it.needs_power_cut)
         })?;
         let others = Vec::from_iter(
             suspects

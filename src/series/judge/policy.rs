@@ -1,7 +1,7 @@
 //! What runs are held to. The default excuses nothing, and needs a verdict of every run.
 
 use super::minimum::Minimum;
-use super::run::{Fault, Lack, Purpose, Run};
+use super::run::{Failure, Fault, Lack, Purpose, Run};
 use crate::faults::crash_states::Flaw;
 use crate::series::known::Entry;
 use crate::verdict::symptom::Named;
@@ -30,6 +30,8 @@ pub(crate) struct Policy<'a> {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Class {
     pub is_promised: bool,
+    /// The promise is only that the store stays up and recovers.
+    pub allows_wrong_answers: bool,
     /// Its harm shows only after a power cut, so its promise includes that cut.
     pub needs_power_cut: bool,
 }
@@ -59,7 +61,20 @@ pub(crate) struct EarlierFinding {
     pub is_own: bool,
 }
 
+impl Class {
+    pub fn rules_out(self, symptom: Option<&Symptom>) -> bool {
+        let is_allowed = self.allows_wrong_answers && symptom.is_some_and(Symptom::is_of_answers);
+        self.is_promised && !is_allowed
+    }
+}
+
 impl Policy<'_> {
+    /// Whether the store has promised not to fail so under this fault.
+    pub(super) fn rules_out(&self, fault: &Fault, failure: &Failure) -> bool {
+        let class = self.classes.get(fault.class);
+        class.is_none_or(|it| it.rules_out(failure.symptom.as_ref()))
+    }
+
     pub(super) fn promises(&self, fault: &Fault) -> bool {
         self.classes
             .get(fault.class)

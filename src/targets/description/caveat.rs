@@ -1,9 +1,10 @@
-//! Documented limits of a store's promise.
+//! Documented limits of a store's promise, and the links to the manual that documents them.
 
 use serde::Deserialize;
 
 use super::Description;
 use crate::faults::FAMILIES;
+use crate::plan::Setting;
 use crate::text::{names, typed};
 
 /// A `[[caveat]]` table. A violation in a run that it applies to is shown with its text, and is not
@@ -12,22 +13,91 @@ use crate::text::{names, typed};
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Caveat {
-    /// The fault families that it applies to. An empty list means any fault.
+    /// The fault families that it applies to. An empty list means any fault but maintenance.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub faults: Vec<String>,
     pub text: String,
+    /// Only the answers to clients may be wrong. The store must not crash, and must recover.
+    #[serde(default)]
+    pub(crate) recovers: bool,
 }
+
+/// The keys of `[manual]` for the consistency models and for the caveats.
+const PROMISES: &str = "promises";
+const CAVEAT: &str = "caveat";
 
 impl Description {
     /// The caveats for a run with faults of these families.
     pub fn caveats(&self, families: &[&str]) -> Vec<String> {
-        let covers = |caveat: &Caveat, family: &str| {
-            caveat.faults.is_empty() || caveat.faults.iter().any(|it| names::same(it, family))
-        };
-        let caveats = self.caveat.iter();
-        let caveats = caveats.filter(|it| families.iter().any(|family| covers(it, family)));
-        caveats.map(|caveat| caveat.text.clone()).collect()
+        let applies = |it: &&Caveat| families.iter().any(|family| self.covers(it, family));
+        let caveats = self.caveat.iter().filter(applies);
+        caveats.map(|it| self.with_link(&it.text, CAVEAT)).collect()
+    }
+
+    /// Whether a caveat names this fault, and promises nothing under it.
+    pub(crate) fn disclaims(&self, family: &str) -> bool {
+        let caveats = self.caveat.iter().filter(|it| !it.recovers);
+        caveats
+            .flat_map(|it| &it.faults)
+            .any(|it| names::same(it, family))
+    }
+
+    /// The caveat that leaves only the store's recovery promised under this fault.
+    pub(crate) fn caveat_on_answers(&self, family: &str) -> Option<String> {
+        let mut caveats = self.caveat.iter();
+        let caveat = caveats.find(|it| it.recovers && self.covers(it, family))?;
+        Some(self.with_link(&caveat.text, CAVEAT))
+    }
+
+    /// A sentence for each weak setting of a run, and for its workload if that is weak.
+    pub(crate) fn weaknesses(&self, setting: &Setting) -> Vec<String> {
+        let workload = &setting.workload;
+        let options = self.options.iter().filter(|(_, it)| it.affects(workload));
+        let of_options = options.filter_map(|(name, option)| {
+            let value = setting.options.get(name).unwrap_or(&option.default);
+            let has_own_promise = option.promises.get(value) == Some(&setting.consistency);
+            let text =
+                format!("With {name}={value}, the store promises less than this run checks.");
+            (option.weak.contains(value) && !has_own_promise).then(|| self.with_link(&text, name))
+        });
+        let text = format!("The workload {workload} checks more than the store promises.");
+        let of_workload = self.weak_workloads.contains(workload);
+        let of_workload = of_workload.then(|| self.with_link(&text, workload));
+        of_options.chain(of_workload).collect()
+    }
+
+    /// The keys that `[manual]` may have.
+    fn claims(&self) -> Vec<&str> {
+        let of_options = self.options.values().flat_map(|it| it.survives.values());
+        let weak = self.options.iter().filter(|(_, it)| !it.weak.is_empty());
+        let named = (self.survives.iter().chain(of_options.flatten()))
+            .chain(weak.map(|(name, _)| name))
+            .chain(&self.weak_workloads);
+        let caveat = (!self.caveat.is_empty()).then_some(CAVEAT);
+        let named = named.map(String::as_str);
+        [PROMISES].into_iter().chain(named).chain(caveat).collect()
+    }
+
+    fn covers(&self, caveat: &Caveat, family: &str) -> bool {
+        match caveat.faults.is_empty() {
+            true => !self.maintenance.contains_key(family),
+            false => caveat.faults.iter().any(|it| names::same(it, family)),
+        }
+    }
+
+    fn with_link(&self, text: &str, claim: &str) -> String {
+        match self.manual.get(claim) {
+            Some(link) => format!("{text} See {link}"),
+            None => text.to_owned(),
+        }
+    }
+
+    pub(super) fn check_manual(&self) -> Result<(), String> {
+        let claims = self.claims();
+        let unknown = self.manual.keys().find(|it| !claims.contains(&it.as_str()));
+        let missing = unknown.map(|key| names::missing("promise", key, claims));
+        missing.map_or(Ok(()), |missing| Err(format!("[manual]: {missing}")))
     }
 
     pub(super) fn check_caveats(&self) -> Result<(), String> {
@@ -52,5 +122,53 @@ mod tests {
             (patroni.caveats(&[]).len(), patroni.caveats(&["kill"]).len()),
             (0, 1)
         );
+    }
+
+    /// A slow disk needs no promise of its own, because none of these stores relies on timing.
+    #[test]
+    fn each_promise_of_a_database_links_to_its_manual() {
+        for kind in crate::targets::TARGETS {
+            let target = crate::targets::describe(kind.name).unwrap();
+            let mut claims = target.claims();
+            claims.retain(|it| *it != "disk:slow" && !target.manual.contains_key(*it));
+            assert!(
+                target.tried.is_empty() || claims.is_empty(),
+                "{}: {claims:?}",
+                kind.name
+            );
+        }
+    }
+
+    #[test]
+    fn a_caveat_on_answers_leaves_out_maintenance_and_no_fault() {
+        let redis = crate::targets::describe("redis-sentinel").unwrap();
+        assert!(
+            redis
+                .caveat_on_answers("pause")
+                .unwrap()
+                .contains("https://redis.io/")
+        );
+        assert_eq!(redis.caveat_on_answers("rewrite"), None);
+        assert!(!redis.disclaims("pause"));
+    }
+
+    #[test]
+    fn a_weak_value_is_named_even_if_it_is_the_default() {
+        let named = |target: &str, workload: &str, option: Option<[&str; 2]>| {
+            let mut setting = crate::plan::tests::setting();
+            setting.workload = workload.to_owned();
+            setting
+                .options
+                .extend(option.map(|[name, it]| (name.to_owned(), it.to_owned())));
+            crate::targets::describe(target)
+                .unwrap()
+                .weaknesses(&setting)
+                .concat()
+        };
+        assert!(named("etcd", "lock", None).contains("fencing=off"));
+        assert_eq!(named("etcd", "register", None), "");
+        assert_eq!(named("zookeeper", "register", None), "");
+        assert!(named("zookeeper", "register", Some(["sync", "on"])).contains("sync=on"));
+        assert!(named("nats", "set", None).contains("workload set"));
     }
 }

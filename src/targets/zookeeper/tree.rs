@@ -19,8 +19,16 @@ pub struct Tree {
     pub session: Session,
     /// The znode that holds all of the run's data.
     pub root: String,
-    /// Whether the server catches up with the leader before it answers a read.
-    pub sync: bool,
+    pub catch_up: CatchUp,
+}
+
+/// How a server is brought up to date before it answers a read.
+#[derive(Clone, Copy)]
+pub enum CatchUp {
+    Never,
+    /// The leader answers `sync` without asking a quorum.
+    BySync,
+    ByWrite,
 }
 
 impl Tree {
@@ -60,10 +68,17 @@ impl Tree {
     }
 
     async fn catch_up(&mut self, path: &str) -> Result<(), Problem> {
-        if self.sync {
-            self.session.ask(&Request::Sync { path }).await.map(drop)
-        } else {
-            Ok(())
+        match self.catch_up {
+            CatchUp::Never => Ok(()),
+            CatchUp::BySync => self.session.ask(&Request::Sync { path }).await.map(drop),
+            CatchUp::ByWrite => {
+                let write = Request::Set {
+                    path: &self.root,
+                    data: String::new(),
+                    version: ANY,
+                };
+                self.session.ask(&write).await.map(drop)
+            }
         }
     }
 

@@ -37,6 +37,8 @@ pub struct Class {
     pub kinds: Vec<Kind>,
     pub nature: Nature,
     pub is_promised: bool,
+    /// Why the promise does not cover the store's answers.
+    pub caveat: Option<String>,
     /// The setting that this class is for. It has another promise than the usual settings.
     pub setting: Option<OptionValue>,
     /// The promise for certain nodes that this class is for.
@@ -124,6 +126,7 @@ impl Class {
             kinds: known.kinds.iter().map(kind(1)).chain(with_copies).collect(),
             nature: known.nature,
             is_promised: false,
+            caveat: None,
             setting: None,
             only: None,
             obstacle: None,

@@ -151,8 +151,7 @@ impl Space {
 
     /// Whether a fault can be injected, and the makers have no caveat about it.
     pub fn allows(&self, family: &str) -> bool {
-        let mut caveats = self.target.caveat.iter().flat_map(|caveat| &caveat.faults);
-        !self.excluded.contains(&family) && caveats.all(|it| it != family)
+        !self.excluded.contains(&family) && !self.target.disclaims(family)
     }
 
     /// How a schedule names the node: by its number if its name is also a mode or a selector.

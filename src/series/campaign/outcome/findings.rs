@@ -133,7 +133,9 @@ impl Finding {
                 _ => None,
             },
             is_promised: best.standing != Standing::Open
-                && campaign.tolerance.0[best.class()].is_promised,
+                && campaign.tolerance.0[best.class()]
+                    .class()
+                    .rules_out(Some(&judged.symptom)),
             cause: best.word().map(str::to_owned),
             is_confirmed: best.is_confirmed,
             is_open: best.standing == Standing::Open,

@@ -4,7 +4,7 @@ use super::findings::Findings;
 use crate::plan::Plan;
 use crate::series::Ending;
 use crate::series::campaign::{Answer, Campaign, Row, Status, Strategy, is_decided};
-use crate::series::judge::{Class, Gap, Policy, Standing, judge};
+use crate::series::judge::{Gap, Policy, Standing, judge};
 use crate::series::known::Tally;
 use crate::series::record::Record;
 use crate::series::unplanned::Unplanned;
@@ -21,13 +21,9 @@ impl Campaign {
 
     /// Brings the verdict, the findings and the table up to date.
     pub(crate) fn judge(&mut self) {
-        let class = |row: &Row| Class {
-            is_promised: row.is_promised,
-            needs_power_cut: row.needs_power_cut,
-        };
         let is_own = |classes: &&Vec<usize>| classes.iter().all(|it| self.shard.has(*it));
         let policy = Policy {
-            classes: self.tolerance.0.iter().map(class).collect(),
+            classes: self.tolerance.0.iter().map(Row::class).collect(),
             named: self.named_promises.iter().filter(is_own).cloned().collect(),
             known: &self.known.0,
             earlier: self.earlier_findings(),

@@ -9,7 +9,7 @@ use crate::series::campaign::cases::classes::known::{self, Sequel, Trace};
 use crate::series::campaign::cases::classes::{ClassId, Classes};
 use crate::series::campaign::cases::matrix::OptionValue;
 use crate::series::campaign::{Campaign, Combination, Strategy, is_decided};
-use crate::series::judge::{Answer, Fault};
+use crate::series::judge::{Answer, Class, Fault};
 use crate::series::record::Record;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -24,6 +24,9 @@ pub struct Row {
     pub title: String,
     #[serde(rename = "promised")]
     pub is_promised: bool,
+    /// Why the promise covers only the store's recovery, and not its answers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) caveat: Option<String>,
     pub answer: Answer,
     /// Why the class cannot be tested.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,7 +47,7 @@ pub struct Row {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub silent_controls: BTreeSet<String>,
     #[serde(skip)]
-    pub(crate) needs_power_cut: bool,
+    needs_power_cut: bool,
     #[serde(skip)]
     is_refused_here: bool,
     #[serde(skip)]
@@ -59,6 +62,14 @@ pub struct Row {
 pub struct Tolerance(pub Vec<Row>);
 
 impl Row {
+    pub(crate) fn class(&self) -> Class {
+        Class {
+            is_promised: self.is_promised,
+            allows_wrong_answers: self.caveat.is_some(),
+            needs_power_cut: self.needs_power_cut,
+        }
+    }
+
     fn is_unusable(&self) -> bool {
         self.failed_starts >= Some(FAILED_STARTS_MAX)
     }
@@ -82,6 +93,7 @@ impl Tolerance {
             name: class.name,
             title: class.title.clone(),
             is_promised: class.is_promised,
+            caveat: class.caveat.clone(),
             answer: Answer::NotTested,
             obstacle: class.obstacle.clone(),
             faults: 0,

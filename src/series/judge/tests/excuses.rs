@@ -28,6 +28,37 @@ fn removals(policy: &Policy<'_>, events: &str) -> Vec<String> {
 }
 
 #[test]
+fn a_caveat_on_answers_excuses_no_other_failure() {
+    let mut policy = promising(&[]);
+    policy.classes[class("kill")].allows_wrong_answers = true;
+    let policy = &policy;
+    expect(
+        policy,
+        &["kill !lost", ""],
+        Exit::Valid,
+        "lost Unpromised kill",
+    );
+    expect(
+        policy,
+        &["kill !lost", "!lost"],
+        Exit::Safety,
+        "lost Counts -",
+    );
+    expect(
+        policy,
+        &["partition !lost"],
+        Exit::Safety,
+        "lost Counts partition",
+    );
+    for (events, exit) in [
+        ("kill !crash:a", Exit::Liveness),
+        ("kill !nodes-disagree", Exit::Safety),
+    ] {
+        assert_eq!(judge(&[run(events)], policy).exit(), exit, "{events}");
+    }
+}
+
+#[test]
 fn a_fault_excuses_only_what_came_after_it_and_not_without_it() {
     let policy = &promising(&[]);
     expect(policy, &["!lost power"], Exit::Safety, "lost Counts -");

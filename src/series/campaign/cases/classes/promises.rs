@@ -9,7 +9,6 @@ use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::series::campaign::cases::matrix::{Matrix, OptionValue};
 use crate::targets::description::{Description, Survives};
-use crate::text::names::same;
 
 pub fn apply(
     all: Vec<Class>,
@@ -32,7 +31,12 @@ pub fn apply(
     let mut classes = Vec::new();
     for class in all
         .into_iter()
-        .flat_map(|it| apart(it, |kind| has_caveat(target, kind)))
+        .flat_map(|it| apart(it, |kind| target.disclaims(kind.request.family())))
+        .flat_map(|it| {
+            apart(it, |kind| {
+                target.caveat_on_answers(kind.request.family()).is_some()
+            })
+        })
         .flat_map(|it| apart_from_other_modes(it, &usual))
     {
         let first = judged(class.clone(), target, &usual);
@@ -58,6 +62,9 @@ pub fn apply(
             classes.insert(at, class);
         }
     }
+    for class in &mut classes {
+        class.caveat = caveat_on_answers(class, target, more);
+    }
     classes
 }
 
@@ -78,9 +85,11 @@ fn survived(
     survives
 }
 
-fn has_caveat(target: &Description, kind: &Kind) -> bool {
-    let mut families = target.caveat.iter().flat_map(|caveat| &caveat.faults);
-    families.any(|it| same(it, kind.request.family()))
+/// A class that the user names is held to the whole promise.
+fn caveat_on_answers(class: &Class, target: &Description, named: &Survives) -> Option<String> {
+    let caveat = |kind: &Kind| target.caveat_on_answers(kind.request.family());
+    let first = class.kinds.iter().find_map(caveat);
+    first.filter(|_| class.is_promised && !class.is_named_by(named) && class.only.is_none())
 }
 
 /// Gives each excused kind a class of its own, unless all are excused.
@@ -141,7 +150,7 @@ fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class 
             .find(|it| kind.request.is_of(it) && !target.defines(it.name));
         // A random mix leaves out requests only because it cannot aim at them.
         family.is_none_or(|it| it.bearable || it.name == known::REQUEST)
-            && !has_caveat(target, kind)
+            && !target.disclaims(kind.request.family())
     };
     let promises = promises_for(&class, survives);
     class.is_promised = match class.name {

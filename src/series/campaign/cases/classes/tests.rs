@@ -55,6 +55,21 @@ fn a_promise_can_depend_on_an_option() {
 }
 
 #[test]
+fn a_caveat_on_answers_holds_until_the_user_names_the_class() {
+    let caveats = |words: &[&str]| {
+        let classes = Space::of_options(&["--target=redis-sentinel"], words).classes;
+        ["load", "maintenance", "partition", "kill"].map(|name| {
+            let class = &classes[classes.named(name)];
+            assert!(class.is_promised, "{name}");
+            class.caveat.is_some()
+        })
+    };
+    assert_eq!(caveats(&[]), [false, false, true, true]);
+    assert_eq!(caveats(&["partition"]), [false, false, false, true]);
+    assert_eq!(caveats(&["all"]), [false; 4]);
+}
+
+#[test]
 fn a_promise_for_one_node_does_not_cover_the_others() {
     let classes = Space::of_options(&["--target=redis-sentinel"], &["power:n2"]).classes;
     let is_promised = |nodes: &[usize]| {
