@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12 and
-# root, and installs the other tools. A failed check does not stop the later ones.
+# The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12,
+# root, micromamba and a Docker engine, and installs the other tools. A check fails if it lacks a tool.
+# A failed check does not stop the later ones.
 #
 #     ci/nightly.sh                    # all checks but campaigns and zoo
 #     ci/nightly.sh selftest slurm     # only these
@@ -8,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers mutants kubernetes slurm)
+checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers arm mutants kubernetes slurm)
 
 check_builds() {
     step "the build without default features, which has no Linux-only code"
@@ -29,7 +30,7 @@ check_builds() {
 check_interface() {
     cargo install --locked --debug --root target/semver cargo-semver-checks@0.51.0
     target/semver/bin/cargo-semver-checks semver-checks --workspace --default-features \
-        --baseline-rev eb9101c --release-type minor
+        --baseline-rev 76957e23 --release-type minor
 }
 
 # New cases for every property test, and more of them.
@@ -61,15 +62,14 @@ check_tests() {
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run -- --include-ignored
 
     step "a store on S3"
-    if install_from_conda minio minio-server; then
-        install_packages python3-venv
-        python3 -m venv target/lance
-        target/lance/bin/pip install --quiet --disable-pip-version-check pylance==8.0.0
-        PATH=$PWD/target/lance/bin:$PWD/target/minio/bin:$PATH \
-            cargo test --workspace --locked --features databases --test run -- --include-ignored a_store_on_s3
-    else
-        echo "SKIPPED: MinIO is not available from conda-forge"
-    fi
+    install_from_conda minio minio-server
+    install_packages python3-venv
+    python3 -m venv target/lance
+    target/lance/bin/pip install --quiet --disable-pip-version-check pylance==8.0.0
+    PATH=$PWD/target/lance/bin:$PWD/target/minio/bin:$PATH \
+        cargo test --workspace --locked --features databases --test run -- --include-ignored a_store_on_s3 |
+        tee target/s3.log
+    grep -q ' 0 ignored' target/s3.log
 }
 
 # The later checks use the optimized static binary that users get.
@@ -131,33 +131,17 @@ check_databases() {
     faultbench gate merge store/databases-{1,2} --junit target/databases.xml
 }
 
-# MongoDB, and servers in their oldest and newest versions.
+# Every built-in database works in its newest version.
 check_probes() {
-    install_packages nats-server
     use_release
-    export FAULTBENCH_STORE=store/probes
-    faultbench probe nats
-    if install_from_conda mongo mongodb pymongo; then
-        PATH=$PWD/target/mongo/bin:$PATH faultbench probe mongodb
-    else
-        echo "SKIPPED: MongoDB is not available from conda-forge"
-    fi
-    if install_from_conda seaweedfs seaweedfs curl; then
-        PATH=$PWD/target/seaweedfs/bin:$PATH faultbench probe seaweedfs
-    else
-        echo "SKIPPED: SeaweedFS is not available from conda-forge"
-    fi
-    if install_from_conda rabbitmq 'rabbitmq-server>=4'; then
-        local server=$PWD/target/rabbitmq/lib/rabbitmq/sbin/rabbitmq-server
-        PATH=$PWD/target/rabbitmq/bin:$PATH faultbench probe rabbitmq --binary rabbitmq-server="$server"
-    else
-        echo "SKIPPED: RabbitMQ 4 is not available from conda-forge"
-    fi
+    ci/newest.sh --store store/probes
 }
+
+needs_docker() { docker info >/dev/null || { echo "this check needs a running Docker engine" >&2 && false; }; }
 
 # Existing hosts that are containers of a Docker engine.
 check_engine() {
-    if ! docker info >/dev/null 2>&1; then echo "SKIPPED: there is no Docker engine" && return; fi
+    needs_docker
     install_test_tools etcd-server nftables redis-server
     use_release
     ci/engine.sh
@@ -165,13 +149,16 @@ check_engine() {
 
 # Containers see the same as under Docker Compose, and are ready no later.
 check_containers() {
-    if ! docker info >/dev/null 2>&1; then echo "SKIPPED: there is no Docker engine" && return; fi
-    if ! install_from_conda compose docker-compose; then
-        echo "SKIPPED: Docker Compose is not available from conda-forge" && return
-    fi
+    needs_docker
+    install_from_conda compose docker-compose
     install_packages busybox-static redis-server
     use_release
     ci/containers.py --compose target/compose/bin/docker-compose
+}
+
+# The packages for 64-bit Arm work in an emulator.
+check_arm() {
+    ci/arm.sh
 }
 
 # Campaigns find the known bugs of released servers, and accuse no fixed version.
@@ -241,9 +228,10 @@ install_build_tools
 released=target/released
 rm -f $released
 
-failed=()
+results=() code_of_all=0
 for check; do
     step "$check"
+    began=$SECONDS
     # Inside an `if` or before `||`, bash would ignore `set -e` in the whole check.
     set +e
     (
@@ -252,8 +240,11 @@ for check; do
     )
     code=$?
     set -e
-    if [ $code -ne 0 ]; then failed+=("$check"); fi
+    result=passed
+    if [ $code -ne 0 ]; then result=FAILED code_of_all=1; fi
+    results+=("$(printf '%-14s %s  %s' "$check" $result "$(minutes $((SECONDS - began)))")")
 done
 
-step "done; failed checks: ${failed[*]:-none}"
-test ${#failed[@]} -eq 0
+step "done"
+printf '%s\n' "${results[@]}"
+exit $code_of_all

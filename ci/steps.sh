@@ -12,7 +12,14 @@ install_test_tools() {
         openssh-client openssh-server python3 redis-sentinel redis-server systemd uidmap util-linux "$@"
 }
 
-step() { printf '\n== %s (after %d min %d s)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
+minutes() { printf '%d min %02d s' $(($1 / 60)) $(($1 % 60)); }
+
+# Ends a step, says how long it took, and begins the next.
+step() {
+    if [ -n "${step_name:-}" ]; then echo "-- $step_name took $(minutes $((SECONDS - step_began)))"; fi
+    step_name=$* step_began=$SECONDS
+    printf '\n== %s (after %s)\n' "$*" "$(minutes $SECONDS)"
+}
 
 is_root() { [ "$(id -u)" -eq 0 ]; }
 
@@ -44,7 +51,7 @@ update_package_lists() {
 
 # Installs packages from conda-forge into target/$1. Fails if micromamba is missing.
 install_from_conda() {
-    command -v micromamba >/dev/null || return
+    command -v micromamba >/dev/null || { echo "micromamba is needed to install $1" >&2 && return 1; }
     test -d "target/$1/bin" ||
         micromamba create --yes --quiet --prefix "$PWD/target/$1" -c conda-forge "${@:2}"
 }

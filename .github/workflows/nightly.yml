@@ -14,14 +14,22 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The empty entry stands for all other checks.
-        checks: ["", campaigns, zoo]
+        checks:
+          - builds interface properties laws fuzz
+          - tests
+          - packages disk file_systems selftest kubernetes slurm
+          - databases probes
+          - engine containers
+          - arm
+          - mutants
+          - campaigns
+          - zoo
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # The script installs Debian's packages, and the tests create namespaces.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      options: --privileged --init --volume /var/lib/docker
     steps:
       - uses: actions/checkout@v5
         with:
@@ -30,9 +38,14 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Allow plain users to create namespaces
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - name: Install micromamba, which fetches old versions of PostgreSQL
-        if: matrix.checks == 'zoo'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Start a Docker engine
+        if: matrix.checks == 'engine containers'
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends docker.io
+          setsid dockerd >/tmp/dockerd.log 2>&1 &
+          timeout 60 sh -c 'until docker info; do sleep 1; done'
       - run: ci/nightly.sh ${{ matrix.checks }}
       - name: Keep the unexpected runs
         if: failure()

@@ -10,7 +10,10 @@ permissions:
 
 jobs:
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
@@ -29,6 +32,7 @@ jobs:
       - run: cargo package --workspace --locked
       - run: ci/release.sh --image
       - name: Add the kernel's source, as its licence requires
+        if: runner.arch == 'X64'
         run: |
           read -r _ url _ <target/faultbench-kernel.inputs
           curl -fsS --output-dir dist --remote-name "$url"
@@ -36,8 +40,10 @@ jobs:
       - run: sudo ci/test-packages.sh busybox bookworm
       - uses: actions/upload-artifact@v6
         with:
-          name: dist
-          path: dist
+          name: dist-${{ runner.arch }}
+          path: |
+            dist
+            !dist/SHA256SUMS
 
   publish:
     needs: build
@@ -50,8 +56,11 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with:
-          name: dist
+          pattern: dist-*
+          merge-multiple: true
           path: dist
+      - run: sha256sum faultbench* >SHA256SUMS
+        working-directory: dist
       - uses: actions/attest-build-provenance@v3
         with:
           subject-path: dist/faultbench*

@@ -52,9 +52,6 @@ const GO_PROGRAM: &str = "go-time-reporter";
 const S: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * S;
 
-/// An upper bound on a process's response time, even on a busy machine.
-const LATE: i64 = 5 * S;
-
 fn needs(program: &str, scenario: &str) -> Outcome {
     let path = std::env::var_os("PATH").unwrap_or_default();
     if std::env::split_paths(&path).any(|dir| dir.join(program).exists()) {
@@ -127,7 +124,7 @@ impl TimeReporter {
 fn assert_ahead(reported: i64, before: i64, wanted: i64) {
     let ahead = reported - before;
     // The conversion between the clocks may round down.
-    let right = wanted - 1000..wanted + LATE;
+    let right = wanted - 1000..=wanted + (host_ns() - before);
     assert!(right.contains(&ahead), "{ahead} ns ahead, not {wanted} ns");
 }
 

@@ -25,6 +25,9 @@ const REQUESTS: &str = include_str!("../../docs/guide/requests.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
 const ON_DEMAND: &str = include_str!("../../docs/guide/faults-on-demand.md");
 const BUG_REPORTS: &str = include_str!("../../docs/guide/bug-reports.md");
+const CAMPAIGNS: &str = include_str!("../../docs/guide/campaigns.md");
+const DISKS: &str = include_str!("../../docs/guide/disks.md");
+const GATES: &str = include_str!("../../docs/guide/gates.md");
 const S3: &str = "## A store on S3";
 
 pub const TESTS: &[Test] = tests![
@@ -41,6 +44,9 @@ pub const TESTS: &[Test] = tests![
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
     debugging,
+    gates => with_fixtures(GATES),
+    campaigns => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(CAMPAIGNS)),
+    disks => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(DISKS)),
     storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
 ];
 
