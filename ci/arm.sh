@@ -62,11 +62,11 @@ boot() {
     cp ci/arm/init "$own/"
     printf 'cd %q\n%s\n' "$PWD" "${1:-ci/arm/checks.sh}" >"$own/command"
     (cat "$work/system.cpio" && cd "$own" && find . | cpio --quiet --create --format=newc) >"$work/initrd"
-    # The guest's clock counts instructions. Otherwise it would be too slow for the timeouts of any store.
-    timeout $TIME_LIMIT qemu-system-aarch64 -machine virt -cpu max,pauth=off,sve=off -smp 2 -m 6G \
-        -icount shift=0,sleep=off \
-        -nic none -nographic -no-reboot -kernel "$work/kernel" -initrd "$work/initrd" \
-        -append 'quiet panic=-1' </dev/null | tee "$work/console.log"
+    # The guest's clock counts instructions, 8 ns for each, so no result depends on the host's speed.
+    # Performance counters and page table isolation would make each system call ten times as slow.
+    timeout --foreground $TIME_LIMIT qemu-system-aarch64 -machine virt -cpu neoverse-n1,pmu=off -m 6G \
+        -icount shift=3,sleep=off -nic none -nographic -no-reboot -kernel "$work/kernel" -initrd "$work/initrd" \
+        -append 'quiet panic=-1 nokaslr mitigations=off' </dev/null | tee "$work/console.log"
     grep -q '^the command exited with 0' "$work/console.log"
 }
 

@@ -108,7 +108,8 @@ END
 dpkg-deb --root-owner-group -Zgzip -z6 --build "$stage/deb" "$dist"
 
 if [ "${1:-}" = --image ]; then
-    buildah build "${@:2}" --file ci/Containerfile --tag "faultbench:$version" .
+    buildah build "${@:2}" --build-arg "PACKAGE=$(echo "$dist"/*.deb)" \
+        --file ci/Containerfile --tag "faultbench:$version" .
     buildah push --quiet "faultbench:$version" \
         "docker-archive:$dist/faultbench-$version-$processor-image.tar:faultbench:$version"
     gzip -n "$dist"/*-image.tar

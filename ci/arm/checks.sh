@@ -8,16 +8,17 @@ faultbench doctor
 # Usage: expect EXIT_CODE TEXT COMMAND...
 expect() {
     local code=0
-    "${@:3}" >/tmp/output 2>&1 || code=$?
-    cat /tmp/output
+    "${@:3}" 2>&1 | tee /tmp/output || code=$?
     test $code -eq "$1"
     grep -q "$2" /tmp/output
 }
 
 # Usage: passes SUITE TEST... A test that is skipped does not pass.
 passes() {
-    expect 0 "ok. $(($# - 1)) passed; 0 failed; 0 ignored" \
-        "test-$1" --include-ignored --test-threads=1 --exact "${@:2}"
+    local name
+    for name in "${@:2}"; do
+        expect 0 ' 1 passed; 0 failed; 0 ignored' "test-$1" --include-ignored --exact "$name"
+    done
 }
 
 expect 0 '^valid' faultbench run --workload bank --nemesis partition --seed 1
