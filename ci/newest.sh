@@ -2,7 +2,7 @@
 # Runs each built-in database in the newest version that Debian's testing release or conda-forge has.
 # Needs Debian 12, root, micromamba, and a static faultbench on PATH.
 #
-#     ci/newest.sh [debian | conda] [GATE OPTION...]
+#     ci/newest.sh [debian | conda] [--store DIR]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
@@ -17,7 +17,6 @@ enter() {
         mount --rbind "$dir" "$root$dir"
     done
     pivot_root "$root" "$root/mnt"
-    umount --lazy /mnt
     exec env -i --chdir="$PWD" HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin "${@:2}"
 }
 export -f enter
@@ -28,7 +27,9 @@ debian() {
         install_packages mmdebstrap
         rm -rf "$root.partial"
         mkdir -p target/roots
-        mmdebstrap --variant=essential --include=curl,etcd-server,galera-4,mariadb-server,nats-server \
+        # The lists of `testing` expire after a week. A mirror that lags only gives older test subjects.
+        mmdebstrap --variant=essential --aptopt='Acquire::Check-Valid-Until "false"' \
+            --include=curl,etcd-server,galera-4,mariadb-server,nats-server \
             --include=patroni,postgresql,procps,python3-etcd,rabbitmq-server,rsync,zookeeper \
             testing "$root.partial"
         mv "$root.partial" "$root"
@@ -47,9 +48,16 @@ conda() {
     install_from_conda redis redis-server
     install_from_conda seaweedfs seaweedfs curl
     faultbench gate ci/newest/conda.toml "$@"
+    # On another fabric, OpenSearch needs a higher limit of open files than some machines have.
+    faultbench run opensearch --binary opensearch=target/opensearch/bin/opensearch --fabric loopback \
+        --workload broadcast --rate 10 --time-limit 8s --schedule 'pause:n3 at 4s for 1s' "$@"
 }
 
 case ${1:-} in
 debian | conda) "$@" ;;
-*) ci/newest.sh debian "$@" && ci/newest.sh conda "$@" ;;
+*)
+    code=0
+    for source in debian conda; do ci/newest.sh $source "$@" || code=$?; done
+    exit $code
+    ;;
 esac

@@ -171,12 +171,14 @@ fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     }
 }
 
-/// Ends the verdict's line with the classes that are neither promised nor tolerated.
+/// Ends the verdict's line with the classes that have failed without breaking a promise.
 pub fn lost(campaign: &Campaign) -> String {
     let rows = campaign.tolerance.0.iter();
     let is_new = |number: &usize| campaign.findings.0[number - 1].known.is_none();
+    let is_excused = |number: &usize| !campaign.findings.0[number - 1].is_promised;
     let lost = rows.filter(|it| {
-        !it.is_promised && it.answer == Answer::Fails && it.findings.iter().any(is_new)
+        let mut excused = it.findings.iter().filter(|it| is_excused(it));
+        it.answer == Answer::Fails && excused.any(is_new)
     });
     let titles = Vec::from_iter(lost.map(|it| it.title.as_str()));
     if titles.is_empty() {
