@@ -33,7 +33,7 @@ expect 254 x86-64 faultbench run --virtual
 passes host clock::{is_changed_live{,_without_root},survives_exec{,_without_root}} \
     clock::{covers_time_system_calls_and_deadlines,tolerates_pauses_and_kills} \
     clock::works_with_{etcd,python,redis,static_go}
-expect 0 '0 failed; 0 ignored' test-host --include-ignored disk::
+expect 0 ' [1-9][0-9]* passed; 0 failed; 0 ignored' test-host --include-ignored disk::
 
 passes run faults::power_cut_loses_only_unsynced_data \
     assertions::the_rust_sdk_gets_seeded_numbers_on_the_host_and_in_a_container \
