@@ -29,7 +29,7 @@ make_root() {
         --include=bash,busybox-static,coreutils,dash,etcd-server,findutils,grep,iproute2,kmod,libc-bin \
         --include=linux-image-arm64,mount,python3,redis-server,sed,tar,util-linux bookworm "$root"
     mv "$root"/boot/vmlinuz-* "$work/kernel"
-    rm -rf "$root"/{boot,usr/share/{doc,locale,man},usr/lib/linux-image-*,lib/modules/*/kernel/sound}
+    rm -rf "${root:?}"/{boot,usr/share/{doc,locale,man},usr/lib/linux-image-*,lib/modules/*/kernel/sound}
     find "$root"/lib/modules/*/kernel/drivers -type f ! -name tun.ko ! -name veth.ko -delete
     depmod --basedir "$root" "$(ls "$root/lib/modules")"
     (cd "$root" && find . | cpio --quiet --create --format=newc) >"$work/system.partial"
@@ -76,5 +76,5 @@ else
     install_tools
     make_root
     build
-    boot
+    boot ci/arm/checks.sh
 fi

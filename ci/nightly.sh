@@ -5,6 +5,7 @@
 #
 #     ci/nightly.sh                    # all checks but campaigns and zoo
 #     ci/nightly.sh selftest slurm     # only these
+# shellcheck disable=SC2317  # The checks are called by name.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
@@ -109,7 +110,7 @@ in_halves() {
     local name=$1 half halves=()
     shift
     for half in 1 2; do
-        faultbench "$@" --shard $half/2 --unjudged --store "store/$name-$half" &
+        faultbench "$@" --shard "$half/2" --unjudged --store "store/$name-$half" &
         halves+=($!)
     done
     for half in "${halves[@]}"; do wait "$half"; done
@@ -171,7 +172,7 @@ check_zoo() {
 check_campaigns() {
     use_release
     for store in raft primary-replica causal quorum cached; do
-        faultbench campaign $store --time-limit 5m --quiet --store store/campaigns
+        faultbench campaign "$store" --time-limit 5m --quiet --store store/campaigns
     done
     ci/planted.py
 }
