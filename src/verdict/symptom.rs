@@ -16,6 +16,39 @@ use super::{Cause, Verdict};
 use crate::text::clip::escaped;
 pub use named::Named;
 
+/// No loss of writes explains these anomalies.
+const BEYOND_LOST_WRITES: &[&str] = &[
+    // The store's own checks have failed.
+    assertions::FAILED,
+    suite::FAILED,
+    "failed-check",
+    "nodes-disagree",
+    "two-leaders",
+    // Nobody has written the value, or not yet.
+    "altered-echo",
+    "future-read",
+    "garbage-read",
+    "thin-air-event",
+    "thin-air-read",
+    "unasked-change",
+    "unexpected",
+    "unexpected-account",
+    "unexpected-payment",
+    // The write has failed, or was never committed.
+    "G1a",
+    "G1b",
+    "aborted-event",
+    "aborted-read",
+    "dirty-read",
+    "dirty-update",
+    "intermediate-read",
+    "precommitted-read",
+    // A single write has taken effect twice.
+    "applied-twice",
+    "duplicate-account",
+    "duplicate-elements",
+];
+
 /// One thing that a store did wrong, without what varies between runs: nodes, times and values.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -114,19 +147,12 @@ impl Symptom {
         !matches!(self, Symptom::Anomaly { .. } | Symptom::Other)
     }
 
-    /// Whether it has that name, whatever its detail.
-    /// Whether clients got wrong answers, as opposed to a failed assertion, check or command.
-    pub(crate) fn is_of_answers(&self) -> bool {
-        let of_the_stores_own = [
-            assertions::FAILED,
-            suite::FAILED,
-            "nodes-disagree",
-            "failed-check",
-        ];
-        matches!(self, Symptom::Anomaly { .. })
-            && !of_the_stores_own.iter().any(|it| self.is_named(it))
+    /// Whether a store can show it just by undoing writes, or by answering from an older state.
+    pub(crate) fn may_come_from_lost_writes(&self) -> bool {
+        matches!(self, Symptom::Anomaly { name, .. } if !BEYOND_LOST_WRITES.contains(&name.as_str()))
     }
 
+    /// Whether it has that name, whatever its detail.
     pub fn is_named(&self, name: &str) -> bool {
         self.name() == name
     }

@@ -78,10 +78,7 @@ fn caveats(campaign: &Campaign) -> Vec<String> {
     let lines = |(caveat, names): (&&str, &Vec<&str>)| {
         [
             format!("Documented: {}", escaped(caveat)),
-            format!(
-                "To count such answers, pass --survives {}.",
-                names.join(",")
-            ),
+            format!("To count such losses, pass --survives {}.", names.join(",")),
         ]
     };
     classes.iter().flat_map(lines).collect()

@@ -114,6 +114,27 @@ fn the_title_the_row_and_the_entry_name_one_cause() {
 }
 
 #[test]
+fn a_caveat_on_kills_leaves_pauses_and_restarts_promised() {
+    let with_caveat = |survives: &[&str], fault| {
+        let mut night = Night::new(1, survives);
+        night.add_to_target("[[caveat]]\nfaults = ['kill']\nrecovers = true\ntext = 'So it is.'");
+        search(&mut night, &[loss(&[fault])])
+    };
+    let texts = [
+        "kill must recover LOSES acknowledged writes",
+        "pause, restart, rolling-restart promised",
+        "Documented: So it is. To count such losses, pass --survives kill.",
+    ];
+    expect(&with_caveat(&[], "kill"), Exit::Valid, &texts);
+    expect(&with_caveat(&[], "pause"), Exit::Safety, &[]);
+    expect(
+        &with_caveat(&["kill"], "kill"),
+        Exit::Safety,
+        &["kill promised LOSES"],
+    );
+}
+
+#[test]
 fn a_promise_is_tested_first_or_is_not_covered() {
     let store = Store::new(Vec::new(), 0.0, 1);
     let hurried = Process {

@@ -30,8 +30,8 @@ pub(crate) struct Policy<'a> {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Class {
     pub is_promised: bool,
-    /// The promise is only that the store stays up and recovers.
-    pub allows_wrong_answers: bool,
+    /// The promise does not cover lost writes and stale reads.
+    pub allows_lost_writes: bool,
     /// Its harm shows only after a power cut, so its promise includes that cut.
     pub needs_power_cut: bool,
 }
@@ -63,8 +63,8 @@ pub(crate) struct EarlierFinding {
 
 impl Class {
     pub fn rules_out(self, symptom: Option<&Symptom>) -> bool {
-        let is_allowed = self.allows_wrong_answers && symptom.is_some_and(Symptom::is_of_answers);
-        self.is_promised && !is_allowed
+        let is_loss = symptom.is_some_and(Symptom::may_come_from_lost_writes);
+        self.is_promised && !(self.allows_lost_writes && is_loss)
     }
 }
 

@@ -34,7 +34,7 @@ fn class(word: &str) -> usize {
 fn promising(more: &[&str]) -> Policy<'static> {
     let classes = CLASSES.map(|it| Class {
         is_promised: class(it) < 4 || more.contains(&it),
-        allows_wrong_answers: false,
+        allows_lost_writes: false,
         needs_power_cut: it == FAILED_SYNC,
     });
     Policy {

@@ -82,7 +82,7 @@ pub fn symptom() -> impl Strategy<Value = Symptom> {
     select(vec![
         Symptom::anomaly("lost", None),
         Symptom::anomaly("lost", None),
-        Symptom::anomaly("duplicated", None),
+        Symptom::anomaly("unexpected", None),
         Symptom::Crash { reason },
     ])
 }

@@ -18,7 +18,7 @@ pub struct Caveat {
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub faults: Vec<String>,
     pub text: String,
-    /// Only the answers to clients may be wrong. The store must not crash, and must recover.
+    /// The store may lose writes and serve stale data. It must not crash, and must recover.
     #[serde(default)]
     pub(crate) recovers: bool,
 }

@@ -37,7 +37,7 @@ pub struct Class {
     pub kinds: Vec<Kind>,
     pub nature: Nature,
     pub is_promised: bool,
-    /// Why the promise does not cover the store's answers.
+    /// Why the promise does not cover lost writes and stale reads.
     pub caveat: Option<String>,
     /// The setting that this class is for. It has another promise than the usual settings.
     pub setting: Option<OptionValue>,
@@ -259,6 +259,15 @@ impl Classes {
     pub fn named(&self, name: &str) -> ClassId {
         let found = self.ids().find(|id| self[*id].name == name);
         found.expect("every known class is there")
+    }
+
+    /// The class of the kills or the restarts that a run can have although its plan lists none.
+    pub fn of_family(&self, family: &str) -> ClassId {
+        let has_it = |it: &Class| it.kinds.iter().any(|it| it.request.family() == family);
+        let found = self
+            .ids()
+            .find(|id| has_it(&self[*id]) && self[*id].only.is_none());
+        found.unwrap_or_else(|| self.named(known::KILL))
     }
 
     /// The classes that a fault has under some settings, that for the usual ones first.

@@ -24,7 +24,7 @@ pub struct Row {
     pub title: String,
     #[serde(rename = "promised")]
     pub is_promised: bool,
-    /// Why the promise covers only the store's recovery, and not its answers.
+    /// Why the promise does not cover lost writes and stale reads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) caveat: Option<String>,
     pub answer: Answer,
@@ -65,7 +65,7 @@ impl Row {
     pub(crate) fn class(&self) -> Class {
         Class {
             is_promised: self.is_promised,
-            allows_wrong_answers: self.caveat.is_some(),
+            allows_lost_writes: self.caveat.is_some(),
             needs_power_cut: self.needs_power_cut,
         }
     }

@@ -264,8 +264,8 @@ impl Search<'_> {
             .iter_mut()
             .filter(|it| Unplanned::with_id(it.id).is_some())
         {
-            fault.class = kill.0;
-            fault.planned_class = kill.0;
+            fault.class = classes.of_family(&fault.word).0;
+            fault.planned_class = fault.class;
         }
         combination.is_promised = combination
             .classes

@@ -20,6 +20,8 @@ const NIGHTS: usize = 2;
 struct Team {
     nodes: usize,
     survives: Vec<&'static str>,
+    /// The target file says that any fault may lose writes.
+    has_caveat: bool,
     bugs: Vec<Bug>,
     /// Some of the bugs, and some that the store does not have.
     listed: Vec<Bug>,
@@ -43,9 +45,11 @@ prop_compose! {
         survives in subsequence(&HARSH_FAULTS, 0..3),
         bad_luck in select(vec![0.0, 0.2]),
         seed in any::<u64>(),
+        has_caveat in proptest::bool::weighted(0.25),
     ) -> Team {
         listed.extend(others);
-        Team { nodes, survives, bugs, listed, bad_luck, seed }
+        let survives = if has_caveat { Vec::new() } else { survives };
+        Team { nodes, survives, has_caveat, bugs, listed, bad_luck, seed }
     }
 }
 
@@ -64,9 +68,11 @@ prop_compose! {
 
 impl Team {
     fn promises(&self, bug: &Bug) -> bool {
+        let is_documented = self.has_caveat && bug.symptom.is_named("lost");
+        let is_usual = |it: &&str| USUAL_FAULTS.contains(it) && !is_documented;
         bug.needs
             .iter()
-            .all(|it| USUAL_FAULTS.contains(it) || self.survives.contains(it))
+            .all(|it| is_usual(it) || self.survives.contains(it))
     }
 
     /// A promise to survive `strict-power` is one to survive the power cut in it.
@@ -173,7 +179,9 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
             .findings
             .iter()
             .map(|it| campaign.findings.distinct()[it - 1]);
-        let is_broken = row.answer == Answer::Fails && findings.any(|it| it.known.is_none());
+        let is_documented = |it: &Symptom| row.caveat.is_some() && it.is_named("lost");
+        let is_broken = row.answer == Answer::Fails
+            && findings.any(|it| it.known.is_none() && !is_documented(&it.symptom));
         assert!(
             is_accused || !(row.is_promised && is_broken),
             "the table disagrees: {report}"
@@ -194,6 +202,9 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
 fn spend_nights(team: &Team, conducts: &[Conduct]) {
     let store = Store::new(team.bugs.clone(), team.bad_luck, team.seed);
     let mut night = Night::new(team.nodes, &team.survives);
+    if team.has_caveat {
+        night.add_to_target("[[caveat]]\nrecovers = true\ntext = 'x'");
+    }
     night.selection.known = model::known(&team.listed);
     for conduct in conducts {
         night.begin_next();
@@ -245,6 +256,7 @@ fn printed_entries_fit_two_bugs_with_one_symptom() {
     let team = Team {
         nodes: 1,
         survives: vec!["strict-power"],
+        has_caveat: false,
         bugs: vec![bug("power"), bug("clock")],
         listed: Vec::new(),
         bad_luck: 0.2,

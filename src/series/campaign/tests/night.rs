@@ -66,6 +66,12 @@ impl Night {
         }
     }
 
+    pub fn add_to_target(&self, tables: &str) {
+        let file = self.selection.given.target();
+        let text = std::fs::read_to_string(file).unwrap();
+        std::fs::write(file, format!("{text}\n{tables}\n")).unwrap();
+    }
+
     pub fn begin_next(&mut self) {
         self.selection.memory = self.saved.clone();
         self.journal.clear();

@@ -30,7 +30,7 @@ fn removals(policy: &Policy<'_>, events: &str) -> Vec<String> {
 #[test]
 fn a_caveat_on_answers_excuses_no_other_failure() {
     let mut policy = promising(&[]);
-    policy.classes[class("kill")].allows_wrong_answers = true;
+    policy.classes[class("kill")].allows_lost_writes = true;
     let policy = &policy;
     expect(
         policy,
@@ -53,6 +53,8 @@ fn a_caveat_on_answers_excuses_no_other_failure() {
     for (events, exit) in [
         ("kill !crash:a", Exit::Liveness),
         ("kill !nodes-disagree", Exit::Safety),
+        ("kill !thin-air-read", Exit::Safety),
+        ("kill !G1a", Exit::Safety),
     ] {
         assert_eq!(judge(&[run(events)], policy).exit(), exit, "{events}");
     }

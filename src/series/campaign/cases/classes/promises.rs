@@ -37,6 +37,7 @@ pub fn apply(
                 target.caveat_on_answers(kind.request.family()).is_some()
             })
         })
+        .flat_map(|it| apart_if_named(it, target, more))
         .flat_map(|it| apart_from_other_modes(it, &usual))
     {
         let first = judged(class.clone(), target, &usual);
@@ -92,26 +93,73 @@ fn caveat_on_answers(class: &Class, target: &Description, named: &Survives) -> O
     first.filter(|_| class.is_promised && !class.is_named_by(named) && class.only.is_none())
 }
 
-/// Gives each excused kind a class of its own, unless all are excused.
+/// Gives each excused kind a class of its own, unless all are excused. In a class of several
+/// families, such as kills and pauses, the kinds of each family stay together.
 fn apart(mut class: Class, is_excused: impl Fn(&Kind) -> bool) -> Vec<Class> {
     if class.kinds.iter().all(&is_excused) {
         return vec![class];
     }
-    let excused = Vec::from_iter(class.kinds.extract_if(.., |kind| is_excused(kind)));
-    let nature = class.nature;
-    let others = excused.into_iter().map(|kind| Class {
-        kinds: vec![kind.clone()],
-        ..Class::of_one(kind.request, nature)
-    });
+    let has_families = families(&class).len() > 1;
+    let mut others = Vec::<Class>::new();
+    for kind in class.kinds.extract_if(.., |kind| is_excused(kind)) {
+        let is_of_family = |it: &&mut Class| has_families && it.name == kind.request.family();
+        match others.iter_mut().find(is_of_family) {
+            Some(other) => other.kinds.push(kind),
+            None => {
+                let mut other = Class::of_one(kind.request.clone(), class.nature);
+                if has_families {
+                    other.name = kind.request.family();
+                    other.title = other.name.to_owned();
+                }
+                other.kinds = vec![kind];
+                others.push(other);
+            }
+        }
+    }
+    if has_families && !others.is_empty() && class.name != known::MAINTENANCE {
+        let left = families(&class);
+        class.title = left.join(", ");
+        class.name = if left.contains(&class.name) { class.name } else { left[0] };
+    }
     [class].into_iter().chain(others).collect()
+}
+
+fn families(class: &Class) -> Vec<&'static str> {
+    let mut families = Vec::new();
+    for family in class.kinds.iter().map(|it| it.request.family()) {
+        if !families.contains(&family) {
+            families.push(family);
+        }
+    }
+    families
+}
+
+/// Sets apart the faults whose caveat the user has lifted, such as `pause` among the kills.
+fn apart_if_named(class: Class, target: &Description, named: &Survives) -> Vec<Class> {
+    if is_promised_whole(&class, named) {
+        return vec![class];
+    }
+    apart(class, |kind| {
+        target.caveat_on_answers(kind.request.family()).is_some()
+            && named.faults.iter().any(|it| it.covers(&kind.request))
+    })
 }
 
 /// A promise for one kind of power cut or of damage says nothing about the other kinds.
 fn apart_from_other_modes(class: Class, survives: &Survives) -> Vec<Class> {
+    if is_promised_whole(&class, survives) {
+        return vec![class];
+    }
     let promises = promises_for(&class, survives);
     apart(class, |kind| {
         !promises.iter().any(|it| it.covers(&kind.request))
     })
+}
+
+/// `kill` and `partition` stand for all the faults of their classes.
+fn is_promised_whole(class: &Class, survives: &Survives) -> bool {
+    let is_its_name = |it: &Request| it.to_string() == class.name;
+    class.nature.trace == Trace::Nothing && survives.faults.iter().any(is_its_name)
 }
 
 /// The promises that name the class, or some of its kinds.

@@ -67,6 +67,12 @@ fn a_caveat_on_answers_holds_until_the_user_names_the_class() {
     assert_eq!(caveats(&[]), [false, false, true, true]);
     assert_eq!(caveats(&["partition"]), [false, false, false, true]);
     assert_eq!(caveats(&["all"]), [false; 4]);
+    let with_caveat = |word: &str| {
+        let classes = Space::of_options(&["--target=redis-sentinel"], &[word]).classes;
+        ["kill", "pause"].map(|it| classes[classes.of_family(it)].caveat.is_some())
+    };
+    assert_eq!(with_caveat("kill"), [false, false]);
+    assert_eq!(with_caveat("pause"), [true, false]);
 }
 
 #[test]
