@@ -277,6 +277,7 @@ fn explain(dir: &RunDir, results: &mut Results) {
         statistics,
         faults: &results.faults,
         topology: results.setting.topology(),
+        restarted_ns: results.restarted_ns,
     };
     let history = dir
         .history_reader()

@@ -1,7 +1,7 @@
 //! The faults that a run can have although its plan does not list them.
 
 use super::judge::{Fault, Reach};
-use crate::faults::{KILL, RESTART};
+use crate::faults::{Family, KILL, RESTART};
 use crate::plan::Plan;
 
 /// Journals store these ids, which no planned fault has.
@@ -33,14 +33,17 @@ impl Unplanned {
     }
 
     pub fn fault(self) -> Fault {
-        let word = match self {
-            Unplanned::SequelRestart => RESTART.name,
-            Unplanned::StateKill => KILL.name,
-        };
+        self.as_fault_of(match self {
+            Unplanned::SequelRestart => &RESTART,
+            Unplanned::StateKill => &KILL,
+        })
+    }
+
+    pub fn as_fault_of(self, family: &Family) -> Fault {
         Fault {
             id: self.id(),
-            word: word.to_owned(),
-            names: vec![word.to_owned()],
+            word: family.name.to_owned(),
+            names: vec![family.name.to_owned()],
             reach: Reach::Observed,
             ..Fault::default()
         }

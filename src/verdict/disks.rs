@@ -54,6 +54,16 @@ pub fn sequel(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
     }
 }
 
+/// Likewise for the kill that ends the recording of a cluster.
+pub(crate) fn last_kill(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
+    match sequel(facts, shown_ns) {
+        "" => "",
+        _ => {
+            ". It showed after all nodes were killed and started again, at the end of the recording"
+        }
+    }
+}
+
 /// The sentences about a crash state that has failed, with a leading full stop.
 pub fn crash_states(facts: &RunFacts) -> String {
     let account = facts

@@ -47,6 +47,8 @@ pub struct Context<'a> {
     /// The run's fault records. Empty if only the history is available.
     pub faults: &'a [FaultRecord],
     pub topology: Topology,
+    /// When the run's sequel first stopped a node. That is none of its faults.
+    pub restarted_ns: Option<i64>,
 }
 
 impl Context<'_> {
@@ -56,6 +58,7 @@ impl Context<'_> {
             statistics: &analysis.statistics,
             faults: &[],
             topology: Topology::default(),
+            restarted_ns: None,
         }
     }
 

@@ -7,6 +7,7 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite;
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
+use crate::faults::crash_states::records_a_cluster;
 use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
@@ -27,7 +28,11 @@ pub fn of_run(
         Exit::Valid => disks::reactions(facts, &setting.topology()),
         Exit::Safety => {
             let shown_ns = report.and_then(|it| it.findings.first()?.time);
-            disks::reactions(facts, &setting.topology()) + disks::sequel(facts, shown_ns)
+            let restart = match records_a_cluster(setting, &facts.faults) {
+                true => disks::last_kill(facts, shown_ns),
+                false => disks::sequel(facts, shown_ns),
+            };
+            disks::reactions(facts, &setting.topology()) + restart
         }
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),

@@ -14,6 +14,7 @@ pub const TESTS: &[Test] = tests![
     maintenance_on_a_state_may_be_refused_for_a_while,
     [nightly]
     maintenance_that_a_state_keeps_refusing_fails,
+    a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case,
     a_spare_that_cannot_leave_is_blamed_on_grow,
     a_member_is_replaced_only_once_the_last_one_has_joined,
     no_member_is_replaced_while_a_new_one_cannot_join,
@@ -105,6 +106,27 @@ fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
     }
     let again = lab.faultbench(&["replay", "latest"]);
     expect(&again, 3, "the earlier run has kept");
+    Ok(())
+}
+
+fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome {
+    let forgets = "import shutil\nshutil.rmtree('log', ignore_errors=True)\nHEADER_BYTES = 8";
+    let lab = changed("storage.py", "HEADER_BYTES = 8", forgets)?;
+    let run = lab.run(&[
+        "--target=store.toml",
+        "--workload=set",
+        "--time-limit=2s",
+        "--schedule=crash-states=8",
+    ]);
+    expect(&run, 1, "after all nodes were killed and started again");
+    expect(
+        &run,
+        1,
+        "first bad read, nodes were stopped and started again",
+    );
+    let added = lab.faultbench(&["gate", "add", "--time-limit=10s"]);
+    expect(&added, 0, "Added the case");
+    expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "lost");
     Ok(())
 }
 

@@ -16,6 +16,7 @@ use crate::backend::{self, RunError};
 use crate::faults::crash_states::Flaw;
 use crate::faults::trigger::Event;
 use crate::plan::portable::{DIR, dir_of};
+use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
 use crate::series::record::record_of;
 use crate::series::{Ending, Job, Keep, Series};
@@ -263,12 +264,18 @@ fn append(file: &Path, text: &str) -> std::io::Result<()> {
 /// Keeps the faults that the failed run has had. Each run of the case must then have them too.
 pub(crate) fn with_needed_faults(plan: &Plan, failed: &Results) -> Plan {
     let mut faults = plan.faults.clone();
-    faults.retain(|it| record_of(it, failed).is_some_and(|it| it.was_injected()));
+    let was_restarted = failed.restarted_ns.is_some();
+    // A recording whose states were not tried has still ended with a kill of all nodes.
+    let has_killed = |it: &PlannedFault| {
+        was_restarted && plan.records_a_cluster() && it.fault.action.crash_states().is_some()
+    };
+    faults.retain(|it| has_killed(it) || record_of(it, failed).is_some_and(|it| it.was_injected()));
     let mut needed = if faults == plan.faults {
         plan.clone()
     } else {
         edit::with_faults(plan, &faults)
     };
+    needed.setting.sequel |= plan.setting.sequel && was_restarted;
     needed.setting.mixed &= !faults
         .iter()
         .flat_map(|it| record_of(it, failed))

@@ -228,7 +228,11 @@ impl Record {
         let restarted_ns = results
             .and_then(|it| it.restarted_ns)
             .filter(|_| !is_killed);
-        faults.extend(restarted_ns.map(|_| Unplanned::SequelRestart.fault()));
+        let kills_all = results.is_some_and(Results::restarts_by_killing_all);
+        faults.extend(restarted_ns.map(|_| match kills_all {
+            true => Unplanned::SequelRestart.as_fault_of(&KILL),
+            false => Unplanned::SequelRestart.fault(),
+        }));
         let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results
                 .zip(symptom.as_ref())

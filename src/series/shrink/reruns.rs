@@ -268,6 +268,7 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
             statistics: results.statistics.as_ref()?,
             faults: &results.faults,
             topology: results.setting.topology(),
+            restarted_ns: results.restarted_ns,
         }
         .explain(&report.findings, history.iter().cloned()),
     };

@@ -29,6 +29,9 @@ impl Context<'_> {
                 .map_or(end, |time| time.clamp(begin, end.max(begin))),
         );
         let mut named = Vec::new();
+        if let Some(sentence) = self.after_the_restart(finding) {
+            return Some(sentence);
+        }
         let sentence = self.before_the_loss(operations, finding, &mut named);
         let sentence = sentence.or_else(|| self.during_the_add(operations, finding, &mut named));
         let mut sentence =
@@ -46,6 +49,22 @@ impl Context<'_> {
             sentence += &format!(" Also between these calls: {others}.");
         }
         Some(sentence + &discarded.unwrap_or_default())
+    }
+
+    /// For an element that had outlasted all faults, names the restart in the sequel.
+    fn after_the_restart(&self, finding: &Finding) -> Option<String> {
+        let restarted = self.restarted_ns.filter(|it| Some(*it) < finding.time)?;
+        let seen = finding.details["last_seen_ns"].as_i64();
+        let good = seen.max(finding.details["known_ns"].as_i64())?;
+        let has_outlasted = self.statistics.windows.iter().all(|it| it.begin < good);
+        (finding.anomaly == "lost" && has_outlasted && good < restarted).then(|| {
+            let last = if seen.is_some() { "the last good read" } else { "the write" };
+            format!(
+                "Between {last} and the first bad read, nodes were stopped and started again \
+                 (at {:.2} s).",
+                restarted as f64 / 1e9
+            )
+        })
     }
 
     /// For an element that was there and then was gone, names the fault that stopped a node in

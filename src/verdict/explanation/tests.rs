@@ -85,6 +85,7 @@ fn explained_among(
         statistics: &statistics,
         faults: &[record],
         topology: Default::default(),
+        restarted_ns: None,
     };
     context
         .explain(&[finding], history.map(Result::unwrap))
