@@ -126,7 +126,7 @@ impl Recording {
         let trials = Trials::new(&self, &sequel, facts.calls_planned)?;
         let is_sound = is_sound && !trials.is_violated(&story)?;
         let Some(load) = story.load().filter(|_| is_sound) else {
-            let reason = "the run did not pass even without a crash".to_owned();
+            let reason = "the recorded run has itself failed, so no state was tried".to_owned();
             set_evidence(&mut run, &Evidence::Skipped { reason });
             return Ok(run);
         };

@@ -12,8 +12,6 @@ use super::request::Request;
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
 use super::{Action, Family, KILL, Mode, POWER, POWER_TORN, STRICT_POWER, Scope, Strength};
-use crate::plan::Setting;
-use crate::runner::faults::FaultRecord;
 
 const USUAL_STATES: u32 = 1_000;
 /// In a cluster, one kind of state rejoins its peers for so many that start alone.
@@ -152,11 +150,6 @@ impl Flaw {
             Flaw::Names => ", with a directory unsynced".to_owned(),
         }
     }
-}
-
-/// Whether a run with these faults has recorded the disks of several nodes.
-pub(crate) fn records_a_cluster(setting: &Setting, faults: &[FaultRecord]) -> bool {
-    setting.nodes > 1 && faults.iter().any(|it| it.family == FAMILY.name)
 }
 
 fn may_have() -> bool {

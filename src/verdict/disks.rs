@@ -3,8 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::faults::crash_states;
+use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::disks::Reaction;
+use crate::runner::faults::FaultRecord;
 use crate::text::names::joined;
 use crate::topology::Topology;
 
@@ -46,21 +49,22 @@ pub fn last_loss(facts: &RunFacts, topology: &Topology) -> String {
     })
 }
 
-/// The restart in a sequel is none of the run's faults, but can be what a violation needs.
-pub fn sequel(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
-    match facts.restarted_ns().is_some_and(|it| Some(it) < shown_ns) {
-        true => ". It showed after one more restart, which follows a crash or an I/O error",
-        false => "",
-    }
+/// Whether a run with these faults has recorded the disks of several nodes.
+pub(super) fn records_a_cluster(setting: &Setting, faults: &[FaultRecord]) -> bool {
+    setting.nodes > 1
+        && faults
+            .iter()
+            .any(|it| it.family == crash_states::FAMILY.name)
 }
 
-/// Likewise for the kill that ends the recording of a cluster.
-pub(crate) fn last_kill(facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
-    match sequel(facts, shown_ns) {
-        "" => "",
-        _ => {
-            ". It showed after all nodes were killed and started again, at the end of the recording"
-        }
+/// The restart in a sequel is none of the run's faults, but can be what a violation needs.
+pub fn sequel(setting: &Setting, facts: &RunFacts, shown_ns: Option<i64>) -> &'static str {
+    if facts.restarted_ns().is_none_or(|it| Some(it) >= shown_ns) {
+        ""
+    } else if records_a_cluster(setting, &facts.faults) {
+        ". It showed after all nodes were killed and started again, at the end of the recording"
+    } else {
+        ". It showed after one more restart, which follows a crash or an I/O error"
     }
 }
 

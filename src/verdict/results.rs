@@ -308,7 +308,7 @@ impl Results {
 
     /// Whether its sequel is that of a recorded cluster, in which all nodes are killed.
     pub(crate) fn restarts_by_killing_all(&self) -> bool {
-        crash_states::records_a_cluster(&self.setting, &self.faults)
+        super::disks::records_a_cluster(&self.setting, &self.faults)
     }
 
     /// The distinct anomalies found, most significant first.

@@ -7,7 +7,6 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite;
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
-use crate::faults::crash_states::records_a_cluster;
 use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
@@ -28,11 +27,7 @@ pub fn of_run(
         Exit::Valid => disks::reactions(facts, &setting.topology()),
         Exit::Safety => {
             let shown_ns = report.and_then(|it| it.findings.first()?.time);
-            let restart = match records_a_cluster(setting, &facts.faults) {
-                true => disks::last_kill(facts, shown_ns),
-                false => disks::sequel(facts, shown_ns),
-            };
-            disks::reactions(facts, &setting.topology()) + restart
+            disks::reactions(facts, &setting.topology()) + disks::sequel(setting, facts, shown_ns)
         }
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),
@@ -367,7 +362,9 @@ pub(super) fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> 
         count == 0 || own.clone().next().is_none() || own.any(counts)
     });
     // A violation may occur while no fault is active, so avoid "under". The finding has the timing.
-    let count = if is_violation {
+    let count = if is_violation && count == 0 {
+        "before the first of its planned faults".to_owned()
+    } else if is_violation {
         format!("in a run with {}", counted(count, "fault"))
     } else {
         format!("under {}", counted(count, "observed fault"))

@@ -149,7 +149,7 @@ impl Symptom {
 
     /// Whether a store can show it just by undoing writes, or by answering from an older state.
     pub(crate) fn may_come_from_lost_writes(&self) -> bool {
-        matches!(self, Symptom::Anomaly { name, .. } if !BEYOND_LOST_WRITES.contains(&name.as_str()))
+        matches!(self, Symptom::Anomaly { .. }) && !BEYOND_LOST_WRITES.contains(&self.name())
     }
 
     /// Whether it has that name, whatever its detail.

@@ -127,6 +127,12 @@ fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome
     let added = lab.faultbench(&["gate", "add", "--time-limit=10s"]);
     expect(&added, 0, "Added the case");
     expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "lost");
+    // Shrinking removes the kill of one node, and the last kill is still the cause.
+    let search =
+        "campaign store.toml --only=crash-states --workload=set --time-limit=60s -- --nodes=3";
+    let search = lab.faultbench(&Vec::from_iter(search.split(' ')));
+    expect(&search, 1, "lost, under kill");
+    assert!(!search.stdout.contains("lost, without faults"), "{search}");
     Ok(())
 }
 

@@ -49,7 +49,7 @@ pub struct AddArgs {
     #[arg(long)]
     name: Option<String>,
 
-    /// Time limit for each step: shrinking, measuring the shrunk plan and, if that passes, the whole one
+    /// Time limit for shrinking, for measuring the shrunk plan and, if it passes, the whole one
     #[arg(long, default_value = "2m", value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Duration,
 

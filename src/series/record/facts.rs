@@ -225,10 +225,11 @@ impl Record {
         let is_killed = faults
             .iter()
             .any(|it| it.reach > Reach::Skipped && it.includes(KILL.name));
+        // A restart adds nothing to a kill, but a kill of all nodes does.
+        let kills_all = results.is_some_and(Results::restarts_by_killing_all);
         let restarted_ns = results
             .and_then(|it| it.restarted_ns)
-            .filter(|_| !is_killed);
-        let kills_all = results.is_some_and(Results::restarts_by_killing_all);
+            .filter(|_| !is_killed || kills_all);
         faults.extend(restarted_ns.map(|_| match kills_all {
             true => Unplanned::SequelRestart.as_fault_of(&KILL),
             false => Unplanned::SequelRestart.fault(),

@@ -187,7 +187,7 @@ impl Campaign {
         self.is_interrupted |= ending == Ending::Interrupted;
         let why = match ending {
             Ending::Interrupted => "interrupted. Continue with --resume.",
-            Ending::TimeIsUp => "another run would not have ended within --time-limit.",
+            Ending::TimeIsUp => "--time-limit left no room for another run.",
             Ending::Finished => "all that was asked for is done.",
         };
         let why = self.stopped.get_or_insert_with(|| why.to_owned());

@@ -98,7 +98,7 @@ impl Search<'_> {
         attempt.case.name = format!("#{number} {}, {fault}", failed.workload);
         campaign.combinations.push(Combination {
             setting: failed.setting.clone(),
-            reason: "the judge needs a failed plan without these faults".to_owned(),
+            reason: "a plan has failed, and may or may not need these faults".to_owned(),
             ..Combination::of(Strategy::Contrast, fault, attempt.case.clone())
         });
         attempt.at = campaign.combinations.len() - 1;
