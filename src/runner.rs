@@ -10,6 +10,7 @@ pub mod client;
 pub mod demands;
 pub mod disks;
 mod driver;
+pub(crate) mod failures;
 pub mod faults;
 pub mod feed;
 mod final_reads;
@@ -239,6 +240,7 @@ pub struct RunFacts {
     /// For each node, the invocation time of its last successful call.
     pub(crate) last_served_ns: Vec<Option<i64>>,
     pub(crate) lapses: Vec<Lapse>,
+    pub(crate) failures: failures::Failures,
     pub(crate) sequel: Option<Taken>,
     /// A number that no call of the load has.
     pub(crate) calls_planned: u64,

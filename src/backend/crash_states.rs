@@ -168,7 +168,7 @@ impl Recording {
             &doubt.map_or_else(|| tally.evidence(), Evidence::indeterminate),
         );
         kept::save(self, &found)?;
-        run.failed_states = kept::in_results(self, &found);
+        run.facts.failures.states = kept::in_results(self, &found);
         let mut found = found.into_iter();
         let main = found.next();
         if let Some(Flaw::Unsynced(files)) = main.as_ref().and_then(|it| it.account.flaw.as_ref()) {
@@ -184,7 +184,8 @@ impl Recording {
                 .account
                 .iter_mut()
                 .for_each(|it| it.extend(told.clone()));
-            run.further_symptoms.extend_from_slice(symptoms);
+            let further = &mut run.facts.failures.further_symptoms;
+            further.extend_from_slice(symptoms);
         }
         run.facts.crash_states = Some(tally);
         main.map_or(Ok(()), |it| self.adopt(it, &mut run))?;

@@ -124,7 +124,7 @@ pub fn drive(
     let progress = options.progress;
     let plan = (plan, options.in_guest.map(|guest| guest.feed()));
     let run = supervised(Arc::clone(&nodes), plan, recorder, progress, stop.clone()).boxed();
-    let (facts, reached) = match runtime.handle().runtime_flavor() {
+    let (mut facts, reached) = match runtime.handle().runtime_flavor() {
         RuntimeFlavor::CurrentThread => runtime.block_on(run),
         // Only the runtime's own threads are in the clients' network namespace.
         _ => runtime
@@ -150,10 +150,9 @@ pub fn drive(
     let unprovoked = facts.unprovoked.as_ref().filter(|_| crashes.is_empty());
     let failure_output =
         unprovoked.map_or(failure_output, |it| FailureOutput::of(vec![it.why.clone()]));
+    facts.failures.further_symptoms = crashes::further_symptoms(&noticed, &facts);
+    facts.failures.shown = shown(&noticed, &facts);
     let run = FinishedRun {
-        failed_states: Vec::new(),
-        further_symptoms: crashes::further_symptoms(&noticed, &facts),
-        shown: shown(&noticed, &facts),
         times: Times::of(&facts, reached.ready, options.started),
         facts,
         crashes,

@@ -23,10 +23,9 @@ use crate::verdict::explanation::Context;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
-use crate::verdict::results::{FailedState, RESULTS_VERSION, Results, Times};
+use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
-use crate::verdict::symptom::Shown;
 use crate::verdict::{self, Symptom, Verdict, VerdictInputs, asked, clients, coverage, judge};
 
 /// Everything recorded about a run except its history.
@@ -37,11 +36,6 @@ pub struct FinishedRun {
     pub crashes: Vec<String>,
     /// The output of the first process that crashed, or else of one that did not start.
     pub failure_output: FailureOutput,
-    /// The times of crashes and malformed replies, where they are known.
-    pub(crate) shown: Vec<Shown>,
-    /// Those of later crashes and of other crash states, which the verdict's first problem hides.
-    pub(crate) further_symptoms: Vec<Symptom>,
-    pub(crate) failed_states: Vec<FailedState>,
     /// Harness errors.
     pub harness: Vec<String>,
     pub network: String,
@@ -94,7 +88,8 @@ impl FinishedRun {
         };
         warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
         let symptoms = self.symptoms(&verdict, report.as_ref());
-        let first = |symptom: &Symptom| self.shown.iter().find(|it| it.symptom == *symptom);
+        let failures = std::mem::take(&mut self.facts.failures);
+        let first = |symptom: &Symptom| failures.shown.iter().find(|it| it.symptom == *symptom);
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
@@ -103,7 +98,7 @@ impl FinishedRun {
             sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
             shown: symptoms.iter().filter_map(first).cloned().collect(),
             symptoms,
-            failed_states: std::mem::take(&mut self.failed_states),
+            failed_states: failures.states,
             restarted_ns: self.facts.restarted_ns(),
             cpu_ms: None,
             first_update_ns: self.facts.first_update_ns,
@@ -156,7 +151,7 @@ impl FinishedRun {
 
     fn symptoms(&self, verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {
         let mut symptoms = Symptom::all_of(verdict, report, &self.failure_output);
-        for further in &self.further_symptoms {
+        for further in &self.facts.failures.further_symptoms {
             // A run whose failure is in doubt has no symptoms.
             if !symptoms.is_empty() && !symptoms.iter().any(|it| it.has_same_cause(further)) {
                 symptoms.push(further.clone());

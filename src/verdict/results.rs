@@ -14,10 +14,10 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::crash_states::{self, Flaw, StatesTried};
-use crate::faults::fate::FileStep;
 use crate::faults::trigger::{FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
+use crate::runner::failures::FailedState;
 use crate::runner::faults::FaultRecord;
 use crate::text::file::replace;
 use crate::text::names::Name;
@@ -119,23 +119,6 @@ pub struct Results {
     pub times_ms: Times,
     /// Where the run is stored.
     pub dir: String,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub(crate) struct FailedState {
-    pub symptoms: Vec<Symptom>,
-    /// Absent if it was not found.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub flaw: Option<Flaw>,
-    /// What the store did wrong, what the crash had discarded, and what that means.
-    pub text: String,
-    /// Within the run's directory, the folder of the node that crashed. Its files are in `data`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub folder: Option<String>,
-    /// The last file operations before the crash, after earlier ones that did not survive it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub operations: Vec<FileStep>,
 }
 
 /// Identifies a run in virtual time.

@@ -8,11 +8,12 @@ use std::ops::Range;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use faultbench_checkers::check::{assertions, suite};
-use serde::{Deserialize, Serialize};
 
 use super::logs::assertion::Reason;
 use super::logs::failure::FailureOutput;
 use super::{Cause, Verdict};
+pub(crate) use crate::runner::failures::Shown;
+pub use crate::runner::failures::Symptom;
 use crate::text::clip::escaped;
 pub use named::Named;
 
@@ -48,44 +49,6 @@ const BEYOND_LOST_WRITES: &[&str] = &[
     "duplicate-account",
     "duplicate-elements",
 ];
-
-/// One thing that a store did wrong, without what varies between runs: nodes, times and values.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(tag = "kind", rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Symptom {
-    Anomaly {
-        /// Without the suffix `-process` or `-realtime`.
-        name: String,
-        /// The assertion or test command that failed.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        subject: Option<String>,
-    },
-    Crash {
-        /// The fixed words of the log line that says why.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        reason: Option<String>,
-    },
-    NoStart {
-        /// The fixed words of the log line that says why.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        reason: Option<String>,
-    },
-    MalformedReply,
-    NoRecovery,
-    /// Maelstrom nodes missed a required availability, latency or message count.
-    RequirementMissed,
-    /// A library has answered with an error before any fault.
-    Error {
-        /// The fixed words of that error.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        reason: Option<String>,
-    },
-    /// A violation without a finding, or a kind that a later version added.
-    #[serde(other)]
-    Other,
-}
 
 impl Symptom {
     pub fn anomaly(name: &str, subject: Option<&str>) -> Symptom {
@@ -197,15 +160,6 @@ impl Symptom {
             _ => Harm::Outage,
         }
     }
-}
-
-/// A symptom, and a time by which the run had certainly shown it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub(crate) struct Shown {
-    pub symptom: Symptom,
-    /// On the history's clock.
-    pub by_ns: i64,
 }
 
 impl Shown {

@@ -21,10 +21,10 @@ use crate::faults::crash_states::StatesTried;
 use crate::faults::fate::{self, FileStep};
 use crate::host::disk::Image;
 use crate::plan::manifest::Manifest;
+use crate::runner::failures::FailedState;
 use crate::runner::faults::FaultRecord;
 use crate::topology::node::NodeId;
 use crate::verdict::Symptom;
-use crate::verdict::results::FailedState;
 use crate::verdict::run_dir::{REQUESTS, RunDir, STATES, cannot_write};
 
 const DATA: &str = "data";

@@ -232,7 +232,7 @@ impl Archive {
             candidates.extend(manifest.manifests.into_iter().flatten().rev());
             candidates.truncate(MANIFESTS_MAX);
         }
-        Err(format!("it has no image for linux/{}", IMAGE_ARCHITECTURE))
+        Err(format!("it has no image for linux/{IMAGE_ARCHITECTURE}"))
     }
 }
 

@@ -8,7 +8,7 @@ use super::failures::STORY_CHARS_MAX;
 use super::texts::clipped;
 use crate::faults::fate::{Fate, FileStep};
 use crate::report::markup::encoded;
-use crate::verdict::results::FailedState;
+use crate::runner::failures::FailedState;
 
 const STATES_SHOWN: usize = 5;
 /// In the units of a drawing.

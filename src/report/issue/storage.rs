@@ -10,10 +10,10 @@ use super::{Issue, LINES_MAX, block};
 use crate::backend::bundle::SCRIPT;
 use crate::faults::crash_states::FAMILY;
 use crate::faults::fate::{self, Fate};
+use crate::runner::failures::FailedState;
 use crate::series::gate::markdown::code;
 use crate::text::shell::quote;
 use crate::verdict::explanation::operations::Operation;
-use crate::verdict::results::FailedState;
 use crate::verdict::run_dir::{BEGAN, REQUESTS};
 
 /// A start of the store whose files are kept.
