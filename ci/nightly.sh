@@ -13,17 +13,17 @@ source ci/steps.sh
 checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers arm mutants kubernetes slurm)
 
 check_builds() {
-    step "the build without default features, which has no Linux-only code"
+    echo "the build without default features, which has no Linux-only code"
     cargo clippy --locked --no-default-features -- -D warnings
 
-    step "the default build on systems other than Linux"
+    echo "the default build on systems other than Linux"
     portable=$(mktemp -d)
     git ls-files | tar -cf - -T - | tar -xf - -C "$portable"
     grep -rl '= "linux"' "$portable"/{src,build.rs} | xargs sed -i 's/= "linux"/= "none"/'
     cargo check --manifest-path "$portable/Cargo.toml" --target-dir target/portable --features databases
     rm -rf "$portable"
 
-    step "the fuzz targets"
+    echo "the fuzz targets"
     cargo check --manifest-path fuzz/Cargo.toml --target-dir target
 }
 
@@ -62,7 +62,7 @@ check_tests() {
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run -- --include-ignored
 
-    step "a store on S3"
+    echo "a store on S3"
     install_from_conda minio minio-server
     install_packages python3-venv
     python3 -m venv target/lance
