@@ -11,7 +11,6 @@ use super::{OPS_MAX, PlanError, Setting, in_range};
 use crate::text::duration;
 
 /// The `f` of the history's event at the end of a burst.
-#[cfg(feature = "run")]
 pub(crate) const EVENT: &str = "burst";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
