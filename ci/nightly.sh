@@ -24,7 +24,7 @@ check_builds() {
     rm -rf "$portable"
 
     echo "the fuzz targets"
-    cargo check --manifest-path fuzz/Cargo.toml --target-dir target
+    cargo check --locked --manifest-path fuzz/Cargo.toml --target-dir target
 }
 
 # The documented Rust interface of each crate still has all that it had in a released version.
@@ -38,8 +38,9 @@ check_interface() {
 check_properties() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM} PROPTEST_CASES=${PROPTEST_CASES:-4000}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED PROPTEST_CASES=$PROPTEST_CASES"
+    # So many cases of the laws would take hours in this build; `laws` runs them in an optimized one.
     FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
-        -- --include-ignored
+        -- --include-ignored --skip keep_the_laws
     FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts
 }
 
