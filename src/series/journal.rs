@@ -52,7 +52,7 @@ impl RunId {
 }
 
 /// Holds one record per run. If a run was repeated, prefers records with a failure of the store,
-/// then those without a harness failure, and then the newest.
+/// then those without a harness failure, and then the newest. A retry replaces its earlier try.
 #[derive(Debug, Clone, Default)]
 pub struct Records(BTreeMap<RunId, Record>);
 
@@ -68,10 +68,10 @@ impl Records {
                 record.follow_ups.len(),
             )
         };
-        if self
-            .find(&id)
-            .is_none_or(|known| rank(known) <= rank(&record))
-        {
+        let is_better = |known: &Record| {
+            record.is_retry_of(known) || !known.is_retry_of(&record) && rank(known) <= rank(&record)
+        };
+        if self.find(&id).is_none_or(is_better) {
             self.0.insert(id.key(), record);
         }
     }

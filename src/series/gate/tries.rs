@@ -112,7 +112,7 @@ impl<'a> Seed<'a> {
             Some(_) => self.case.spec.clone(),
             None => self.case.spec.extended(setting, 2 << record.retries()),
         };
-        let reason = format!("{}: {}", record.exit().word(), record.problem());
+        let reason = record.reason_to_retry();
         // The longer plan may exceed a limit.
         let later = (self.tries.run)(Ok(self.plan_of(0)?));
         self.replace_by(later, reason, self.spec.args());

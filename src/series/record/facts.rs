@@ -303,6 +303,20 @@ impl Record {
         facts
     }
 
+    /// What a retry of this run says about it.
+    pub(crate) fn reason_to_retry(&self) -> String {
+        format!("{}: {}", self.exit().word(), self.problem())
+    }
+
+    /// A failure gets a retry only if it is a known finding that kept a fault from coming.
+    pub(crate) fn is_retry_of(&self, earlier: &Record) -> bool {
+        let reasons = self.retried.as_ref().map(|it| &it.reasons);
+        let reason = reasons.and_then(|it| it.get(earlier.retries()));
+        self.harness.is_empty()
+            && self.started > earlier.started
+            && reason == Some(&earlier.reason_to_retry())
+    }
+
     /// Tells it from all other runs.
     pub(crate) fn key(&self) -> String {
         format!("{} {} {}", self.started, self.seed, self.case)

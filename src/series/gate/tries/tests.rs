@@ -9,8 +9,9 @@ use crate::series::gate::file::{self, Case};
 use crate::series::gate::shard::Shard;
 use crate::series::gate::summary::Summary;
 use crate::series::journal::Records;
+use crate::series::judge::Reach;
 use crate::series::tests::model::{self, HARSH_FAULTS, Store, USUAL_FAULTS, bug};
-use crate::verdict::Exit;
+use crate::verdict::{Exit, Symptom};
 
 /// Makes up to `runs_max` of the runs that the journal lacks, or that need more tries.
 fn conduct(store: &Store, cases: &[Case], journal: &mut Records, runs_max: usize) {
@@ -24,6 +25,35 @@ fn conduct(store: &Store, cases: &[Case], journal: &mut Records, runs_max: usize
             journal.add(model::journalled(&store.run(job).record));
         }
     }
+}
+
+#[test]
+fn the_retry_of_a_finding_that_has_become_known_replaces_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = format!(
+        "[[case]]\ntarget = '{}'\nrate = 1\ntime-limit = '7s'\nschedule = 'kill:n1 at 1s for 100ms'",
+        model::target(dir.path(), 3)
+    );
+    let mut cases = file::parse(&text).unwrap().cases;
+    let bug = model::Bug {
+        needs: Vec::new(),
+        symptom: Symptom::anomaly("lost", None),
+        odds: 1.0,
+        is_prompt: true,
+    };
+    let mut store = Store::new(vec![bug], 0.0, 1);
+    let seed = cases[0].seeds.iter().next().unwrap();
+    let mut failed = store.run(cases[0].job(seed)).record;
+    failed.facts.as_mut().unwrap().faults[0].reach = Reach::Skipped;
+    let mut journal = Records::default();
+    journal.add(failed.clone());
+    cases[0].expectation.known = model::known(&std::mem::take(&mut store.bugs));
+    assert_eq!(Summary::of(&cases, &journal).exit(), Exit::Coverage);
+
+    conduct(&store, &cases, &mut journal, usize::MAX);
+    // A merge may read the journal's lines in any order.
+    journal.add(failed);
+    assert_eq!(Summary::of(&cases, &journal).exit(), Exit::Valid);
 }
 
 proptest! {
