@@ -79,7 +79,8 @@ impl Lines {
         }
         let (line, ended) = super::line_at(text, 0, context)?;
         self.has_long |= ended && line.trim_end() == "{";
-        let mut json = Json::new(line, &mut self.scratch);
+        // A number before the line's end may be cut, however that end is written.
+        let mut json = Json::new(line.strip_suffix('\r').unwrap_or(line), &mut self.scratch);
         match json.op(context, op) {
             Ok(()) => {
                 let rest = line[json.cursor.at..].trim_start_matches([' ', '\t', '\r']);
