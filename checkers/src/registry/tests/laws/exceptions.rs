@@ -62,7 +62,9 @@ pub fn cannot_prove(kind: &ModelKind) -> bool {
 pub fn may_be_open(kind: &ModelKind, stronger: Model) -> bool {
     // Some guarantees cannot be proved of sums, removals or repeated values. Linearizability is
     // then tried in their place, but no search for a weaker model.
-    kind.judged.is_object() && stronger != Model::Linearizable
+    let is_unproved = kind.judged.is_object() && stronger != Model::Linearizable;
+    // Its guarantees are checked only in sessions with one order of the writes, which it lacks.
+    is_unproved || stronger == Model::Causal
 }
 
 /// Whether a claim may be violated although a stronger one holds.
