@@ -61,7 +61,12 @@ check_tests() {
         python3-redis zookeeper
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
-    FAULTBENCH_KILLS=10 cargo test --workspace --locked --features databases --test run -- --include-ignored
+    # Another Python on PATH would lack Debian's packages.
+    /usr/bin/python3 -m venv --clear --without-pip --system-site-packages target/debian-python
+    PATH=$PWD/target/debian-python/bin:$PATH FAULTBENCH_KILLS=10 \
+        cargo test --workspace --locked --features databases --test run -- --include-ignored |
+        tee target/tests.log
+    grep -q '^test manual::web_stack .* ok' target/tests.log
 
     echo "a store on S3"
     install_from_conda minio minio-server

@@ -295,9 +295,10 @@ fn the_search_goes_on_after_a_driver_has_failed() -> Outcome {
     ] {
         let run = gives(flaw, &format!("{STATES}|--recovery-deadline=5s"), 3, text)?;
         let states = &run["crash_states"];
-        assert!(states["failed"].as_u64() >= Some(2), "{run}");
+        // A kill can tear the log at a page boundary. If so, further tears are left out.
+        let least = if states["fails_without_loss"] == true { 1 } else { 2 };
+        assert!(states["failed"].as_u64() >= Some(least), "{run}");
         assert_eq!(states["ended_early"], true, "{run}");
-        assert!(states["fails_without_loss"].is_null(), "{run}");
     }
     Ok(())
 }

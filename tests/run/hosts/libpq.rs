@@ -101,7 +101,9 @@ fn require_verifies_unless_the_file_turns_that_off() -> Outcome {
     let site = server("cn")?;
     refuses(&site, "sslmode=require", "set `tls.verify = false`");
     let probe = probe(&site, "sslmode=require");
-    site.sh(&format!("echo tls.verify = false >>site.toml; {probe}"));
+    site.sh(&format!(
+        "printf '[tls]\\nverify = false' >>site.toml; {probe}"
+    ));
     assert!(!site.read("db1.log").contains("no encryption"));
     Ok(())
 }
