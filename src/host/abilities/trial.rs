@@ -209,7 +209,8 @@ pub(super) fn isolation() -> Result<(), String> {
 /// Starts a no-op program with a fake clock.
 fn clock() -> TrialResult {
     if !user::privileged() {
-        user::enter()?;
+        // Where this is refused, a run does without it too.
+        let _ = user::enter();
     }
     try_clock(&Clock::new(&Keeper::new()?)?)?;
     Ok(())
