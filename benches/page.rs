@@ -67,6 +67,7 @@ fn request() -> Request {
         },
         map: Map::default(),
         is_recorded: true,
+        may_lose_writes: false,
         model_program: None,
         is_init_unknown: false,
         params: Params::default(),

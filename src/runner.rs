@@ -19,6 +19,7 @@ mod health;
 mod load;
 pub mod overload;
 mod queue;
+mod read_back;
 pub mod recorder;
 mod recovery;
 pub mod sdk;
@@ -430,7 +431,7 @@ async fn finish(
             facts.sequel = sequel::live::take(context, facts, issued, nodes).await;
         }
         if facts.has_recovered() {
-            facts.updates_refused = final_updates::make(context, facts.calls_planned).await;
+            final_updates::make(context, facts, issued).await;
         }
     }
     if had_recovered && !facts.has_recovered() {

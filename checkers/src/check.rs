@@ -182,6 +182,15 @@ impl Check {
         self.durability = Durability::of(model).map(Box::new);
     }
 
+    /// Makes a check that forbids foresight also report a value that no write has given, even
+    /// beside other violations. The store must have begun empty.
+    pub fn report_unwritten_values(&mut self) {
+        if let Some(foresight) = &mut self.foresight {
+            foresight.starts_empty = true;
+            foresight.is_always_reported = true;
+        }
+    }
+
     /// Records that `lines` lines of the history could not be read.
     pub fn leave_out(&mut self, lines: u64) {
         self.left_out += lines;

@@ -363,6 +363,10 @@ impl System for Cluster {
         self.target.description.supports(call)
     }
 
+    fn may_lose_writes(&self) -> bool {
+        self.target.description.may_lose_writes()
+    }
+
     fn is_library(&self) -> bool {
         self.library().is_some()
     }

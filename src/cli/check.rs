@@ -290,6 +290,7 @@ impl CheckArgs {
             },
             map,
             is_recorded: false,
+            may_lose_writes: false,
             is_init_unknown,
             model_program: model_program.flatten(),
             params: Params {

@@ -185,6 +185,7 @@ impl ElleCli {
             // Elle goes by the order of the file.
             map: Map::of_order(false),
             is_recorded: false,
+            may_lose_writes: false,
             model_program: None,
             is_init_unknown: false,
             params: Params {

@@ -78,6 +78,7 @@ fn merged(mut request: Request, planned: Request) -> Request {
         request.params.total = request.params.total.or(planned.params.total);
     }
     request.is_recorded = planned.is_recorded;
+    request.may_lose_writes = planned.may_lose_writes;
     request.asked.time_unit = request.asked.time_unit.or(planned.asked.time_unit);
     request.read.format = request.read.format.or(planned.read.format);
     let (Some(model), params) = (request.asked.model, &mut request.params) else {

@@ -120,6 +120,11 @@ pub trait System: Send + Sync {
         Vec::new()
     }
 
+    /// Whether a caveat allows the store to lose writes under faults.
+    fn may_lose_writes(&self) -> bool {
+        false
+    }
+
     /// Whether a healthy cluster may have nodes that refuse all calls, even reads.
     fn followers_may_refuse(&self) -> bool {
         false

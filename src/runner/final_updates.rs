@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::worker::Worker;
-use super::{RunContext, Unserved};
+use super::{RunContext, RunFacts, Unserved, read_back};
 use crate::text::names::{self, Name};
 use crate::topology::node::NodeId;
 
@@ -43,6 +43,7 @@ pub struct RefusedUpdate {
 /// What the clients of all nodes share.
 struct Updating {
     context: Arc<RunContext>,
+    /// No call of the load has reached this number.
     planned: u64,
     /// The calls that follow the plan's, if a program generates the workload.
     generated: Option<Vec<Call>>,
@@ -51,8 +52,8 @@ struct Updating {
     has_one_accepted: AtomicBool,
 }
 
-/// `planned` is a number that no call of the load has reached.
-pub(super) async fn make(context: &Arc<RunContext>, planned: u64) -> Vec<RefusedUpdate> {
+pub(super) async fn make(context: &Arc<RunContext>, facts: &mut RunFacts, issued: u64) {
+    let planned = facts.calls_planned;
     let updating = Arc::new(Updating {
         generated: generated(context, planned).await,
         context: Arc::clone(context),
@@ -71,10 +72,14 @@ pub(super) async fn make(context: &Arc<RunContext>, planned: u64) -> Vec<Refused
         !updating.is_excused(refused) && !context.excuse_for_damage(refused.node)
     });
     if context.lacks_majority() {
-        refused.clear();
+        return;
     }
     refused.sort_by_key(|refused| refused.node);
-    refused
+    facts.updates_refused = refused;
+    if facts.has_recovered() && context.system.may_lose_writes() {
+        let unused = planned + 1 + updating.rounds.load(Ordering::Relaxed);
+        facts.unsettled = read_back::make(context, issued, unused).await;
+    }
 }
 
 /// A program that has no more calls leaves the rounds empty.

@@ -44,6 +44,8 @@ pub struct Request {
     pub map: Map,
     /// Whether a built-in workload recorded the history, so that nothing about it is guessed.
     pub is_recorded: bool,
+    /// Whether a caveat excuses lost writes. They must then hide no other violation.
+    pub may_lose_writes: bool,
     /// The program that implements a custom model.
     pub model_program: Option<PathBuf>,
     pub params: Params,
@@ -96,6 +98,8 @@ impl Request {
             map: Map::default(),
             // A custom workload records whatever its client returns.
             is_recorded: setting.custom_workload.is_none(),
+            may_lose_writes: targets::describe(&setting.target)
+                .is_ok_and(|it| it.may_lose_writes()),
             model_program,
             is_init_unknown: false,
             params: Params {
@@ -127,6 +131,10 @@ impl Request {
         }
     }
 
+    fn looks_past_losses(&self) -> bool {
+        self.may_lose_writes && self.is_recorded && !self.is_init_unknown
+    }
+
     /// Returns the check, and a cell that receives the error message if the model program fails.
     fn check(
         &self,
@@ -137,6 +145,10 @@ impl Request {
             let mut check = model.checker(params);
             if self.is_recorded {
                 check.require_durability(model.name);
+            }
+            if self.looks_past_losses() {
+                model.forbid_foresight(&mut check, params.init.clone());
+                check.report_unwritten_values();
             }
             return Ok((check, Arc::default()));
         };

@@ -30,6 +30,7 @@ fn request(model: Option<&str>, map: &str) -> Result<Request, String> {
         },
         map: map.parse()?,
         is_recorded: model.is_some(),
+        may_lose_writes: false,
         model_program: None,
         params: Params::default(),
         is_init_unknown: false,

@@ -13,6 +13,8 @@ mod bug_reports;
 #[cfg(target_os = "linux")]
 mod campaign;
 #[cfg(target_os = "linux")]
+mod caveats;
+#[cfg(target_os = "linux")]
 mod clients;
 mod cluster_states;
 #[cfg(target_os = "linux")]
@@ -127,6 +129,7 @@ fn main() -> std::process::ExitCode {
         signals::TESTS,
         blame::TESTS,
         campaign::TESTS,
+        caveats::TESTS,
         maintenance::TESTS,
         roles::TESTS,
         assertions::TESTS,

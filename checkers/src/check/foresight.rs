@@ -66,6 +66,8 @@ pub(crate) struct Foresight {
     blanks: Vec<Value>,
     /// Whether any other value needs a write.
     pub starts_empty: bool,
+    /// Whether its finding is added to a report that already has a violation.
+    pub is_always_reported: bool,
     ids: Interner,
     open: FxHashMap<usize, Call>,
     /// For each value that a client has begun to write, whether such a write is settled.
@@ -241,7 +243,9 @@ impl Foresight {
                 .warnings
                 .extend((report.validity == Validity::Valid).then_some(warning));
         }
-        convict(report, finding, |claim| {
+        let is_due = self.is_always_reported
+            && !(report.findings.iter()).any(|it| it.anomaly == finding.anomaly);
+        convict(report, finding, is_due, |claim| {
             !doubt.is_dirty || !allows_dirty_reads(claim)
         });
     }
@@ -268,21 +272,19 @@ fn allows_dirty_reads(claim: &str) -> bool {
     kind.is_some_and(|it| it.model.is_transactional() && !breaks(Anomaly::G1a, it.model))
 }
 
-/// Leaves a report alone that already says as much.
-fn convict(report: &mut Report, finding: Finding, is_broken: impl Fn(&str) -> bool) {
-    let mut is_news = report.claims.is_empty() && report.validity != Validity::Invalid;
+/// Leaves a report alone that already says as much, unless the finding `is_due`.
+fn convict(report: &mut Report, finding: Finding, is_due: bool, is_broken: impl Fn(&str) -> bool) {
+    let mut is_news = report.claims.is_empty() && (is_due || report.validity != Validity::Invalid);
     for claim in report.claims.iter_mut().filter(|it| is_broken(it.model)) {
-        is_news |= claim.validity != Validity::Invalid;
+        is_news |= is_due || claim.validity != Validity::Invalid;
         claim.validity = Validity::Invalid;
     }
     if is_news {
         // What a model allows, such as a duplicate, must not pass for the reason of the violation.
         let was_invalid = report.validity == Validity::Invalid;
-        let allowed =
-            report
-                .findings
-                .split_off(if was_invalid { report.findings.len() } else { 0 });
-        report.add_violations([finding].into_iter().chain(allowed));
+        let ahead = if was_invalid && !is_due { report.findings.len() } else { 0 };
+        let behind = report.findings.split_off(ahead);
+        report.add_violations([finding].into_iter().chain(behind));
         report.unknown = None;
     }
 }

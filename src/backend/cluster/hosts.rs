@@ -255,6 +255,10 @@ impl System for Hosts {
         self.target.description.supports(call)
     }
 
+    fn may_lose_writes(&self) -> bool {
+        self.target.description.may_lose_writes()
+    }
+
     fn checks(&self) -> Vec<CheckRules> {
         self.target.description.checks(&self.target.workload)
     }

@@ -117,7 +117,8 @@ fn the_title_the_row_and_the_entry_name_one_cause() {
 fn a_caveat_on_kills_leaves_pauses_and_restarts_promised() {
     let with_caveat = |survives: &[&str], fault| {
         let mut night = Night::new(1, survives);
-        night.add_to_target("[[caveat]]\nfaults = ['kill']\nrecovers = true\ntext = 'So it is.'");
+        night
+            .add_to_target("caveat = [{ faults = ['kill'], recovers = true, text = 'So it is.' }]");
         search(&mut night, &[loss(&[fault])])
     };
     let texts = [
@@ -131,6 +132,22 @@ fn a_caveat_on_kills_leaves_pauses_and_restarts_promised() {
         &with_caveat(&["kill"], "kill"),
         Exit::Safety,
         &["kill promised LOSES"],
+    );
+}
+
+#[test]
+fn a_promise_in_the_file_holds_unless_the_caveat_names_its_fault() {
+    let with_caveat = |faults: &str, fault| {
+        let mut night = Night::new(1, &[]);
+        let caveat = format!("caveat = [{{ faults = [{faults}], recovers = true, text = 'x' }}]");
+        night.add_to_target(&format!("survives = ['power']\n{caveat}"));
+        search(&mut night, &[loss(&[fault])])
+    };
+    expect(&with_caveat("", "power"), Exit::Safety, &[]);
+    expect(
+        &with_caveat("'power'", "power"),
+        Exit::Valid,
+        &["must recover"],
     );
 }
 

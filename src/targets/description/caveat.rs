@@ -30,7 +30,14 @@ const CAVEAT: &str = "caveat";
 impl Description {
     /// The caveats for a run with faults of these families.
     pub fn caveats(&self, families: &[&str]) -> Vec<String> {
-        let applies = |it: &&Caveat| families.iter().any(|family| self.covers(it, family));
+        let promised = self.promises_with(|_| None).faults;
+        let is_lifted = |family: &str| {
+            self.yields_to_promise(family) && promised.iter().any(|it| it.family() == family)
+        };
+        let applies = |it: &&Caveat| {
+            let mut covered = families.iter().filter(|family| self.covers(it, family));
+            covered.any(|family| !(it.recovers && is_lifted(family)))
+        };
         let caveats = self.caveat.iter().filter(applies);
         caveats.map(|it| self.with_link(&it.text, CAVEAT)).collect()
     }
@@ -41,6 +48,17 @@ impl Description {
         caveats
             .flat_map(|it| &it.faults)
             .any(|it| names::same(it, family))
+    }
+
+    pub(crate) fn may_lose_writes(&self) -> bool {
+        self.caveat.iter().any(|it| it.recovers)
+    }
+
+    /// Whether `survives` promises all writes under this fault, despite a caveat on every fault.
+    pub(crate) fn yields_to_promise(&self, family: &str) -> bool {
+        let caveats = self.caveat.iter().filter(|it| it.recovers);
+        let mut named = caveats.flat_map(|it| &it.faults);
+        !named.any(|it| names::same(it, family))
     }
 
     /// The caveat that leaves only the store's recovery promised under this fault.

@@ -339,7 +339,8 @@ fn feed<'a>(
         .consistency
         .iter()
         .any(|claim| !claim.keeps_real_time() && *claim != Model::Linearizable);
-    if model.may_overlook_foresight(&params) && !request.is_init_unknown {
+    let is_unwatched = model.may_overlook_foresight(&params) && !request.looks_past_losses();
+    if is_unwatched && !request.is_init_unknown {
         model.forbid_foresight(&mut check, params.init.clone());
     }
     if understood.has_begins_alone {

@@ -89,6 +89,7 @@ struct Verdict {
 fn verdict(file: File, ops: &[Op], model: Option<&str>, map: &str) -> Verdict {
     let request = Request {
         is_recorded: false,
+        may_lose_writes: false,
         ..request(model, map).unwrap()
     };
     match analyse_source(&source("run", &file.written(ops)), &request) {

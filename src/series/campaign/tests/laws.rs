@@ -203,7 +203,7 @@ fn spend_nights(team: &Team, conducts: &[Conduct]) {
     let store = Store::new(team.bugs.clone(), team.bad_luck, team.seed);
     let mut night = Night::new(team.nodes, &team.survives);
     if team.has_caveat {
-        night.add_to_target("[[caveat]]\nrecovers = true\ntext = 'x'");
+        night.add_to_target("caveat = [{ recovers = true, text = 'x' }]");
     }
     night.selection.known = model::known(&team.listed);
     for conduct in conducts {

@@ -66,10 +66,11 @@ impl Night {
         }
     }
 
-    pub fn add_to_target(&self, tables: &str) {
+    /// `fields` go before the tables of the file.
+    pub fn add_to_target(&self, fields: &str) {
         let file = self.selection.given.target();
         let text = std::fs::read_to_string(file).unwrap();
-        std::fs::write(file, format!("{text}\n{tables}\n")).unwrap();
+        std::fs::write(file, format!("{fields}\n{text}\n")).unwrap();
     }
 
     pub fn begin_next(&mut self) {

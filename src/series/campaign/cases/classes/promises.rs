@@ -18,6 +18,12 @@ pub fn apply(
 ) -> Vec<Class> {
     let under = |setting: Option<&OptionValue>| survived(target, matrix, setting, more);
     let usual = under(None);
+    let whole_under = |setting: Option<&OptionValue>| {
+        let in_file = under(setting).faults.into_iter();
+        let mut whole = more.clone();
+        (whole.faults).extend(in_file.filter(|it| target.yields_to_promise(it.family())));
+        whole
+    };
     let settings = matrix
         .options
         .iter()
@@ -37,7 +43,7 @@ pub fn apply(
                 target.caveat_on_answers(kind.request.family()).is_some()
             })
         })
-        .flat_map(|it| apart_if_named(it, target, more))
+        .flat_map(|it| apart_if_named(it, target, &whole_under(None)))
         .flat_map(|it| apart_from_other_modes(it, &usual))
     {
         let first = judged(class.clone(), target, &usual);
@@ -64,7 +70,7 @@ pub fn apply(
         }
     }
     for class in &mut classes {
-        class.caveat = caveat_on_answers(class, target, more);
+        class.caveat = caveat_on_answers(class, target, &whole_under(class.setting.as_ref()));
     }
     classes
 }

@@ -1,0 +1,76 @@
+//! A caveat excuses lost writes, so they must not hide what else a store does wrong.
+
+use std::fs;
+
+use crate::real::lab;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+pub const TESTS: &[Test] = tests![
+    [slow]
+    a_store_that_only_loses_writes_has_recovered,
+    an_invented_value_is_a_symptom_of_its_own,
+    a_healed_store_must_keep_new_writes => has_not_recovered("drops", "register"),
+    a_healed_store_must_keep_new_sums => has_not_recovered("drops", "counter"),
+    a_healed_node_must_show_new_writes => has_not_recovered("freezes", "register"),
+    healed_nodes_must_agree_on_old_writes => has_not_recovered("diverges", "set"),
+];
+
+const TARGET: &str = r#"
+nodes = 2
+workloads = ["register", "set", "counter"]
+unsupported = ["cas"]
+recovery-deadline = "5s"
+client.command = ["python3", "-S", "{dir}/store.py", "{node}", "{workload}", "{flaw}"]
+options.flaw.default = "none"
+caveat = [{ recovers = true, text = "A crash loses writes." }]
+[[process]]
+command = ["sh", "-c", "[ -e started ] && echo restart >>{dir}/log; touch started; exec sleep 600"]
+"#;
+
+const THIN_AIR: &str = "thin-air-read";
+const NO_RECOVERY: &str = "no-recovery";
+
+/// The symptoms of a run with one kill, as JSON.
+fn symptoms(flaw: &str, workload: &str) -> Result<String, Skipped> {
+    let lab = lab(&["python3"])?;
+    let store = include_str!("caveats/store.py");
+    for (file, text) in [("t.toml", TARGET), ("store.py", store), ("log", "")] {
+        fs::write(lab.path(file), text).unwrap();
+    }
+    let run = lab.run(&[
+        "--target=t.toml",
+        &format!("--workload={workload}"),
+        &format!("--with=flaw={flaw}"),
+        "--schedule=kill:n2 at 2s for 300ms",
+        "--time-limit=4s",
+        "--op-timeout=20s",
+        "--concurrency=2",
+        "--rate=60",
+    ]);
+    let results = run.results();
+    assert!(results["times_ms"]["recovery"].is_number(), "{run}");
+    Ok(results["symptoms"].to_string())
+}
+
+fn a_store_that_only_loses_writes_has_recovered() -> Outcome {
+    for workload in ["register", "set", "counter"] {
+        let found = symptoms("none", workload)?;
+        let is_excused = !found.contains(THIN_AIR) && !found.contains(NO_RECOVERY);
+        assert!(is_excused, "{workload}: {found}");
+    }
+    Ok(())
+}
+
+fn an_invented_value_is_a_symptom_of_its_own() -> Outcome {
+    for workload in ["register", "counter"] {
+        let found = symptoms("invents", workload)?;
+        assert!(found.contains(THIN_AIR), "{workload}: {found}");
+    }
+    Ok(())
+}
+
+fn has_not_recovered(flaw: &str, workload: &str) -> Outcome {
+    let found = symptoms(flaw, workload)?;
+    assert!(found.contains(NO_RECOVERY), "{found}");
+    Ok(())
+}
