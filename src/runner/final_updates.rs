@@ -78,7 +78,7 @@ pub(super) async fn make(context: &Arc<RunContext>, facts: &mut RunFacts, issued
     facts.updates_refused = refused;
     if facts.has_recovered() && context.system.may_lose_writes() {
         let unused = planned + 1 + updating.rounds.load(Ordering::Relaxed);
-        facts.unsettled = read_back::make(context, issued, unused).await;
+        read_back::make(context, facts, issued, unused).await;
     }
 }
 

@@ -13,12 +13,15 @@ use faultbench_workloads::call::Step;
 use faultbench_workloads::{Call, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::RunContext;
 use super::client::Client;
 use super::worker::Worker;
+use super::{RunContext, RunFacts};
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// How long each update has to show, in recovery deadlines. A late failover may lose an early
+/// update, so the last one comes after a whole deadline. It gets another, since replicas may lag.
+const WAITS: [f64; 4] = [0.125, 0.25, 0.625, 1.0];
 
 /// An update, and the read that shows it.
 struct Probe {
@@ -30,9 +33,11 @@ impl Probe {
     /// `None` if the workload has no read that shows an update and changes nothing.
     fn of(context: &RunContext, n: u64) -> Option<Probe> {
         let examples = context.workload.examples();
-        let is_served = |read: &Call| examples.iter().any(|it| is_like(it, read));
-        let mut updates = context.workload.final_updates(n).into_iter();
-        updates.find_map(|update| {
+        let is_supported = |call: &Call| !context.answers.is_unsupported(call);
+        let is_served =
+            |read: &Call| is_supported(read) && examples.iter().any(|it| is_like(it, read));
+        let updates = context.workload.final_updates(n).into_iter();
+        updates.filter(is_supported).find_map(|update| {
             let read = read_of(&update).filter(is_served)?;
             Some(Probe { update, read })
         })
@@ -58,6 +63,10 @@ fn read_of(update: &Call) -> Option<Call> {
         }
         _ => return None,
     })
+}
+
+fn unanswered(read: &Call) -> String {
+    format!("no node answered a `{}` any more", read.f())
 }
 
 /// Makes reads through one node.
@@ -89,19 +98,30 @@ struct ReadBack<'a> {
     readers: Vec<Reader>,
     /// The final reads, which show the data of the load.
     old_reads: Vec<Call>,
+    /// A number that no earlier call has.
+    unused: u64,
+    /// The reader whose node gets the next update.
+    writer: usize,
 }
 
-/// What the nodes' answers say of an update.
-enum Seen {
-    Everywhere,
-    /// No update or no read has succeeded.
-    Untested,
-    Not(String),
+/// An update that the store has acknowledged.
+struct Made {
+    probe: Probe,
+    /// What its read answered before.
+    before: Value,
 }
 
-/// Says what is wrong if no update comes to show on all nodes. `unused` and the numbers above it
-/// belong to no earlier call.
-pub(super) async fn make(context: &Arc<RunContext>, issued: u64, unused: u64) -> Option<String> {
+/// Notes in `facts` what is wrong if no update comes to show on all nodes. `unused` and the
+/// numbers above it belong to no earlier call.
+pub(super) async fn make(
+    context: &Arc<RunContext>,
+    facts: &mut RunFacts,
+    issued: u64,
+    unused: u64,
+) {
+    if Probe::of(context, unused).is_none() {
+        return;
+    }
     let reader = |node| Reader {
         node,
         client: context.connect(node),
@@ -109,66 +129,103 @@ pub(super) async fn make(context: &Arc<RunContext>, issued: u64, unused: u64) ->
     let mut read_back = ReadBack {
         readers: context.servers().into_iter().map(reader).collect(),
         old_reads: context.workload.final_reads(issued),
+        writer: 0,
+        unused,
         context,
     };
-    let start = Instant::now();
-    let mut problem = None;
-    for (n, writer) in (unused..).zip((0..read_back.readers.len()).cycle()) {
-        // A late failover may lose this update too. Each next one gets more time to spread.
-        let until = Instant::now() + start.elapsed().max(RETRY_PAUSE);
-        match read_back.test(writer, &Probe::of(context, n)?, until).await {
-            Seen::Everywhere => return None,
-            Seen::Untested => sleep(RETRY_PAUSE).await,
-            Seen::Not(why) => problem = Some(why),
-        }
-        if context.stop.is_requested() || context.recorder.has_failed() {
-            return None;
-        }
-        if start.elapsed() >= context.plan.setting.recovery_deadline() {
-            break;
-        }
+    let Err(why) = read_back.test().await else {
+        return;
+    };
+    if read_back.must_stop() {
+        facts.interrupted |= context.stop.is_requested();
+    } else {
+        let problem = format!("the faults had healed, but after --recovery-deadline, {why}");
+        facts.unsettled = Some(problem);
     }
-    problem.map(|why| format!("the faults had healed, but after --recovery-deadline, {why}"))
 }
 
 impl ReadBack<'_> {
-    async fn test(&mut self, writer: usize, probe: &Probe, until: Instant) -> Seen {
-        let context = self.context;
-        let writer = &mut self.readers[writer];
-        let Some(before) = writer.answer(context, &probe.read).await else {
-            return Seen::Untested;
-        };
-        let mut worker = Worker::new(writer.node, context);
-        if worker.call(&probe.update).await.is_err() {
-            return Seen::Untested;
+    fn must_stop(&self) -> bool {
+        self.context.stop.is_requested() || self.context.recorder.has_failed()
+    }
+
+    /// Succeeds only if an update has shown. Otherwise, says what was wrong with the last one.
+    async fn test(&mut self) -> Result<(), String> {
+        let deadline = self.context.plan.setting.recovery_deadline();
+        let mut seen = Ok(());
+        for share in WAITS {
+            let made = self.update_within(deadline).await?;
+            seen = self.wait_for(&made, deadline.mul_f64(share)).await;
+            if seen.is_ok() || self.must_stop() {
+                break;
+            }
         }
+        seen
+    }
+
+    /// Tries the nodes in turn, since some may be replicas.
+    async fn update_within(&mut self, within: Duration) -> Result<Made, String> {
+        let until = Instant::now() + within;
+        let mut tries = 0;
         loop {
-            let seen = self.look(probe, &before).await;
-            let is_over = Instant::now() >= until || context.stop.is_requested();
-            if is_over || matches!(seen, Seen::Everywhere) {
+            let made = self.update().await;
+            tries += 1;
+            let is_over = Instant::now() >= until && tries >= self.readers.len();
+            if made.is_ok() || is_over || self.must_stop() {
+                return made;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn update(&mut self) -> Result<Made, String> {
+        let context = self.context;
+        let probe = Probe::of(context, self.unused).ok_or("the client took no more updates")?;
+        let writer = self.writer;
+        self.unused += 1;
+        self.writer = (writer + 1) % self.readers.len();
+        let before = self.any_answer(writer, &probe.read).await?;
+        let mut worker = Worker::new(self.readers[writer].node, context);
+        let served = worker.call(&probe.update).await;
+        let f = probe.update.f();
+        served.map_err(|why| format!("no more `{f}` succeeded: {}", why.reason()))?;
+        Ok(Made { probe, before })
+    }
+
+    /// The answer of the reader `first`, or else that of another one.
+    async fn any_answer(&mut self, first: usize, read: &Call) -> Result<Value, String> {
+        let (earlier, later) = self.readers.split_at_mut(first);
+        for reader in later.iter_mut().chain(earlier) {
+            if let Some(answer) = reader.answer(self.context, read).await {
+                return Ok(answer);
+            }
+        }
+        Err(unanswered(read))
+    }
+
+    async fn wait_for(&mut self, made: &Made, within: Duration) -> Result<(), String> {
+        let until = Instant::now() + within;
+        loop {
+            let is_last = Instant::now() >= until;
+            let seen = self.look(made).await;
+            if seen.is_ok() || is_last || self.must_stop() {
                 return seen;
             }
             sleep(RETRY_PAUSE).await;
         }
     }
 
-    async fn look(&mut self, probe: &Probe, before: &Value) -> Seen {
-        match self.common_answer(&probe.read).await {
-            Ok(Some(answer)) if answer == *before => {
-                let f = probe.update.f();
-                return Seen::Not(format!("an acknowledged `{f}` still showed in no read"));
-            }
-            Ok(Some(_)) => {}
-            Ok(None) => return Seen::Untested,
-            Err(why) => return Seen::Not(why),
+    async fn look(&mut self, Made { probe, before }: &Made) -> Result<(), String> {
+        let answer = self.common_answer(&probe.read).await?;
+        if answer.ok_or_else(|| unanswered(&probe.read))? == *before {
+            let f = probe.update.f();
+            return Err(format!("an acknowledged `{f}` still showed in no read"));
         }
         let is_other = |it: &&Call| is_like(it, &probe.read) && **it != probe.read;
         for read in Vec::from_iter(self.old_reads.iter().filter(is_other).cloned()) {
-            if let Err(why) = self.common_answer(&read).await {
-                return Seen::Not(why);
-            }
+            self.common_answer(&read).await?;
         }
-        Seen::Everywhere
+        Ok(())
     }
 
     /// The answer of all nodes that give one. Fails if two differ.

@@ -104,7 +104,7 @@ pub struct Results {
     /// How nodes reacted to I/O errors and to damaged files.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub disk_reactions: BTreeSet<Reaction>,
-    /// Whether the load phase was stopped early.
+    /// Whether the run was stopped early.
     pub interrupted: bool,
     /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback`, `simulated` or
     /// `hosts`.

@@ -159,7 +159,11 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
     let families: Vec<&str> = begun.map(|fault| fault.family).collect();
     targets::describe(&setting.target).map_or(Vec::new(), |target| {
-        [target.weaknesses(setting), target.caveats(&families)].concat()
+        [
+            target.weaknesses(setting),
+            target.caveats(&setting.options, &families),
+        ]
+        .concat()
     })
 }
 

@@ -2,16 +2,22 @@
 
 use std::fs;
 
+use nix::sys::signal::Signal;
+
+use crate::lab::{Lab, ended, signal, wait};
 use crate::real::lab;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
     a_store_that_only_loses_writes_has_recovered,
+    a_replica_may_lag_for_most_of_the_deadline,
+    an_interrupt_neither_accuses_nor_clears_the_store,
     an_invented_value_is_a_symptom_of_its_own,
     a_healed_store_must_keep_new_writes => has_not_recovered("drops", "register"),
     a_healed_store_must_keep_new_sums => has_not_recovered("drops", "counter"),
     a_healed_node_must_show_new_writes => has_not_recovered("freezes", "register"),
+    a_healed_store_must_answer_reads_of_new_writes => has_not_recovered("tires", "register"),
     healed_nodes_must_agree_on_old_writes => has_not_recovered("diverges", "set"),
 ];
 
@@ -30,23 +36,29 @@ command = ["sh", "-c", "[ -e started ] && echo restart >>{dir}/log; touch starte
 const THIN_AIR: &str = "thin-air-read";
 const NO_RECOVERY: &str = "no-recovery";
 
-/// The symptoms of a run with one kill, as JSON.
-fn symptoms(flaw: &str, workload: &str) -> Result<String, Skipped> {
+const KILL: &[&str] = &[
+    "--target=t.toml",
+    "--schedule=kill:n2 at 2s for 300ms",
+    "--time-limit=4s",
+    "--op-timeout=20s",
+    "--concurrency=2",
+    "--rate=60",
+];
+
+fn lab_with_store() -> Result<Lab, Skipped> {
     let lab = lab(&["python3"])?;
     let store = include_str!("caveats/store.py");
     for (file, text) in [("t.toml", TARGET), ("store.py", store), ("log", "")] {
         fs::write(lab.path(file), text).unwrap();
     }
-    let run = lab.run(&[
-        "--target=t.toml",
-        &format!("--workload={workload}"),
-        &format!("--with=flaw={flaw}"),
-        "--schedule=kill:n2 at 2s for 300ms",
-        "--time-limit=4s",
-        "--op-timeout=20s",
-        "--concurrency=2",
-        "--rate=60",
-    ]);
+    Ok(lab)
+}
+
+/// The symptoms of a run with one kill, as JSON.
+fn symptoms(flaw: &str, workload: &str) -> Result<String, Skipped> {
+    let lab = lab_with_store()?;
+    let flaw = format!("--with=flaw={flaw}");
+    let run = lab.run(&[KILL, &["--workload", workload, &flaw]].concat());
     let results = run.results();
     assert!(results["times_ms"]["recovery"].is_number(), "{run}");
     Ok(results["symptoms"].to_string())
@@ -57,7 +69,32 @@ fn a_store_that_only_loses_writes_has_recovered() -> Outcome {
         let found = symptoms("none", workload)?;
         let is_excused = !found.contains(THIN_AIR) && !found.contains(NO_RECOVERY);
         assert!(is_excused, "{workload}: {found}");
+        assert!(workload != "set" || found.contains("lost"), "{found}");
     }
+    Ok(())
+}
+
+fn a_replica_may_lag_for_most_of_the_deadline() -> Outcome {
+    let found = symptoms("lags", "set")?;
+    assert!(!found.contains(NO_RECOVERY), "{found}");
+    Ok(())
+}
+
+fn an_interrupt_neither_accuses_nor_clears_the_store() -> Outcome {
+    let lab = lab_with_store()?;
+    let more = [
+        "--workload=register",
+        "--with=flaw=freezes",
+        "--recovery-deadline=10m",
+    ];
+    let mut run = lab.start(&[KILL, &more].concat());
+    let log = || fs::read_to_string(lab.path("log")).unwrap();
+    wait("a final update", || log().contains("\"key\": 10000"));
+    signal(&run, Signal::SIGINT);
+    ended(&mut run);
+    let results = lab.latest_results();
+    assert_eq!(results["interrupted"], true);
+    assert!(!results["symptoms"].to_string().contains(NO_RECOVERY));
     Ok(())
 }
 

@@ -1,9 +1,12 @@
 //! Documented limits of a store's promise, and the links to the manual that documents them.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 
-use super::Description;
+use super::{Description, Survives};
 use crate::faults::FAMILIES;
+use crate::faults::request::Request;
 use crate::plan::Setting;
 use crate::text::{names, typed};
 
@@ -28,12 +31,11 @@ const PROMISES: &str = "promises";
 const CAVEAT: &str = "caveat";
 
 impl Description {
-    /// The caveats for a run with faults of these families.
-    pub fn caveats(&self, families: &[&str]) -> Vec<String> {
-        let promised = self.promises_with(|_| None).faults;
-        let is_lifted = |family: &str| {
-            self.yields_to_promise(family) && promised.iter().any(|it| it.family() == family)
-        };
+    /// The caveats for a run with these options, and with faults of these families.
+    pub fn caveats(&self, options: &BTreeMap<String, String>, families: &[&str]) -> Vec<String> {
+        let promised = self.promises_with(|name| options.get(name));
+        let whole = self.despite_caveats(promised);
+        let is_lifted = |family: &str| whole.iter().any(|it| it.family() == family);
         let applies = |it: &&Caveat| {
             let mut covered = families.iter().filter(|family| self.covers(it, family));
             covered.any(|family| !(it.recovers && is_lifted(family)))
@@ -54,11 +56,14 @@ impl Description {
         self.caveat.iter().any(|it| it.recovers)
     }
 
-    /// Whether `survives` promises all writes under this fault, despite a caveat on every fault.
-    pub(crate) fn yields_to_promise(&self, family: &str) -> bool {
+    /// The faults under which the file's `survives` promises all writes. It overrules a caveat on
+    /// every fault, but not one that names the fault.
+    pub(crate) fn despite_caveats(&self, promised: Survives) -> Vec<Request> {
         let caveats = self.caveat.iter().filter(|it| it.recovers);
-        let mut named = caveats.flat_map(|it| &it.faults);
-        !named.any(|it| names::same(it, family))
+        let named = Vec::from_iter(caveats.flat_map(|it| &it.faults));
+        let mut faults = promised.faults;
+        faults.retain(|fault| !named.iter().any(|it| names::same(it, fault.family())));
+        faults
     }
 
     /// The caveat that leaves only the store's recovery promised under this fault.
@@ -130,16 +135,38 @@ impl Description {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
     fn a_caveat_applies_only_to_its_faults() {
-        let streams = crate::targets::describe("rabbitmq-streams").unwrap();
-        assert_eq!(streams.caveats(&["kill", "power"]).len(), 1);
-        assert_eq!(streams.caveats(&["kill"]), [""; 0]);
-        let patroni = crate::targets::describe("patroni").unwrap();
-        assert_eq!(
-            (patroni.caveats(&[]).len(), patroni.caveats(&["kill"]).len()),
-            (0, 1)
-        );
+        let count = |target, families: &[&str]| {
+            let target = crate::targets::describe(target).unwrap();
+            target.caveats(&BTreeMap::new(), families).len()
+        };
+        assert_eq!(count("rabbitmq-streams", &["kill", "power"]), 1);
+        assert_eq!(count("rabbitmq-streams", &["kill"]), 0);
+        assert_eq!(count("patroni", &[]), 0);
+        assert_eq!(count("patroni", &["kill"]), 1);
+    }
+
+    #[test]
+    fn the_options_of_a_run_decide_whether_a_promise_overrules_a_caveat() {
+        let target: Description = toml::from_str(
+            "nodes = 1
+            workloads = ['set']
+            client.command = ['x']
+            process = [{ command = ['x'] }]
+            caveat = [{ recovers = true, text = 'x' }]
+            options.sync = { default = 'on', survives.on = ['power'] }",
+        )
+        .unwrap();
+        let count = |sync: &str, family| {
+            let options = BTreeMap::from([("sync".to_owned(), sync.to_owned())]);
+            target.caveats(&options, &[family]).len()
+        };
+        assert_eq!(count("on", "power"), 0);
+        assert_eq!(count("on", "kill"), 1);
+        assert_eq!(count("off", "power"), 1);
     }
 
     /// A slow disk needs no promise of its own, because none of these stores relies on timing.

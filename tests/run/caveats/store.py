@@ -5,12 +5,15 @@ The flaw begins with that restart, and so after a loss that the caveat excuses.
 
 import json
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
 Json = dict[str, Any]
 
 LOG = Path(__file__).with_name("log")
+LAG_S = 3.5
+NEW_KEY_MIN = 1_000_000_000
 NODE, WORKLOAD, FLAW = sys.argv[1:]
 
 
@@ -18,7 +21,10 @@ def answer(request: Json) -> Json:
     lines = LOG.read_text().split("\n")[:-1]
     restart = lines.index("restart") if "restart" in lines else None
     flaw = "none" if restart is None else FLAW
+    if flaw == "tires" and request["f"] == "read" and request["key"] >= NEW_KEY_MIN:
+        return {"type": "fail", "error": "unavailable"}
     if request["f"] != "read":
+        request["due"] = time.time() + LAG_S * (flaw == "lags")
         if flaw != "drops":
             with LOG.open("a") as log:
                 log.write(json.dumps(request) + "\n")
@@ -27,7 +33,8 @@ def answer(request: Json) -> Json:
         later = [] if (flaw, NODE) == ("freezes", "n2") else lines[restart + 1 :]
         kept = restart if (flaw, NODE) == ("diverges", "n2") else restart // 2
         lines = lines[:kept] + later
-    values = [it["value"] for it in map(json.loads, lines) if it.get("key") == request.get("key")]
+    updates = [it for it in map(json.loads, lines) if NODE == "n1" or it["due"] <= time.time()]
+    values = [it["value"] for it in updates if it.get("key") == request.get("key")]
     if flaw == "invents":
         values.append(777_777)
     if WORKLOAD == "register":

@@ -19,9 +19,8 @@ pub fn apply(
     let under = |setting: Option<&OptionValue>| survived(target, matrix, setting, more);
     let usual = under(None);
     let whole_under = |setting: Option<&OptionValue>| {
-        let in_file = under(setting).faults.into_iter();
         let mut whole = more.clone();
-        (whole.faults).extend(in_file.filter(|it| target.yields_to_promise(it.family())));
+        whole.faults.extend(target.despite_caveats(under(setting)));
         whole
     };
     let settings = matrix
