@@ -171,7 +171,7 @@ check_arm() {
 # Campaigns find the known bugs of released servers, and accuse no fixed version.
 check_zoo() {
     use_release
-    ci/zoo.py
+    ci/zoo.py --counted --until-found
 }
 
 # Campaigns find the planted bugs without their conditions, and accuse no correct store.

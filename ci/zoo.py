@@ -119,6 +119,11 @@ def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
     return f"| {' | '.join(cells)} |", 3 * len(minutes) >= 2 * len(campaigns)
 
 
+def is_counted(server: Json) -> bool:
+    """Whether the server's campaign can fail the check."""
+    return server.get("fixed", False) or any(bug.get("counts", True) for bug in server["bug"])
+
+
 def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
     """Prints the table, and returns what is wrong."""
     problems, missed = [], []
@@ -153,6 +158,7 @@ def main() -> None:
     parser.add_argument("servers", nargs="*", metavar="SERVER", help="names from zoo.toml [default: all]")
     parser.add_argument("--tries", type=int, default=1, help="new campaigns for each server")
     parser.add_argument("--until-found", action="store_true", help="stop when a server's bugs have shown")
+    parser.add_argument("--counted", action="store_true", help="skip servers whose bugs may all be missed")
     parser.add_argument("--installed", type=Path, default=HERE.parent / "target/zoo", help="for the servers")
     parser.add_argument("--store", type=Path, default=HERE.parent / "store/zoo", help="for the campaigns")
     args = parser.parse_args()
@@ -160,6 +166,8 @@ def main() -> None:
     if unknown := [name for name in args.servers if name not in known]:
         parser.error(f"there is no server {unknown[0]}; choose from {', '.join(known)}")
     servers = [known[name] for name in args.servers or known]
+    if args.counted:
+        servers = [it for it in servers if is_counted(it)]
     installed = args.installed.resolve()
     for server in servers * args.tries:
         # A server that cannot be installed is reported below.
