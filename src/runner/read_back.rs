@@ -1,8 +1,8 @@
 //! Shows that a store which may lose writes under faults keeps them again once it has healed.
 //!
-//! Its caveat excuses the history's losses, so the history cannot show that. Here, one update must
-//! change what a read answers, and all nodes must come to give the same answers. The reads are not
-//! recorded, because they may lag.
+//! Its caveat excuses the history's losses, so the history cannot show that. Here, a round of
+//! updates must all show, and all nodes must come to give the same answers, on old data too. The
+//! reads are not recorded, because they may lag.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -19,8 +19,10 @@ use super::{RunContext, RunFacts};
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// How long each update has to show, in recovery deadlines. A late failover may lose an early
-/// update, so the last one comes after a whole deadline. It gets another, since replicas may lag.
+/// One update would pass a store that drops only some.
+const UPDATES_PER_ROUND: usize = 8;
+/// How long each round has to show, in recovery deadlines. A late failover may lose an early
+/// round, so the last one comes after a whole deadline. It gets another, since replicas may lag.
 const WAITS: [f64; 4] = [0.125, 0.25, 0.625, 1.0];
 
 /// An update, and the read that shows it.
@@ -96,23 +98,51 @@ impl Reader {
 struct ReadBack<'a> {
     context: &'a Arc<RunContext>,
     readers: Vec<Reader>,
-    /// The final reads, which show the data of the load.
+    /// The reads that show the data of the load.
     old_reads: Vec<Call>,
     /// A number that no earlier call has.
     unused: u64,
-    /// The reader whose node gets the next update.
+    /// The reader whose node gets the updates.
     writer: usize,
+    /// The client that makes them, once it has connected.
+    worker: Option<Worker>,
 }
 
-/// An update that the store has acknowledged.
+/// The acknowledged updates that one read shows.
 struct Made {
     probe: Probe,
-    /// What its read answered before.
+    /// What the read answered before the first of them.
     before: Value,
+    /// How much they have added to a set or a counter.
+    growth: i64,
 }
 
-/// Notes in `facts` what is wrong if no update comes to show on all nodes. `unused` and the
-/// numbers above it belong to no earlier call.
+impl Made {
+    fn shows_in(&self, answer: &Value) -> bool {
+        let size = |answer: &Value| match answer {
+            Value::Set(items) => Some(items.len() as i64),
+            Value::Nil => Some(0),
+            other => other.as_int(),
+        };
+        match (size(&self.before), size(answer)) {
+            (Some(before), Some(now)) if self.growth > 0 => {
+                now >= before.saturating_add(self.growth)
+            }
+            _ => *answer != self.before,
+        }
+    }
+}
+
+fn growth_by(update: &Call) -> i64 {
+    match *update {
+        Call::Add { .. } | Call::Broadcast { .. } => 1,
+        Call::Increment { by } => by,
+        _ => 0,
+    }
+}
+
+/// Notes in `facts` what is wrong if no round of updates comes to show on all nodes. `unused` and
+/// the numbers above it belong to no earlier call.
 pub(super) async fn make(
     context: &Arc<RunContext>,
     facts: &mut RunFacts,
@@ -128,8 +158,9 @@ pub(super) async fn make(
     };
     let mut read_back = ReadBack {
         readers: context.servers().into_iter().map(reader).collect(),
-        old_reads: context.workload.final_reads(issued),
+        old_reads: context.workload.all_reads(issued),
         writer: 0,
+        worker: None,
         unused,
         context,
     };
@@ -149,47 +180,72 @@ impl ReadBack<'_> {
         self.context.stop.is_requested() || self.context.recorder.has_failed()
     }
 
-    /// Succeeds only if an update has shown. Otherwise, says what was wrong with the last one.
+    /// Succeeds only if a round has shown. Otherwise, says what was wrong with the last one.
     async fn test(&mut self) -> Result<(), String> {
         let deadline = self.context.plan.setting.recovery_deadline();
         let mut seen = Ok(());
         for share in WAITS {
-            let made = self.update_within(deadline).await?;
-            seen = self.wait_for(&made, deadline.mul_f64(share)).await;
+            let mut round = Vec::new();
+            for _ in 0..UPDATES_PER_ROUND {
+                self.update_within(deadline, &mut round).await?;
+            }
+            seen = self.wait_for(&round, deadline.mul_f64(share)).await;
             if seen.is_ok() || self.must_stop() {
                 break;
             }
+            self.change_writer();
         }
         seen
     }
 
+    fn change_writer(&mut self) {
+        self.writer = (self.writer + 1) % self.readers.len();
+        self.worker = None;
+    }
+
     /// Tries the nodes in turn, since some may be replicas.
-    async fn update_within(&mut self, within: Duration) -> Result<Made, String> {
+    async fn update_within(
+        &mut self,
+        within: Duration,
+        round: &mut Vec<Made>,
+    ) -> Result<(), String> {
         let until = Instant::now() + within;
         let mut tries = 0;
         loop {
-            let made = self.update().await;
+            let made = self.update(round).await;
             tries += 1;
             let is_over = Instant::now() >= until && tries >= self.readers.len();
             if made.is_ok() || is_over || self.must_stop() {
                 return made;
             }
+            self.change_writer();
             sleep(RETRY_PAUSE).await;
         }
     }
 
-    async fn update(&mut self) -> Result<Made, String> {
+    /// Adds the update to `round` if it is acknowledged.
+    async fn update(&mut self, round: &mut Vec<Made>) -> Result<(), String> {
         let context = self.context;
         let probe = Probe::of(context, self.unused).ok_or("the client took no more updates")?;
-        let writer = self.writer;
         self.unused += 1;
-        self.writer = (writer + 1) % self.readers.len();
-        let before = self.any_answer(writer, &probe.read).await?;
-        let mut worker = Worker::new(self.readers[writer].node, context);
+        let before = self.any_answer(self.writer, &probe.read).await?;
+        let node = self.readers[self.writer].node;
+        let worker = self
+            .worker
+            .get_or_insert_with(|| Worker::new(node, context));
         let served = worker.call(&probe.update).await;
         let f = probe.update.f();
         served.map_err(|why| format!("no more `{f}` succeeded: {}", why.reason()))?;
-        Ok(Made { probe, before })
+        let growth = growth_by(&probe.update);
+        match round.iter_mut().find(|it| it.probe.read == probe.read) {
+            Some(earlier) => earlier.growth += growth,
+            None => round.push(Made {
+                probe,
+                before,
+                growth,
+            }),
+        }
+        Ok(())
     }
 
     /// The answer of the reader `first`, or else that of another one.
@@ -203,11 +259,11 @@ impl ReadBack<'_> {
         Err(unanswered(read))
     }
 
-    async fn wait_for(&mut self, made: &Made, within: Duration) -> Result<(), String> {
+    async fn wait_for(&mut self, round: &[Made], within: Duration) -> Result<(), String> {
         let until = Instant::now() + within;
         loop {
             let is_last = Instant::now() >= until;
-            let seen = self.look(made).await;
+            let seen = self.look(round).await;
             if seen.is_ok() || is_last || self.must_stop() {
                 return seen;
             }
@@ -215,13 +271,19 @@ impl ReadBack<'_> {
         }
     }
 
-    async fn look(&mut self, Made { probe, before }: &Made) -> Result<(), String> {
-        let answer = self.common_answer(&probe.read).await?;
-        if answer.ok_or_else(|| unanswered(&probe.read))? == *before {
-            let f = probe.update.f();
-            return Err(format!("an acknowledged `{f}` still showed in no read"));
+    async fn look(&mut self, round: &[Made]) -> Result<(), String> {
+        for made in round {
+            let read = &made.probe.read;
+            let answer = self.common_answer(read).await?;
+            if !made.shows_in(&answer.ok_or_else(|| unanswered(read))?) {
+                let f = made.probe.update.f();
+                return Err(format!("an acknowledged `{f}` still showed in no read"));
+            }
         }
-        let is_other = |it: &&Call| is_like(it, &probe.read) && **it != probe.read;
+        let is_other = |old: &&Call| {
+            let mut new = round.iter().map(|it| &it.probe.read);
+            new.all(|new| is_like(old, new) && *old != new)
+        };
         for read in Vec::from_iter(self.old_reads.iter().filter(is_other).cloned()) {
             self.common_answer(&read).await?;
         }

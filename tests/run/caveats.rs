@@ -16,9 +16,12 @@ pub const TESTS: &[Test] = tests![
     an_invented_value_is_a_symptom_of_its_own,
     a_healed_store_must_keep_new_writes => has_not_recovered("drops", "register"),
     a_healed_store_must_keep_new_sums => has_not_recovered("drops", "counter"),
+    a_healed_store_must_keep_all_new_writes => has_not_recovered("drops-some", "register"),
+    a_healed_store_must_keep_all_new_elements => has_not_recovered("drops-some", "set"),
     a_healed_node_must_show_new_writes => has_not_recovered("freezes", "register"),
     a_healed_store_must_answer_reads_of_new_writes => has_not_recovered("tires", "register"),
     healed_nodes_must_agree_on_old_writes => has_not_recovered("diverges", "set"),
+    healed_nodes_must_agree_on_the_first_key => has_not_recovered("forgets", "register"),
 ];
 
 const TARGET: &str = r#"
@@ -42,7 +45,7 @@ const KILL: &[&str] = &[
     "--time-limit=4s",
     "--op-timeout=20s",
     "--concurrency=2",
-    "--rate=60",
+    "--rate=200",
 ];
 
 fn lab_with_store() -> Result<Lab, Skipped> {

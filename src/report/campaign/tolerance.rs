@@ -153,11 +153,12 @@ fn passed(answer: &str, row: &Row) -> String {
     text
 }
 
-/// The worst that its findings have done.
+/// The worst that its findings have done. A broken promise goes before what is excused.
 fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     let all = campaign.findings.distinct();
-    let symptoms = row.findings.iter().map(|number| &all[number - 1].symptom);
-    match symptoms.map(|it| it.harm()).min() {
+    let findings = row.findings.iter().map(|number| &all[number - 1]);
+    let worst = findings.min_by_key(|it| (!it.is_promised, it.symptom.harm()));
+    match worst.map(|it| it.symptom.harm()) {
         Some(Harm::Loss) => "LOSES acknowledged writes",
         Some(Harm::WrongData) => "serves WRONG data",
         Some(Harm::Divergence) => "replicas DIFFER",

@@ -31,10 +31,13 @@ def answer(request: Json) -> Json:
         return {"type": "ok"}
     if restart is not None:
         later = [] if (flaw, NODE) == ("freezes", "n2") else lines[restart + 1 :]
+        later = later[::2] if flaw == "drops-some" else later
         kept = restart if (flaw, NODE) == ("diverges", "n2") else restart // 2
         lines = lines[:kept] + later
     updates = [it for it in map(json.loads, lines) if NODE == "n1" or it["due"] <= time.time()]
     values = [it["value"] for it in updates if it.get("key") == request.get("key")]
+    if (flaw, NODE, request.get("key")) == ("forgets", "n2", 0):
+        values = []
     if flaw == "invents":
         values.append(777_777)
     if WORKLOAD == "register":
