@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests packages disk file_systems selftest databases probes engine containers arm mutants kubernetes slurm)
+checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases probes engine containers arm mutants kubernetes slurm)
 
 check_builds() {
     echo "the build without default features, which has no Linux-only code"
@@ -67,13 +67,16 @@ check_tests() {
         cargo test --workspace --locked --features databases --test run -- --include-ignored |
         tee target/tests.log
     grep -q '^test manual::web_stack .* ok' target/tests.log
+}
 
-    echo "a store on S3"
+# The manual's campaign on a store that keeps its data in S3.
+check_s3() {
     install_from_conda minio minio-server
     install_packages python3-venv
-    python3 -m venv target/lance
-    target/lance/bin/pip install --quiet --disable-pip-version-check pylance==8.0.0
-    PATH=$PWD/target/lance/bin:$PWD/target/minio/bin:$PATH \
+    # The tests run Python outside its virtual environment, so they find packages by PYTHONPATH.
+    python3 -m venv --clear target/lance
+    target/lance/bin/pip install --quiet --disable-pip-version-check --target target/lance/packages pylance==8.0.0
+    PYTHONPATH=$PWD/target/lance/packages PATH=$PWD/target/minio/bin:$PATH \
         cargo test --workspace --locked --features databases --test run -- --include-ignored a_store_on_s3 |
         tee target/s3.log
     grep -q ' 0 ignored' target/s3.log

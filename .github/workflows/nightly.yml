@@ -16,7 +16,7 @@ jobs:
       matrix:
         checks:
           - builds interface properties laws fuzz
-          - tests
+          - tests s3
           - packages disk file_systems selftest kubernetes slurm
           - databases probes
           - engine containers
