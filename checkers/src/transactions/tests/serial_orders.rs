@@ -36,6 +36,18 @@ pub(super) struct Txn {
     pub mops: Vec<(i64, Result<i64, Option<Value>>)>,
 }
 
+impl Txn {
+    /// The pairs of key and element that it writes before a read of that key.
+    fn writes_read_back(&self) -> Vec<(i64, i64)> {
+        let writes = self.mops.iter().enumerate().filter_map(|(at, (key, mop))| {
+            let mut later = self.mops[at..].iter();
+            let is_read = later.any(|(other, it)| other == key && matches!(it, Err(Some(_))));
+            is_read.then_some((*key, *mop.as_ref().ok()?))
+        });
+        writes.collect()
+    }
+}
+
 pub(super) fn txns(recording: &Recording) -> Vec<Txn> {
     let mut open: HashMap<i64, usize> = HashMap::new();
     let mut txns: Vec<Txn> = Vec::new();
@@ -156,6 +168,11 @@ impl Oracle {
         let written = mops.filter_map(|(key, mop)| Some((*key, *mop.as_ref().ok()?)));
         let clash = |(key, _)| before.get(&key) != state.store.get(&key);
         if self.form == Form::Snapshot && written.clone().any(clash) {
+            return false;
+        }
+        // A read of a list shows where the reader's own appends stand in the list's one order.
+        let placed = self.txns[at].writes_read_back();
+        if matches!(self.vocabulary, Vocabulary::Lists) && placed.into_iter().any(clash) {
             return false;
         }
         for (key, element) in written {
