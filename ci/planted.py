@@ -35,6 +35,8 @@ def is_found(name: str, time_limit: str) -> bool:
     command = ["faultbench", "campaign", target, *options, store, "--", "--bug", bug]
     ended = subprocess.run(command, stdout=subprocess.PIPE, check=False)
     findings = json.loads(ended.stdout)["findings"] if ended.stdout else []
+    # A correct store fails under faults that it does not promise to survive, too.
+    findings = [it for it in findings if it["promised"]]
     if not findings:
         print(f"| `{target}` | `{bug}` | missed | exit code {ended.returncode} | |", flush=True)
         return False
