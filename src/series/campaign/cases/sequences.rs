@@ -35,6 +35,8 @@ const CALM_MS: u64 = 8_000;
 /// Another episode is added to a sequence that is shorter.
 const SEQUENCE_MS_MIN: u64 = 10_000;
 const EPISODES_MAX: usize = 200;
+/// The workloads that never overwrite anything.
+const ADDING_WORKLOADS: [&str; 3] = ["set", "broadcast", "queue"];
 const LOADS: [Load; 4] = [Load::Light, Load::Modest, Load::Usual, Load::Heavy];
 
 /// Writes the sequence of one run.
@@ -81,7 +83,7 @@ impl Sequences<'_> {
         let mut sizes = space.sizes().into_iter();
         let (nodes, episode) =
             sizes.find_map(|it| Some((it, self.stage(class, it).first_case(rng)?)))?;
-        let workload = space.matrix.workloads.first()?;
+        let workload = *self.workloads(class).first()?;
         let mut schedule = Schedule::new(space, nodes, rng);
         schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(choice.runs_with(FIRST_CASE) as u32));
         schedule.add(&episode);
@@ -178,15 +180,18 @@ impl Sequences<'_> {
         Some(self.finish(draft, class, schedule, &choice))
     }
 
-    /// A fault that can lose data needs a workload that reads it all.
+    /// A fault that can lose data needs a workload that reads it all. A wrong clock needs one in
+    /// which the order of updates matters.
     fn workloads(&self, class: ClassId) -> Vec<&String> {
         let all = self.space.matrix.workloads.iter();
-        let can_lose = self.space.classes[class].nature.trace != Trace::Nothing;
-        let best = Vec::from_iter(
-            all.clone()
-                .filter(|it| FIRST_WORKLOADS.contains(&it.as_str())),
-        );
-        if can_lose && !best.is_empty() { best } else { all.collect() }
+        let class = &self.space.classes[class];
+        let suits = |it: &&String| match class.nature.trace {
+            _ if class.name == known::CLOCK => !ADDING_WORKLOADS.contains(&it.as_str()),
+            Trace::Nothing => true,
+            _ => FIRST_WORKLOADS.contains(&it.as_str()),
+        };
+        let best = Vec::from_iter(all.clone().filter(suits));
+        if best.is_empty() { all.collect() } else { best }
     }
 
     fn settings(&self, workload: &str, stress: Stress, rng: &mut ChaCha8Rng) -> Vec<OptionValue> {

@@ -8,6 +8,7 @@ pub const MAINTENANCE: &str = "maintenance";
 pub const PARTITION: &str = "partition";
 pub const KILL: &str = "kill";
 pub const REQUEST: &str = "request";
+pub const CLOCK: &str = "clock";
 pub const UPGRADE: &str = "upgrade:rolling";
 pub const ROLLBACK: &str = "upgrade";
 
@@ -141,7 +142,7 @@ pub const KNOWN: &[Known] = &[
     ]),
     class(REQUEST, "one failed or late request", PASSING).of(&[REQUEST]),
     class("cpu", "slow CPU", PASSING).of(&["cpu=2%", "cpu"]),
-    class("clock", "clock faults", PASSING).of(&["clock:jump", "clock"]),
+    class(CLOCK, "clock faults", PASSING).of(&["clock:jump", "clock"]),
     class("disk:slow", "slow disk", PASSING).of(&["disk:slow"]),
     class("memory", "no free memory", PASSING).of(&["memory"]),
     class(START_UP, "kill in the first start", PASSING),

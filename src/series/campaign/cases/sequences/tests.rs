@@ -72,6 +72,28 @@ fn faults(space: &Space, draft: &Draft, seed: u64) -> Vec<(ClassId, std::ops::Ra
 }
 
 #[test]
+fn clock_faults_get_a_workload_that_overwrites_if_there_is_one() {
+    let workloads = |target| {
+        let space = Space::of_built_in(target);
+        let clock = space.classes.named(known::CLOCK);
+        assert_eq!(space.classes[clock].obstacle, None);
+        let sequences = Sequences {
+            space: &space,
+            lessons: &lessons(&space),
+            seed: 1,
+        };
+        let first = sequences.first_case(clock, &Ledger::default().choice());
+        let later = drafts(&space, 100)
+            .into_iter()
+            .filter(|it| it.path[0] == space.classes[clock].title);
+        BTreeSet::from_iter(later.chain(first).map(|it| it.workload))
+    };
+    let of_etcd = workloads("etcd");
+    assert!(of_etcd.contains("register") && !of_etcd.contains("set"));
+    assert_eq!(workloads("rabbitmq"), ["queue".to_owned()].into());
+}
+
+#[test]
 fn every_class_has_a_first_case_without_other_unpromised_faults() {
     let space = with_upgrades();
     let classes = &space.classes;
