@@ -45,7 +45,6 @@ const KILL: &[&str] = &[
     "--time-limit=4s",
     "--op-timeout=20s",
     "--concurrency=2",
-    "--rate=200",
 ];
 
 fn lab_with_store() -> Result<Lab, Skipped> {
@@ -60,8 +59,10 @@ fn lab_with_store() -> Result<Lab, Skipped> {
 /// The symptoms of a run with one kill, as JSON.
 fn symptoms(flaw: &str, workload: &str) -> Result<String, Skipped> {
     let lab = lab_with_store()?;
+    // The final reads leave out the first keys only after 1,200 calls.
+    let rate = if flaw == "forgets" { "--rate=400" } else { "--rate=60" };
     let flaw = format!("--with=flaw={flaw}");
-    let run = lab.run(&[KILL, &["--workload", workload, &flaw]].concat());
+    let run = lab.run(&[KILL, &["--workload", workload, &flaw, rate]].concat());
     let results = run.results();
     assert!(results["times_ms"]["recovery"].is_number(), "{run}");
     Ok(results["symptoms"].to_string())
