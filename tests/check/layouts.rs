@@ -137,6 +137,24 @@ fn try_one(seed: u64) -> Result<(Validity, bool), String> {
 }
 
 #[test]
+fn a_log_whose_request_begins_with_a_key_is_no_report_of_etcd() {
+    let text = r#"{"Request":{"Key":2,"Method":"put","Value":1},"End":2,"Start":1,"Worker":1}"#;
+    let map = "f=Request.Method,key=Request.Key,value=Request.Value,start=Start,end=End";
+    let read = analyse_source(&source("log", text), &request(None, map).unwrap());
+    assert_eq!(read.err().map(|it| it.to_string()), None);
+}
+
+#[test]
+fn a_cas_without_its_old_value_is_refused_with_advice() {
+    let text = "type,f,process,arg,guard\ninvoke,write,0,1,\nok,write,0,1,\n\
+                invoke,cas,0,2,1\nok,cas,0,2,\ninvoke,read,0,,\nok,read,0,2,\n";
+    let refusal = analysed(text, None, "").err().unwrap();
+    assert!(refusal.contains("--map 'old=guard'"), "{refusal}");
+    let read = analysed(text, None, "old=guard").unwrap();
+    assert_eq!(read.report.validity, Validity::Valid);
+}
+
+#[test]
 fn no_layout_gets_a_wrong_verdict() {
     let results: Vec<_> = seeds(1).map(try_one).collect();
     let count = results.len() as u64;

@@ -34,6 +34,9 @@ pub(super) static ETCD_REPORT: Format = Format {
 
 const LINE: &str = "a request or a watch from etcd's robustness tests";
 
+/// Other logs also begin with a request and its key, but only a watch has one of these fields.
+const WATCH_MARKS: [&str; 2] = [r#""WithPrefix""#, r#""Responses""#];
+
 /// One of these follows the `Type` of a request, even if its null fields are left out.
 const MARKS: [&str; 8] = [
     r#""LeaseGrant":"#,
@@ -56,6 +59,7 @@ fn detect(text: &str) -> bool {
     let is_request = request.is_some_and(|(_, it)| MARKS.iter().any(|mark| it.contains(mark)));
     beginning.starts_with("{\"ClientId\":") && is_request
         || beginning.starts_with("{\"Request\":{\"Key\":")
+            && WATCH_MARKS.iter().any(|mark| text.contains(mark))
 }
 
 #[derive(Default)]

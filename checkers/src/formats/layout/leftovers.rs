@@ -24,6 +24,7 @@ struct Spread {
     first: Row,
     answers: usize,
     answers_to_reads: usize,
+    of_swaps: usize,
 }
 
 /// Ignores the fields that cannot change a verdict, and refuses the file if there is any other.
@@ -63,7 +64,7 @@ pub(super) fn settle(
             || column.words.len() == 1 && is_everywhere && (!could_be_result || roles.are_standard)
             || is_incidental(table, roles, at, spread);
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
-            || !is_harmless && !roles.are_standard
+            || !is_harmless && (!roles.are_standard || could_be_old(table, roles, spread))
         {
             return Err(refusal((table, roles), at, spread));
         }
@@ -76,31 +77,41 @@ pub(super) fn settle(
     Ok(rivals)
 }
 
+/// Whether only compare-and-sets have the field, and their value is no pair of old and new.
+fn could_be_old(table: &Table, roles: &Roles, spread: &Spread) -> bool {
+    let mut values = (roles.all(Role::Value).iter()).filter_map(|at| table.cell(spread.first, *at));
+    spread.of_swaps == spread.rows
+        && !roles.has(Role::Old)
+        && values.any(|value| value.as_name().is_some() || value.as_int().is_some())
+}
+
 fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
     let mut spreads = vec![Spread::default(); table.columns.len()];
-    let mut count = |row: Row, is_answer: bool, answers_read: bool| {
+    let mut count = |row: Row, is_answer: bool, answers_read: bool, swaps: bool| {
         for (column, _) in table.cells(row).filter(|(_, value)| !value.is_nil()) {
             let spread = &mut spreads[column];
             spread.first = if spread.rows == 0 { row } else { spread.first };
             spread.rows += 1;
             spread.answers += usize::from(is_answer);
             spread.answers_to_reads += usize::from(is_answer && answers_read);
+            spread.of_swaps += usize::from(swaps);
         }
     };
     for call in &calls.all {
-        let reads = calls.functions.all[call.f as usize].usage == Usage::Reads;
+        let usage = calls.functions.all[call.f as usize].usage;
         for row in call.rows() {
             count(
                 row,
                 call.answered() == Some(row),
-                reads && call.outcome == Meaning::Ok,
+                usage == Usage::Reads && call.outcome == Meaning::Ok,
+                usage == Usage::Swaps,
             );
         }
     }
     calls
         .strays
         .iter()
-        .for_each(|row| count(*row, false, false));
+        .for_each(|row| count(*row, false, false, false));
     spreads
 }
 
