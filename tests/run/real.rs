@@ -176,15 +176,16 @@ fn lets_go(lab: &Lab, target: &str, seed: &str) -> bool {
 fn redis_loses_what_a_deposed_primary_acknowledged() -> Outcome {
     let lab = lab(&["redis-server", "redis-sentinel", "redis-cli"])?;
     for target in ["redis-sentinel", "redis-cluster"] {
-        let faults = [
-            "--nemesis",
-            "partition:leader",
-            "--time-limit",
-            "12s",
-            "--seed",
-            "1",
-        ];
-        let run = lab.run(&args(target, "set", &faults));
+        // Each fault must outlast a failover, which is slow on a busy machine.
+        let run = lab.run(&[
+            &format!("--target={target}"),
+            "--workload=set",
+            "--nemesis=partition:leader",
+            "--fault-duration=6s",
+            "--fault-gap=700ms",
+            "--time-limit=15s",
+            "--seed=1",
+        ]);
         assert_eq!(run.code, Some(1), "{target}: {run}");
         let results = run.results();
         let finding = &results["report"]["findings"][0];
