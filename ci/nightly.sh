@@ -177,7 +177,7 @@ check_zoo() {
     ci/zoo.py --counted --until-found
 }
 
-# Campaigns find the planted bugs without their conditions, and accuse no correct store.
+# Campaigns find most planted bugs without their conditions, and accuse no correct store.
 check_campaigns() {
     use_release
     for store in raft primary-replica causal quorum cached; do

@@ -3,7 +3,7 @@
 
 The campaign is told the store and the bug, but not the conditions that show it.
 
-    ci/planted.py                     # every bug
+    ci/planted.py                     # every bug that breaks a promise
     ci/planted.py --time-limit 2m raft/stale-reads
 """
 
