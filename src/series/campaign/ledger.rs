@@ -8,13 +8,16 @@
 //! ```
 //!
 //! So alternatives share the time equally, unless their runs are wasted, here or wherever else the
-//! same alternative was picked.
+//! same alternative was picked. Most deep decisions are made only once on their path. There, the
+//! seconds and the waste on all paths decide, or else one wasted run would bar an alternative.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
 /// The memory counts the tries of the first decisions only, which keeps it small.
 const REMEMBERED_DEPTH: usize = 4;
+/// Above this [`waste`], most runs are wasted.
+const TOLERATED_WASTE: f64 = 2.0;
 
 /// One run.
 struct Entry {
@@ -142,7 +145,7 @@ impl Ledger {
 
     /// Whether most runs with this alternative were wasted.
     pub fn is_wasteful(&self, label: &str) -> bool {
-        waste(&self.with_label(label)) > 2.0
+        waste(&self.with_label(label)) > TOLERATED_WASTE
     }
 }
 
@@ -154,7 +157,7 @@ struct Rank {
     tries: u32,
     /// How many earlier campaigns have tried it.
     earlier: u32,
-    seconds_anywhere: f64,
+    price_anywhere: f64,
 }
 
 impl<'a> Choice<'a> {
@@ -197,14 +200,16 @@ impl<'a> Choice<'a> {
     fn rank<T>(&self, offer: &Offer<T>, run_seconds: f64) -> Rank {
         let next = self.with(&offer.label);
         let anywhere = self.ledger.with_label(&offer.label);
-        let waste = waste(&next.below) * waste(&anywhere);
+        let waste_anywhere = waste(&anywhere);
+        let is_spared = next.below.is_empty() && waste_anywhere <= TOLERATED_WASTE;
+        let waste = if is_spared { 1.0 } else { waste(&next.below) * waste_anywhere };
         let earlier = self.ledger.earlier.get(&next.path.join(" > "));
         Rank {
             price: (seconds(&next.below) + run_seconds) * waste,
             is_unpromised: !offer.is_promised,
             tries: offer.tries,
             earlier: earlier.copied().unwrap_or_default(),
-            seconds_anywhere: seconds(&anywhere),
+            price_anywhere: (seconds(&anywhere) + run_seconds) * waste_anywhere,
         }
     }
 
@@ -299,6 +304,30 @@ mod tests {
         ledger.end(0, 1.0, true);
         let sizes = [Offer::new("5 nodes", 5), Offer::new("3 nodes", 3)];
         assert_eq!(ledger.choice().with("clock").pick(sizes), Some(3));
+    }
+
+    /// Makes 100 runs on as many paths, and counts those that pick `b`. The first `wasted` of them
+    /// are wasted.
+    fn runs_on_new_paths(wasted: usize) -> usize {
+        let mut ledger = Ledger::default();
+        let mut runs = 0;
+        for at in 0..100 {
+            let mut choice = ledger.choice().with(at);
+            choice.pick([offer("a"), offer("b")]);
+            let path = choice.path;
+            let is_b = path[1] == "b";
+            runs += usize::from(is_b);
+            ledger.begin(at, &path);
+            ledger.end(at, 1.0, is_b && runs <= wasted);
+        }
+        runs
+    }
+
+    #[test]
+    fn one_wasted_run_does_not_bar_an_alternative_from_new_paths() {
+        assert_eq!(runs_on_new_paths(0), 50);
+        assert!((48..=50).contains(&runs_on_new_paths(1)));
+        assert_eq!(runs_on_new_paths(100), 2);
     }
 
     #[test]
