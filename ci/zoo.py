@@ -23,7 +23,8 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-TIMEOUT = ["timeout", "--foreground", "15m"]
+# Ends a campaign that hangs. Its own limit is 13 minutes, but its last runs are not cut short.
+TIMEOUT = ["timeout", "--foreground", "20m"]
 
 Json = dict[str, Any]
 
