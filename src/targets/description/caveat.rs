@@ -145,8 +145,8 @@ mod tests {
         };
         assert_eq!(count("rabbitmq-streams", &["kill", "power"]), 1);
         assert_eq!(count("rabbitmq-streams", &["kill"]), 0);
-        assert_eq!(count("patroni", &[]), 0);
-        assert_eq!(count("patroni", &["kill"]), 1);
+        assert_eq!(count("redis-sentinel", &[]), 0);
+        assert_eq!(count("redis-sentinel", &["kill"]), 1);
     }
 
     #[test]

@@ -11,7 +11,7 @@ from skeleton.faultbench_client import Declined, no_effect, serve
 
 
 class Postgres:
-    def __init__(self, addresses, port, isolation):
+    def __init__(self, addresses, port, isolation, reads):
         hosts = addresses.split(",")
         # With a fixed order, a paused first node would block every client.
         random.shuffle(hosts)
@@ -20,6 +20,7 @@ class Postgres:
         )
         self.connection.set_session(isolation_level=isolation.replace("-", " "))
         self.node = self.connection.info.host
+        self.replicates_reads = reads == "replicated"
 
     def close(self):
         self.connection.close()
@@ -29,6 +30,9 @@ class Postgres:
         try:
             with no_effect():
                 yield
+                if self.replicates_reads:
+                    # A commit waits for the standby only if its transaction wrote to the log.
+                    self.sql("SELECT pg_logical_emit_message(true, 'faultbench', '')")
             self.connection.commit()
         except (Declined, TransactionRollbackError) as error:
             self.connection.rollback()
