@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::{LAG_MAX, Sequel, Step, may_lag, suits};
 use crate::faults::testbed::{FaultStep, Testbed};
 use crate::faults::{calls_for_sequel, is_crash};
+use crate::runner::overload::CpuMeter;
 use crate::runner::worker::Worker;
 use crate::runner::{
     MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, recovery,
@@ -85,6 +86,7 @@ pub(in crate::runner) async fn take(
         nodes,
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
         unserved_updates: 0,
+        overload: None,
         taken: Taken::default(),
     };
     let is_cluster = context.topology.size() > 1;
@@ -109,6 +111,7 @@ pub(in crate::runner) async fn take(
                 _ => "a restart".to_owned(),
             };
             live.taken.failure = Some((what, why));
+            facts.overload = facts.overload.take().or(live.overload.take());
             break;
         }
     }
@@ -141,6 +144,8 @@ struct Live<'a> {
     /// When a fault last crashed a node.
     crashed_ns: Option<i64>,
     unserved_updates: u32,
+    /// How a node was starved in a restart that has failed.
+    overload: Option<String>,
     taken: Taken,
 }
 
@@ -239,9 +244,16 @@ impl Live<'_> {
         let began_ns = self.context.time_ns(Instant::now());
         block_in_place(|| restarts.stop(node))?;
         self.note_down(began_ns);
+        // A meter from before the stop would subtract the times of the old processes.
+        let system = &*self.context.system;
+        let meter = CpuMeter::start(system, &self.context.topology);
         self.testbed.start(node)?;
         self.worker = Worker::new(self.context.first_server(), self.context);
         self.unserved_updates = 0;
-        restarts.until_serves(node).await
+        let served = restarts.until_serves(node).await;
+        if served.is_err() {
+            self.overload = meter.overload_among(system, |it| it == node);
+        }
+        served
     }
 }
