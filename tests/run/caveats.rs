@@ -95,7 +95,9 @@ fn an_interrupt_neither_accuses_nor_clears_the_store() -> Outcome {
     let log = || fs::read_to_string(lab.path("log")).unwrap();
     wait("a final update", || log().contains("\"key\": 10000"));
     signal(&run, Signal::SIGINT);
-    ended(&mut run);
+    // The frozen store's history may have a violation, which an interrupt does not hide.
+    let code = ended(&mut run).code();
+    assert!(matches!(code, Some(1 | 4)), "{code:?}");
     let results = lab.latest_results();
     assert_eq!(results["interrupted"], true);
     assert!(!results["symptoms"].to_string().contains(NO_RECOVERY));
