@@ -355,6 +355,11 @@ impl System for Cluster {
         Some(self.members[node.0].lock().cpu_use())
     }
 
+    fn cpu_use_of_disks(&self) -> CpuUse {
+        let [ran, waited] = crate::host::disk::scheduling();
+        CpuUse { ran, waited }
+    }
+
     fn is_idle(&self, node: NodeId) -> bool {
         !self.members[node.0].lock().is_busy()
     }

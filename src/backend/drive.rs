@@ -280,7 +280,7 @@ async fn start(
         interrupted: stop.is_requested(),
         setup_failed: problem.filter(|_| !stop.is_requested()),
         overload: is_late
-            .then(|| meter.overload_in_last(&**nodes, within))
+            .then(|| meter.overload_in_start(&**nodes, within))
             .flatten(),
         faults,
         ..RunFacts::default()

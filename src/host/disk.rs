@@ -24,6 +24,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use fuser::{BackgroundSession, Config, MountOption, Session, SessionACL};
 use nix::unistd::syncfs;
@@ -33,7 +34,7 @@ use super::refused::Refused;
 pub use crate::compat::disk::*;
 use crate::faults::disk_fault::{Defects, DiskFault};
 use crate::faults::loss::{Loss, Losses};
-use crate::host::{listener, mark};
+use crate::host::{listener, mark, process};
 use backing::Backing;
 use cache::Cache;
 use files::{Files, Shared};
@@ -48,6 +49,13 @@ pub use trace::{Conduct, Remedies, Trace};
 pub use tripwires::Tripwires;
 
 const DEVICE: &str = "/dev/fuse";
+/// How `fuser` names the threads that answer the kernel.
+const THREAD_PREFIX: &str = "fuser-";
+
+/// How long the threads that serve the mounted disks have run, and have waited for a CPU.
+pub(crate) fn scheduling() -> [Duration; 2] {
+    process::own_scheduling(THREAD_PREFIX)
+}
 
 /// A virtual disk mounted on a node's data directory.
 pub struct Disk {

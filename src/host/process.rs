@@ -22,6 +22,7 @@ use super::clock::Clock;
 use super::container::init;
 use super::refused::Refused;
 use log_pipe::LogPipe;
+pub(super) use resources::own_scheduling;
 pub use spawn::{Spawn, try_clock};
 use tree::{Member, Tree};
 pub use user::User;

@@ -145,6 +145,11 @@ pub trait System: Send + Sync {
         None
     }
 
+    /// The same for the threads that serve the virtual disks of all nodes.
+    fn cpu_use_of_disks(&self) -> CpuUse {
+        CpuUse::default()
+    }
+
     /// Whether it is known that no thread of the node wants a CPU or waits for a disk right now.
     fn is_idle(&self, _node: NodeId) -> bool {
         false

@@ -44,10 +44,18 @@ impl CpuMeter {
         self.overload_among(system, |_| true)
     }
 
-    /// Likewise, for a series of waits that had the time `within` each. A node that was started
-    /// late was there only for the last one.
-    pub(crate) fn overload_in_last(&self, system: &dyn System, within: Duration) -> Option<String> {
-        self.first_starved(system, self.start.elapsed().min(within), |_| true)
+    /// Likewise, for the first start, a series of waits that had the time `within` each. A node that
+    /// was started late was there only for the last one. Nodes that create their files and copy them
+    /// to each other are mostly asleep, while their virtual disks wait for a CPU.
+    pub(crate) fn overload_in_start(
+        &self,
+        system: &dyn System,
+        within: Duration,
+    ) -> Option<String> {
+        let elapsed = self.start.elapsed().min(within);
+        let of_disks = || starved("the virtual disks", system.cpu_use_of_disks(), elapsed);
+        self.first_starved(system, elapsed, |_| true)
+            .or_else(of_disks)
     }
 
     pub(super) fn overload_among(
@@ -138,8 +146,13 @@ mod tests {
     use super::*;
     use crate::runner::client::Client;
 
-    /// The threads of each node have waited this long in all. Only the first is idle.
-    struct Crowded(Duration);
+    /// Only the first node is idle.
+    #[derive(Default)]
+    struct Crowded {
+        /// How long the threads of each node have waited in all.
+        nodes: Duration,
+        disks: CpuUse,
+    }
 
     impl System for Crowded {
         fn connect(&self, _node: NodeId) -> Box<dyn Client> {
@@ -154,8 +167,12 @@ mod tests {
             let ran = Duration::ZERO;
             Some(CpuUse {
                 ran,
-                waited: self.0,
+                waited: self.nodes,
             })
+        }
+
+        fn cpu_use_of_disks(&self) -> CpuUse {
+            self.disks
         }
 
         fn is_idle(&self, node: NodeId) -> bool {
@@ -165,11 +182,31 @@ mod tests {
 
     #[test]
     fn a_node_was_unhindered_while_it_was_idle_however_long_its_threads_have_waited() {
-        let mut meter = CpuMeter::start(&Crowded(Duration::ZERO), &Topology::of(2));
-        let later = Crowded(Duration::from_secs(3600));
+        let mut meter = CpuMeter::start(&Crowded::default(), &Topology::of(2));
+        let later = Crowded {
+            nodes: Duration::from_secs(3600),
+            ..Crowded::default()
+        };
         (0..10).for_each(|_| meter.poll(&later));
         assert_eq!(meter.unhindered(&later, NodeId(0)), 10 * STALL_POLL);
         assert_eq!(meter.unhindered(&later, NodeId(1)), Duration::ZERO);
+    }
+
+    #[test]
+    fn starved_disks_excuse_a_late_start_and_busy_ones_do_not() {
+        let overload = |ran, waited| {
+            let [ran, waited, within] = [ran, waited, 2000].map(Duration::from_millis);
+            let system = Crowded {
+                disks: CpuUse { ran, waited },
+                ..Crowded::default()
+            };
+            let mut meter = CpuMeter::start(&system, &Topology::of(2));
+            meter.start -= within;
+            meter.overload_in_start(&system, within)
+        };
+        assert!(overload(200, 1400).is_some_and(|it| it.contains("the virtual disks")));
+        assert_eq!(overload(1000, 1000), None);
+        assert_eq!(overload(10, 100), None);
     }
 
     #[test]

@@ -29,12 +29,14 @@ pub const TESTS: &[Test] = tests![
     a_lost_attribute_is_a_loss => harness::succeeds("attribute", As::Oneself),
     a_refused_write_cannot_be_read => harness::succeeds("refused", As::Oneself),
     a_failed_sync_drops_its_pages => harness::succeeds("failed-sync", As::Oneself),
+    the_serving_thread_has_the_name_by_which_its_waits_are_found => harness::succeeds("thread", As::Oneself),
 ];
 
 pub const SCENARIOS: &[Scenario] = &[
     ("power-cut", power_cut),
     ("rewritten", rewritten),
     ("disk-in-use", in_use),
+    ("thread", serving_thread),
     ("files", files),
     ("like-plain", random::like_a_plain_directory),
     ("any-cut", random::cut_anywhere),
@@ -135,6 +137,15 @@ fn refused() -> i32 {
     assert_eq!(on.run("! printf er >>db; printf O 1<>db; cat db"), "Old");
     on.disk.set_fault(Some(DiskFault::Once(Failure::Io)));
     assert_eq!(on.run("! printf new 1<>db; cat db"), "Old");
+    0
+}
+
+fn serving_thread() -> i32 {
+    let on = OnDisk::mount();
+    on.run("printf served >log");
+    let threads = fs::read_dir("/proc/self/task").unwrap();
+    let mut names = threads.flat_map(|it| fs::read_to_string(it.unwrap().path().join("comm")));
+    assert!(names.any(|it| it == "fuser-0\n"));
     0
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -30,16 +30,11 @@ impl Process {
     /// How long the tree's live threads have run, and how long they have waited for a CPU. Both are
     /// zero if the kernel keeps no scheduler statistics.
     pub fn scheduling(&self) -> Result<[Duration; 2], ProcessError> {
-        let mut sums = [Duration::ZERO; 2];
-        for member in self.scan()? {
-            for thread in tree::threads(&Path::new("/proc").join(member.pid.to_string())) {
-                let line = fs::read_to_string(thread.join("schedstat")).unwrap_or_default();
-                for (sum, ns) in sums.iter_mut().zip(line.split(' ')) {
-                    *sum += Duration::from_nanos(ns.parse().unwrap_or(0));
-                }
-            }
-        }
-        Ok(sums)
+        let members = self.scan()?;
+        let dirs = Vec::from_iter(members.iter().map(|it| format!("/proc/{}", it.pid)));
+        Ok(scheduling(
+            dirs.iter().flat_map(|it| tree::threads(Path::new(it))),
+        ))
     }
 
     /// If `refuse` is true, limits each process's data segment to its current size. Otherwise,
@@ -56,6 +51,24 @@ impl Process {
         }
         Ok(all)
     }
+}
+
+/// Like [`Process::scheduling`], for the threads of this process whose names begin with `prefix`.
+pub(crate) fn own_scheduling(prefix: &str) -> [Duration; 2] {
+    let name = |thread: &Path| fs::read_to_string(thread.join("comm")).unwrap_or_default();
+    let threads = tree::threads(Path::new("/proc/self"));
+    scheduling(threads.filter(|it| name(it).starts_with(prefix)))
+}
+
+fn scheduling(threads: impl Iterator<Item = PathBuf>) -> [Duration; 2] {
+    let mut sums = [Duration::ZERO; 2];
+    for thread in threads {
+        let line = fs::read_to_string(thread.join("schedstat")).unwrap_or_default();
+        for (sum, ns) in sums.iter_mut().zip(line.split(' ')) {
+            *sum += Duration::from_nanos(ns.parse().unwrap_or(0));
+        }
+    }
+    sums
 }
 
 /// The process's private writable memory, excluding its stack (`VmData` in `proc_pid_status(5)`).
