@@ -44,9 +44,9 @@ impl CpuMeter {
         self.overload_among(system, |_| true)
     }
 
-    /// Likewise, for the first start, a series of waits that had the time `within` each. A node that
-    /// was started late was there only for the last one. Nodes that create their files and copy them
-    /// to each other are mostly asleep, while their virtual disks wait for a CPU.
+    /// Likewise, for the first start: a series of waits that had the time `within` each. A node
+    /// that was started late was there only for the last one. Nodes that create or copy their files
+    /// are mostly asleep, while their virtual disks wait for a CPU.
     pub(crate) fn overload_in_start(
         &self,
         system: &dyn System,
