@@ -393,9 +393,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     context.answer_io_errors(Duration::ZERO);
     enter(context, Phase::Recover);
     disks::leave_out_refusing(context).await;
-    if let Some(testbed) = &context.testbed {
-        facts.unsettled = membership::join_the_rest(&**testbed, &spares).await.err();
-    }
+    recovery::join_the_rest(context, facts, &spares).await;
     if !context.lacks_majority() {
         recovery::wait(context, facts).await;
     }

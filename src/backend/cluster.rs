@@ -360,6 +360,11 @@ impl System for Cluster {
         CpuUse { ran, waited }
     }
 
+    fn cpu_use_of_late_commands(&self) -> CpuUse {
+        let uses = self.members.iter().map(|it| it.commands.use_of_late());
+        uses.fold(CpuUse::default(), CpuUse::and)
+    }
+
     fn is_idle(&self, node: NodeId) -> bool {
         !self.members[node.0].lock().is_busy()
     }

@@ -82,6 +82,23 @@ pub struct CpuUse {
     pub waited: Duration,
 }
 
+impl CpuUse {
+    pub(crate) fn and(self, other: CpuUse) -> CpuUse {
+        CpuUse {
+            ran: self.ran + other.ran,
+            waited: self.waited + other.waited,
+        }
+    }
+
+    /// Threads take their times with them when they end, so this may be too little.
+    pub(crate) fn since(self, before: CpuUse) -> CpuUse {
+        CpuUse {
+            ran: self.ran.saturating_sub(before.ran),
+            waited: self.waited.saturating_sub(before.waited),
+        }
+    }
+}
+
 /// One start of a test command.
 #[derive(Debug, Clone, Copy)]
 pub struct TestRun<'a> {
@@ -147,6 +164,11 @@ pub trait System: Send + Sync {
 
     /// The same for the threads that serve the virtual disks of all nodes.
     fn cpu_use_of_disks(&self) -> CpuUse {
+        CpuUse::default()
+    }
+
+    /// The same for all commands of the target that have timed out.
+    fn cpu_use_of_late_commands(&self) -> CpuUse {
         CpuUse::default()
     }
 

@@ -19,10 +19,20 @@ const WAITED_PER_RAN_MIN: u32 = 3;
 const MEASURED_MIN: Duration = Duration::from_secs(1);
 const STALL_POLL: Duration = Duration::from_millis(200);
 
+/// What can be starved. A node looks idle while it waits for its virtual disk or for a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Node(NodeId),
+    Disks,
+    LateCommands,
+}
+
 /// Measures the nodes' CPU use from its creation on.
 pub struct CpuMeter {
     start: std::time::Instant,
     before: Vec<(NodeId, CpuUse)>,
+    disks_before: CpuUse,
+    late_commands_before: CpuUse,
     /// For each node, how often it was seen idle.
     idle_polls: BTreeMap<NodeId, u32>,
     topology: Topology,
@@ -34,34 +44,32 @@ impl CpuMeter {
         CpuMeter {
             start: std::time::Instant::now(),
             before: topology.nodes().map(of).collect(),
+            disks_before: system.cpu_use_of_disks(),
+            late_commands_before: system.cpu_use_of_late_commands(),
             idle_polls: BTreeMap::new(),
             topology: topology.clone(),
         }
     }
 
-    /// Describes the first node that was starved, if any.
+    /// Describes the first thing that was starved, if any: a node, or something that it waits for.
     pub fn overload(&self, system: &dyn System) -> Option<String> {
         self.overload_among(system, |_| true)
     }
 
-    /// Likewise, for the first start: a series of waits that had the time `within` each. A node
-    /// that was started late was there only for the last one. Nodes that create or copy their files
-    /// are mostly asleep, while their virtual disks wait for a CPU.
+    /// Likewise, for a first start or a join: a series of waits that had the time `within` each. A node
+    /// that was started late was there only for the last one.
     pub(crate) fn overload_in_start(
         &self,
         system: &dyn System,
         within: Duration,
     ) -> Option<String> {
-        let elapsed = self.start.elapsed().min(within);
-        let of_disks = || starved("the virtual disks", system.cpu_use_of_disks(), elapsed);
-        self.first_starved(system, elapsed, |_| true)
-            .or_else(of_disks)
+        self.first_starved(system, self.start.elapsed().min(within), |_| true)
     }
 
     pub(super) fn overload_among(
         &self,
         system: &dyn System,
-        counts: impl Fn(NodeId) -> bool,
+        counts: impl Fn(Part) -> bool,
     ) -> Option<String> {
         self.first_starved(system, self.start.elapsed(), counts)
     }
@@ -70,10 +78,20 @@ impl CpuMeter {
         &self,
         system: &dyn System,
         elapsed: Duration,
-        counts: impl Fn(NodeId) -> bool,
+        counts: impl Fn(Part) -> bool,
     ) -> Option<String> {
-        let mut nodes = self.topology.nodes().filter(|it| counts(*it));
-        nodes.find_map(|it| starved(self.topology.name(it), self.used(system, it)?, elapsed))
+        let nodes = self.topology.nodes().map(Part::Node);
+        let parts = nodes.chain([Part::Disks, Part::LateCommands]);
+        let mut counted = parts.filter(|it| counts(*it));
+        counted.find_map(|it| starved(self.name(it), self.used(system, it)?, elapsed))
+    }
+
+    fn name(&self, part: Part) -> String {
+        match part {
+            Part::Node(node) => self.topology.name(node),
+            Part::Disks => "the virtual disks".into(),
+            Part::LateCommands => "the commands that timed out".into(),
+        }
     }
 
     /// To be called at each poll of [`with_longest_stall`].
@@ -86,17 +104,24 @@ impl CpuMeter {
     /// The time in which no thread of the node has waited for a CPU. Many threads may wait at once,
     /// so the sum of their waits can cover all the time of a node that is mostly idle.
     pub(super) fn unhindered(&self, system: &dyn System, node: NodeId) -> Duration {
-        let waited = self.used(system, node).unwrap_or_default().waited;
+        let waited = self
+            .used(system, Part::Node(node))
+            .unwrap_or_default()
+            .waited;
         let idle = STALL_POLL * self.idle_polls.get(&node).copied().unwrap_or(0);
         self.start.elapsed().saturating_sub(waited).max(idle)
     }
 
-    fn used(&self, system: &dyn System, node: NodeId) -> Option<CpuUse> {
-        let (_, before) = self.before.iter().find(|(own, _)| *own == node)?;
-        let now = system.cpu_use(node)?;
-        Some(CpuUse {
-            ran: now.ran.saturating_sub(before.ran),
-            waited: now.waited.saturating_sub(before.waited),
+    fn used(&self, system: &dyn System, part: Part) -> Option<CpuUse> {
+        Some(match part {
+            Part::Node(node) => {
+                let (_, before) = self.before.iter().find(|(own, _)| *own == node)?;
+                system.cpu_use(node)?.since(*before)
+            }
+            Part::Disks => system.cpu_use_of_disks().since(self.disks_before),
+            Part::LateCommands => system
+                .cpu_use_of_late_commands()
+                .since(self.late_commands_before),
         })
     }
 }
@@ -152,6 +177,7 @@ mod tests {
         /// How long the threads of each node have waited in all.
         nodes: Duration,
         disks: CpuUse,
+        late_commands: CpuUse,
     }
 
     impl System for Crowded {
@@ -175,6 +201,10 @@ mod tests {
             self.disks
         }
 
+        fn cpu_use_of_late_commands(&self) -> CpuUse {
+            self.late_commands
+        }
+
         fn is_idle(&self, node: NodeId) -> bool {
             node == NodeId(0)
         }
@@ -193,20 +223,32 @@ mod tests {
     }
 
     #[test]
-    fn starved_disks_excuse_a_late_start_and_busy_ones_do_not() {
-        let overload = |ran, waited| {
-            let [ran, waited, within] = [ran, waited, 2000].map(Duration::from_millis);
-            let system = Crowded {
-                disks: CpuUse { ran, waited },
-                ..Crowded::default()
-            };
-            let mut meter = CpuMeter::start(&system, &Topology::of(2));
-            meter.start -= within;
-            meter.overload_in_start(&system, within)
+    fn starved_disks_and_commands_are_overload_and_busy_ones_are_not() {
+        let used = |ran, waited| CpuUse {
+            ran: Duration::from_millis(ran),
+            waited: Duration::from_millis(waited),
         };
-        assert!(overload(200, 1400).is_some_and(|it| it.contains("the virtual disks")));
-        assert_eq!(overload(1000, 1000), None);
-        assert_eq!(overload(10, 100), None);
+        let disks = |disks| Crowded {
+            disks,
+            ..Crowded::default()
+        };
+        let commands = |late_commands| Crowded {
+            late_commands,
+            ..Crowded::default()
+        };
+        let overload = |before: Crowded, after: Crowded| {
+            let within = Duration::from_secs(2);
+            let mut meter = CpuMeter::start(&before, &Topology::of(2));
+            meter.start -= within;
+            meter.overload_in_start(&after, within)
+        };
+        for (name, with) in [("disks", disks as fn(_) -> _), ("commands", commands)] {
+            let from_zero = |now| overload(Crowded::default(), with(now));
+            assert!(from_zero(used(200, 1400)).is_some_and(|it| it.contains(name)));
+            assert_eq!(from_zero(used(1000, 1000)), None);
+            assert_eq!(from_zero(used(10, 100)), None);
+            assert_eq!(overload(with(used(200, 1400)), with(used(210, 1500))), None);
+        }
     }
 
     #[test]

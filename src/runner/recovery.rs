@@ -6,17 +6,33 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::overload::{self, CpuMeter};
+use super::overload::{self, CpuMeter, Part};
 use super::worker::Worker;
 use super::{RunContext, RunFacts, Unserved};
+use crate::faults::membership;
 use crate::topology::node::NodeId;
 
 /// How often the recovery deadline is granted to nodes that get too little CPU time.
 const WAITS_MAX: usize = 3;
 
+/// Brings back the nodes that are no members. One that fails to join stays out, so no later wait
+/// can make up for a busy machine.
+pub(super) async fn join_the_rest(context: &RunContext, facts: &mut RunFacts, spares: &[NodeId]) {
+    let Some(testbed) = &context.testbed else {
+        return;
+    };
+    let meter = CpuMeter::start(&*context.system, &context.topology);
+    facts.unsettled = membership::join_the_rest(&**testbed, spares).await.err();
+    if facts.unsettled.is_some() {
+        let within = context.plan.setting.recovery_deadline();
+        facts.overload = meter.overload_in_start(&*context.system, within);
+    }
+}
+
 pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
     let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
     let not_joined = facts.unsettled.take();
+    let overload_in_join = facts.overload.take();
     let mut all_waits = CpuMeter::start(&*context.system, &context.topology);
     for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
@@ -33,14 +49,19 @@ pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
             within,
             recovery: &facts.recovery,
         };
-        let is_owed_time = |it| waited.is_owed_time(it, all_waits.unhindered(&*context.system, it));
+        let is_owed_time = |part| match part {
+            Part::Node(it) => waited.is_owed_time(it, all_waits.unhindered(&*context.system, it)),
+            Part::Disks => !waited.has_hung_beside_one_that_serves(),
+            Part::LateCommands => true,
+        };
         let overload = || meter.overload_among(&*context.system, is_owed_time);
         let stall = || overload::stall(stalled, within);
         facts.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
         if facts.overload.is_none() || context.stop.is_requested() {
-            return;
+            break;
         }
     }
+    facts.overload = facts.overload.take().or(overload_in_join);
 }
 
 /// The end of one wait.
@@ -58,6 +79,12 @@ impl Waited<'_> {
         let has_hung = self.is_last && self.recovery.iter().any(|(_, it)| it.is_err());
         // By the last wait, a node that serves has had its time to help one that does not.
         unhindered < self.within && !(has_hung && serves)
+    }
+
+    /// If so, the virtual disks were fast enough for some node.
+    fn has_hung_beside_one_that_serves(&self) -> bool {
+        let any = |serves| self.recovery.iter().any(|(_, it)| it.is_ok() == serves);
+        self.is_last && any(true) && any(false)
     }
 }
 
@@ -131,5 +158,16 @@ mod tests {
         assert_eq!(owed(true, 2, 19), [false, true]);
         assert_eq!(owed(false, 2, 20), [false, false]);
         assert!(owed(true, 1, 19)[0], "its replicas may still converge");
+
+        let hung = |is_last, recovery| {
+            Waited {
+                is_last,
+                within,
+                recovery,
+            }
+            .has_hung_beside_one_that_serves()
+        };
+        assert!(hung(true, &recovery[..]));
+        assert!(!hung(false, &recovery[..]) && !hung(true, &recovery[1..]));
     }
 }

@@ -28,6 +28,8 @@ pub const TESTS: &[Test] = tests![
     an_interrupt_ends_the_program_and_its_fault,
     each_of_parallel_runs_has_its_own_faults,
     a_kept_cluster_takes_faults,
+    [nightly]
+    a_join_that_times_out_is_not_live_unless_its_command_was_starved,
 ];
 
 fn script(lab: &Lab, options: &[&str], script: &str) -> Ended {
@@ -189,6 +191,27 @@ fn a_join_that_fails_is_made_again_after_the_faults() -> Outcome {
              command = ['sh', '-c', 'if [ $0 = join ]; then {join}; fi; touch {{data}}/up; exec sleep 600']\n\
              ready.command = ['sh', '-c', '[ -e {{data}}/up ] || ! sleep 0.6']"
         );
+        fs::write(lab.path("t.toml"), target).unwrap();
+        let options = [PLAIN, "--target=t.toml", "--recovery-deadline=4s"];
+        let text = "faultbench fault start replace:n3; faultbench fault end; touch over";
+        expect(&script(&lab, &options, text), exit, said);
+    }
+    Ok(())
+}
+
+/// Eight loops that share one core starve each other, however idle the machine is.
+fn a_join_that_times_out_is_not_live_unless_its_command_was_starved() -> Outcome {
+    let spin = "core=$(awk '/^Cpus_allowed_list/ { print $2 + 0 }' /proc/self/status)
+        for _ in 1 2 3 4 5 6 7 8; do taskset -c $core sh -c 'while :; do :; done' & done; wait";
+    for (hang, exit, said) in [
+        ("sleep 600", 3, "cannot replace n3"),
+        (spin, 2, "the commands that timed out ran for"),
+    ] {
+        let lab = Lab::new()?;
+        let replace = format!("cd $1; test -e over && mkdir tried || exit 1; {hang}; exit 1");
+        fs::write(lab.path("replace.sh"), replace).unwrap();
+        let target = "nodes = 3\nreplace = ['sh', '{dir}/replace.sh', '{dir}']\n[[process]]\n\
+                      join = ['1']\ncommand = ['sleep', '600']\nready.command = ['true']";
         fs::write(lab.path("t.toml"), target).unwrap();
         let options = [PLAIN, "--target=t.toml", "--recovery-deadline=4s"];
         let text = "faultbench fault start replace:n3; faultbench fault end; touch over";

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use nix::sys::stat::{Mode, fchmod};
-use parking_lot::{RwLock, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 
 use super::clocks::Clocks;
 use super::{Cluster, log};
@@ -20,6 +20,7 @@ use crate::host::container::Inside;
 use crate::host::disk::{Disk, Syncs};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User, exit_code};
+use crate::runner::client::CpuUse;
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
@@ -62,9 +63,21 @@ pub struct RunningCommands {
     lock: RwLock<()>,
     /// A command ends when this number changes.
     generation: AtomicU64,
+    /// The sum for the commands that have timed out.
+    late: Mutex<CpuUse>,
 }
 
 impl RunningCommands {
+    pub(super) fn use_of_late(&self) -> CpuUse {
+        *self.late.lock()
+    }
+
+    fn note_late(&self, command: &Process) {
+        let [ran, waited] = command.scheduling().unwrap_or_default();
+        let mut late = self.late.lock();
+        *late = late.and(CpuUse { ran, waited });
+    }
+
     /// Kills the commands. No other command starts until the result is dropped.
     pub fn end_all(&self) -> RwLockWriteGuard<'_, ()> {
         loop {
@@ -196,7 +209,11 @@ impl NodeTask {
         loop {
             let is_wanted = generation() == first && !self.is_abandoned.load(Ordering::Relaxed);
             match process.try_exit_status() {
-                Ok(None) if is_wanted && start.elapsed() <= self.within => std::thread::sleep(poll),
+                Ok(None) if start.elapsed() > self.within => {
+                    self.running.note_late(&process);
+                    return Ok(None);
+                }
+                Ok(None) if is_wanted => std::thread::sleep(poll),
                 ended => return ended.map_err(|error| NotReady::yet(error.to_string())),
             }
         }

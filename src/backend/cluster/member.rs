@@ -346,10 +346,8 @@ impl State {
     pub fn cpu_use(&self) -> CpuUse {
         let running = self.processes.iter().flatten();
         let times = running.filter_map(|process| process.scheduling().ok());
-        times.fold(CpuUse::default(), |sum, [ran, waited]| CpuUse {
-            ran: sum.ran + ran,
-            waited: sum.waited + waited,
-        })
+        let uses = times.map(|[ran, waited]| CpuUse { ran, waited });
+        uses.fold(CpuUse::default(), CpuUse::and)
     }
 
     /// For CPU throttling: stops the node if `back` is true, and resumes it otherwise. Does nothing

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::{LAG_MAX, Sequel, Step, may_lag, suits};
 use crate::faults::testbed::{FaultStep, Testbed};
 use crate::faults::{calls_for_sequel, is_crash};
-use crate::runner::overload::CpuMeter;
+use crate::runner::overload::{CpuMeter, Part};
 use crate::runner::worker::Worker;
 use crate::runner::{
     MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, recovery,
@@ -252,7 +252,8 @@ impl Live<'_> {
         self.unserved_updates = 0;
         let served = restarts.until_serves(node).await;
         if served.is_err() {
-            self.overload = meter.overload_among(system, |it| it == node);
+            let counts = |it| !matches!(it, Part::Node(other) if other != node);
+            self.overload = meter.overload_among(system, counts);
         }
         served
     }
