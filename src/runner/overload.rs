@@ -56,8 +56,8 @@ impl CpuMeter {
         self.overload_among(system, |_| true)
     }
 
-    /// Likewise, for a first start or a join: a series of waits that had the time `within` each. A node
-    /// that was started late was there only for the last one.
+    /// Likewise, for a first start or a join: a series of waits that had the time `within` each.
+    /// A node that was started late was there only for the last one.
     pub(crate) fn overload_in_start(
         &self,
         system: &dyn System,
