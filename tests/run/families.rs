@@ -5,7 +5,7 @@ use std::fs;
 use faultbench::faults::{FAMILIES, Family, Scope};
 
 use crate::faults::needs;
-use crate::lab::{Ended, Lab, until_covered};
+use crate::lab::{Ended, Lab, THIS_PROGRAM, until_covered};
 use crate::saboteurs::programs::FLAG;
 use crate::trials::{Outcome, Test, tests};
 
@@ -20,7 +20,7 @@ pub const TESTS: &[Test] = tests![
 /// A correct store that keeps its data off the nodes' disks. Each node has a file with unsynced
 /// data, and starts whatever has happened to it.
 fn writer() -> String {
-    let program = std::env::current_exe().unwrap().display().to_string();
+    let program = THIS_PROGRAM;
     format!(
         "nodes = 2
 workloads = ['set']

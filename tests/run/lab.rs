@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -12,6 +13,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, Uid};
 
 use crate::trials::{Outcome, Skipped, skip};
+
+/// A script that runs the test program, which is also a store and a client. A run hashes the
+/// programs of its target, and the test program is so large that this would cost more than the run.
+pub const THIS_PROGRAM: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/this-program");
 
 /// The uid of `nobody` on Linux.
 const NOBODY: u32 = 65534;
@@ -305,4 +310,18 @@ pub fn wait(what: &str, mut done: impl FnMut() -> bool) {
 fn read_json(path: &Path) -> serde_json::Value {
     let text = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     serde_json::from_slice(&text).unwrap()
+}
+
+/// Writes [`THIS_PROGRAM`]. Call it before any thread starts: a child of another thread would hold
+/// the file open, and Linux refuses to run such a file.
+pub fn write_this_program() {
+    let program = std::env::current_exe().unwrap();
+    let new = format!("{THIS_PROGRAM}.{}", std::process::id());
+    fs::write(
+        &new,
+        format!("#!/bin/sh\nexec '{}' \"$@\"\n", program.display()),
+    )
+    .unwrap();
+    fs::set_permissions(&new, fs::Permissions::from_mode(0o755)).unwrap();
+    fs::rename(new, THIS_PROGRAM).unwrap();
 }

@@ -106,6 +106,7 @@ fn main() -> std::process::ExitCode {
         saboteurs::programs::main(args);
     }
     bypass_python_wrappers();
+    lab::write_this_program();
     // A test spends most of its time waiting, so several tests can share a core.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Start the longest tests first, so that none runs alone at the end.

@@ -8,7 +8,7 @@ use faultbench::series::shrink::recorded::Recorded;
 use faultbench::verdict::run_dir::RunDir;
 use serde_json::Value as Json;
 
-use crate::lab::{Ended, Lab};
+use crate::lab::{Ended, Lab, THIS_PROGRAM};
 use crate::saboteurs::programs::FLAG;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
@@ -47,7 +47,7 @@ command = ["sleep", "1000"]
 
 fn lab(file: &str) -> Result<Lab, Skipped> {
     let lab = Lab::new()?;
-    let program = format!("{:?}, {FLAG:?}", std::env::current_exe().unwrap());
+    let program = format!("{THIS_PROGRAM:?}, {FLAG:?}");
     fs::write(
         lab.path("stack.toml"),
         file.replace("\"PROGRAM\"", &program),

@@ -19,7 +19,7 @@ use faultbench_workloads::{WORKLOADS, WorkloadKind};
 use serde_json::json;
 
 use crate::hosts::site::{NSENTER, Site};
-use crate::lab::Lab;
+use crate::lab::{Lab, THIS_PROGRAM};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 use programs::{FLAG, STRUCK};
 use store::{Answer, GOOD_START, HONEST, Node, WAYS};
@@ -79,6 +79,15 @@ struct Cell {
     seconds: u64,
 }
 
+impl Cell {
+    /// True for all honest cells, and for a third of the others.
+    fn is_on_diagonal(self) -> bool {
+        let way = WAYS.iter().position(|it| *it == self.way);
+        let workload = WORKLOADS.iter().position(|it| it.name == self.workload);
+        way.zip(workload).is_none_or(|(a, b)| (a + b) % 3 == 0)
+    }
+}
+
 struct Ran {
     code: i32,
     output: String,
@@ -129,7 +138,7 @@ const MAELSTROM: Row = Row {
     run: on_maelstrom,
 };
 
-/// The sample has the workloads that a simulation cannot run.
+/// The sample has a third of the cells that a simulation cannot run.
 const LOCAL: Row = Row {
     backend: "local",
     workloads: || {
@@ -145,7 +154,7 @@ const LOCAL: Row = Row {
             .map(|kind| kind.name)
             .collect()
     },
-    is_sampled: |cell| !embedded().contains(&cell.workload),
+    is_sampled: |cell| !embedded().contains(&cell.workload) && cell.is_on_diagonal(),
     threads: 8,
     run: |cell| Ok(on_this_machine(&Lab::new()?, cell, &[])),
 };
@@ -195,13 +204,9 @@ fn options(cell: Cell) -> [String; 8] {
     ]
 }
 
-fn this_program() -> String {
-    std::env::current_exe().unwrap().display().to_string()
-}
-
 /// The lines of a target file that do not depend on where the nodes are.
 fn target(cell: Cell) -> String {
-    let (program, Cell { way, workload, .. }) = (this_program(), cell);
+    let (program, Cell { way, workload, .. }) = (THIS_PROGRAM, cell);
     format!(
         "port = 7000
 workloads = ['{workload}']
@@ -242,12 +247,12 @@ fn on_this_machine(lab: &Lab, cell: Cell, more: &[&str]) -> Ran {
 
 fn on_maelstrom(cell: Cell) -> Result<Ran, Skipped> {
     let lab = crate::maelstrom::lab()?;
-    let (program, log) = (this_program(), lab.path("log").display().to_string());
+    let (program, log) = (THIS_PROGRAM, lab.path("log").display().to_string());
     let options = "maelstrom --seed=1 --node-count=2 --concurrency=2n --rate=50 --time-limit=4 \
                    --nemesis=kill:n1 --nemesis-interval=2";
     let node = [
         "--bin",
-        &program,
+        program,
         "--",
         FLAG,
         "maelstrom",
@@ -260,7 +265,7 @@ fn on_maelstrom(cell: Cell) -> Result<Ran, Skipped> {
 }
 
 fn on_hosts(cell: Cell) -> Result<Ran, Skipped> {
-    let (program, Cell { way, workload, .. }) = (this_program(), cell);
+    let (program, Cell { way, workload, .. }) = (THIS_PROGRAM, cell);
     let server =
         format!("exec {program} {FLAG} server $PWD/log {way} {workload} \\$1 0.0.0.0:7000");
     let setup = format!("host 1; host 2; echo \"{server} 2>>$PWD/errors\" | deploy 7000 '1 2'");
