@@ -176,6 +176,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn each_correct_store_passes_its_first_workload() {
         let mut cases = selftest::right();
         cases.dedup_by_key(|case| case.spec.target.clone());

@@ -155,6 +155,7 @@ fn a_cas_without_its_old_value_is_refused_with_advice() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn no_layout_gets_a_wrong_verdict() {
     let results: Vec<_> = seeds(1).map(try_one).collect();
     let count = results.len() as u64;

@@ -21,13 +21,14 @@ pub const TESTS: &[Test] = tests![
     one_run_of_maelstrom_nodes => tells_broken_from_correct(&MAELSTROM).map(drop),
     every_backend_has_a_row,
     [slow]
-    guest_kernel => behaves(&GUEST_KERNEL),
     local => behaves(&LOCAL),
-    existing_hosts => behaves(&EXISTING_HOSTS),
-    simulation => behaves(&SIMULATION),
-    maelstrom => behaves(&MAELSTROM),
     a_gate_mixes_backends,
     workers_die_with_their_series,
+    [nightly]
+    simulation => behaves(&SIMULATION),
+    guest_kernel => behaves(&GUEST_KERNEL),
+    existing_hosts => behaves(&EXISTING_HOSTS),
+    maelstrom => behaves(&MAELSTROM),
 ];
 
 /// How to test a generator of unique ids, or a bank, on one backend.

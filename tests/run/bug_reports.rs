@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_clusters_finding_moves,
     a_librarys_finding_moves_and_shows_with_its_driver_alone,
+    [nightly]
     a_requests_finding_shrinks_to_its_call_and_moves,
 ];
 

@@ -11,10 +11,11 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     a_missing_target_names_its_install_command,
     [slow]
-    a_campaign_skips_a_broken_setting_and_resumes,
     a_campaign_reports_what_is_not_promised_without_failing,
     a_campaign_stops_when_the_harness_keeps_failing,
     a_crash_on_restart_is_shrunk,
+    [nightly]
+    a_campaign_skips_a_broken_setting_and_resumes,
     watches_of_etcd_resume_and_reveal_data_loss,
 ];
 

@@ -12,7 +12,6 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_client_that_is_merely_late_is_not_broken,
     a_client_may_take_longer_to_start_than_a_call,
-    a_client_that_never_answers_one_kind_of_call_is_reported,
     a_client_may_end_with_its_node,
     a_client_that_never_connects_again_is_replaced_and_reported,
     slow_client_gets_no_flush_error,
@@ -22,6 +21,8 @@ pub const TESTS: &[Test] = tests![
     lock_holder_never_acquires_a_second_lock,
     a_finding_names_the_node_that_the_client_reports,
     a_client_s_own_assertion_is_a_finding,
+    [nightly]
+    a_client_that_never_answers_one_kind_of_call_is_reported,
 ];
 
 /// A run with a broken client must be aborted, instead of lasting for its time limit of 60 s.

@@ -15,18 +15,18 @@ use crate::trials::{Outcome, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     raft_shrinks_and_grows => membership(&Lab::new()?, "raft"),
-    etcd_survives_its_administration,
     postgres_survives_vacuum_full,
     a_check_finds_a_diverged_replica,
     mistakes_in_faults_and_checks_do_not_blame_the_store,
     inventory => shop("inventory"),
     reentrant_lock => shop("reentrant-lock"),
-    bank_that_opens_accounts => shop("accounts"),
     a_broken_model_is_an_error,
     a_function_that_never_succeeds_is_not_covered,
     [nightly]
     the_http_client_speaks_to_etcd,
     etcd_shrinks_and_grows => membership(&lab(&["etcd"])?, "etcd"),
+    bank_that_opens_accounts => shop("accounts"),
+    etcd_survives_its_administration,
 ];
 
 fn example(name: &str) -> String {

@@ -23,13 +23,13 @@ pub const TESTS: &[Test] = tests![
     faults_that_loopback_lacks_are_skipped_and_stop_no_node,
     the_kernel_carries_packets_and_drops_them,
     the_kernel_fabric_works_without_root,
-    stream_faults_work_without_root,
     leader_command_and_fault_hooks_are_run,
     node_that_ignores_sigterm_does_not_delay_other_faults,
-    upgrade_runs_the_new_binary,
     a_new_member_takes_the_place_of_a_lost_one,
     [nightly]
     a_read_of_what_a_burst_has_left_may_outlast_the_timeout,
+    upgrade_runs_the_new_binary,
+    stream_faults_work_without_root,
 ];
 
 /// Link faults that are strong enough to hit a busy cluster's packets within one second.

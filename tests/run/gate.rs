@@ -8,15 +8,16 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     a_gate_file_may_be_named_add,
-    pod_journals_are_read_from_logs,
     missing_expected_anomaly_fails_the_gate,
     invalid_case_is_reported_before_any_run,
     [slow]
+    pod_journals_are_read_from_logs,
     only_unexpected_results_fail_a_gate_and_are_kept,
-    shards_merge_into_one_verdict,
     a_journal_survives_its_pod,
     a_slurm_job_is_followed_on_its_own_cluster,
     dead_workers_are_reported_with_their_output,
+    [nightly]
+    shards_merge_into_one_verdict,
 ];
 
 /// A correct store, and a store with non-atomic transfers.

@@ -10,10 +10,10 @@ use crate::schema;
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
-    lost_broadcast_is_drawn_and_shrunk,
     protocol_errors_are_named,
     bad_options_are_usage_errors,
     [slow]
+    lost_broadcast_is_drawn_and_shrunk,
     correct_nodes_pass_every_workload,
     faulty_nodes_fail_every_workload,
     only_a_durable_node_survives_every_fault,

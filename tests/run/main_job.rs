@@ -13,8 +13,8 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     a_correct_store_survives_partitions,
     a_torn_transfer_is_caught_and_reported,
-    results_match_their_schema,
     [slow]
+    results_match_their_schema,
     kills_and_pauses_overlapping_partitions_are_survived,
     check_and_replay_agree_with_the_run,
     interrupted_run_is_healed_and_checked,

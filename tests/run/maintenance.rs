@@ -6,7 +6,7 @@ use crate::real::lab;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
-    [slow]
+    [nightly]
     etcd_replicas_agree_after_each_kind_of_maintenance,
 ];
 

@@ -33,11 +33,8 @@ const S3: &str = "## A store on S3";
 pub const TESTS: &[Test] = tests![
     matching_rejects_wrong_words_figures_and_order,
     [slow]
-    tutorial => with_fixtures(TUTORIAL),
-    web_stack,
     faults_on_demand,
-    bug_reports => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(BUG_REPORTS)),
-    lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
+    web_stack,
     a_store_on_s3,
     readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
     [nightly]
@@ -48,6 +45,9 @@ pub const TESTS: &[Test] = tests![
     campaigns => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(CAMPAIGNS)),
     disks => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(DISKS)),
     storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
+    bug_reports => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(BUG_REPORTS)),
+    tutorial => with_fixtures(TUTORIAL),
+    lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
 ];
 
 #[derive(Default)]

@@ -16,14 +16,10 @@ pub const TESTS: &[Test] = tests![
     a_node_that_does_not_come_up_shows_its_log,
     [slow]
     etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
-    etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
     etcd_has_no_phantoms,
-    no_term_of_etcd_has_two_leaders,
     zookeeper_clients_reconnect,
-    a_serializable_read_of_etcd_is_caught_being_stale,
     a_holder_keeps_its_lock_after_its_last_call,
     redis_loses_what_a_deposed_primary_acknowledged,
-    every_node_of_a_redis_cluster_serves_every_workload,
     no_database_process_outlives_a_killed_run,
     custom_target_is_checked,
     a_daemon_is_paused_with_its_node,
@@ -31,6 +27,10 @@ pub const TESTS: &[Test] = tests![
     http_and_resp_targets_use_built_in_clients,
     [nightly]
     lock_holder_detects_lease_expiry,
+    every_node_of_a_redis_cluster_serves_every_workload,
+    etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
+    no_term_of_etcd_has_two_leaders,
+    a_serializable_read_of_etcd_is_caught_being_stale,
 ];
 
 /// Short faults and gaps, to fit more faults into a short run.

@@ -16,7 +16,6 @@ pub const TESTS: &[Test] = tests![
     a_known_drift_does_not_excuse_the_restart_in_it,
     a_changed_plan_is_not_resumed,
     target_files_of_one_name_have_their_own_memories,
-    nights_add_up,
     what_a_team_has_kept_is_read,
     shards_make_one_report,
     a_rare_exit_at_start_is_a_finding,
@@ -24,6 +23,7 @@ pub const TESTS: &[Test] = tests![
     a_trigger_that_no_longer_fits_is_aimed_again,
     a_failure_at_start_up_is_guarded => crate::blame::with_disks().and_then(|_| is_guarded(&AT_START_UP)),
     a_crash_is_guarded => is_guarded(&CRASH),
+    nights_add_up,
 ];
 
 const STORE: &str = include_str!("../../fixtures/crashes/store.py");

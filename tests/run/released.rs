@@ -20,7 +20,6 @@ use crate::lab::{Ended, Lab};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
-    gates_of_released_versions_are_resumed,
     runs_of_released_versions_are_read,
     stores_of_released_versions_are_served,
     results_of_released_versions_lose_nothing,
@@ -29,6 +28,7 @@ pub const TESTS: &[Test] = tests![
     released_simulations_repeat_exactly,
     a_released_crash_has_its_symptom_and_its_logs,
     [slow]
+    gates_of_released_versions_are_resumed,
     released_triggers_roles_and_suites_are_replayed,
     released_searches_go_on_where_they_stopped,
     plans_of_released_versions_are_run,

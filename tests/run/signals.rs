@@ -18,7 +18,6 @@ use crate::trials::{Outcome, Test, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     run => stops("run -t ./s.toml -w unique-ids --runs 2 {load}", ON_A_CLUSTER),
-    run_in_parallel => stops("run -t ./s.toml -w unique-ids --runs 3 --jobs 2 {load}", ON_A_CLUSTER),
     replay => stops("replay plan.json --runs 2", ON_A_CLUSTER),
     gate => stops("gate gate.toml", ON_A_CLUSTER),
     campaign => stops("campaign ./s.toml -w unique-ids --nemesis kill:n1 -- --op-timeout 1h", &[Start, End]),
@@ -26,6 +25,8 @@ pub const TESTS: &[Test] = tests![
     probe => stops("probe ./s.toml --op-timeout 1h", &[Start, End]),
     maelstrom => stops("maelstrom -w echo --node-count 1 --runs 2 {time} --real-time --bin {node}", &[Load]),
     sim => stops("sim --runs 100000 --rate 20 --nodes 1 --time-limit 5s", &[Listening]),
+    [nightly]
+    run_in_parallel => stops("run -t ./s.toml -w unique-ids --runs 3 --jobs 2 {load}", ON_A_CLUSTER),
     // Its runs are short, so the signal can come just after one has ended.
     selftest => stops("selftest --keep", &[Load]),
 ];

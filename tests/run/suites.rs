@@ -23,6 +23,7 @@ pub const TESTS: &[Test] = tests![
     commands_wait_for_the_set_up,
     a_gate_expects_failed_assertions_and_commands,
     a_campaign_lists_every_assertion,
+    [nightly]
     a_failed_assertion_is_shrunk_and_repeats_in_virtual_time,
 ];
 

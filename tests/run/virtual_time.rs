@@ -12,15 +12,15 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     a_violation_of_etcd_repeats_exactly,
-    an_endless_loop_is_interrupted_and_reported,
     redis_runs_with_a_fake_clock_and_any_path,
     impossible_requests_are_refused,
     a_campaign_forks_runs_that_repeat_from_a_boot,
-    a_replay_stops_at_any_moment_for_a_look => causes::a_replay_stops_at_any_moment_for_a_look(),
     [nightly]
     a_custom_fault_is_shrunk_with_one_run_per_candidate,
     edits_keep_the_history_before_them => edits::edits_keep_the_history_before_them(),
     why_finds_the_moment_of_a_planted_bug => causes::why_finds_the_moment_of_a_planted_bug(),
+    a_replay_stops_at_any_moment_for_a_look => causes::a_replay_stops_at_any_moment_for_a_look(),
+    an_endless_loop_is_interrupted_and_reported,
 ];
 
 pub fn with_kernel(programs: &[&str]) -> Result<Lab, Skipped> {

@@ -40,6 +40,7 @@ pub fn kept(store: &Path) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn the_number_of_workers_changes_neither_results_nor_kept_runs() {
     for workers in [1, 3] {
         let store = tempfile::tempdir().unwrap();

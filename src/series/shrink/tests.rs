@@ -34,6 +34,7 @@ proptest! {
 
     /// In this test, a plan counts as failing if it contains all the chosen elements and faults.
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn keeps_only_required_calls_and_faults(
         elements in prop::sample::subsequence((0..160).collect::<Vec<usize>>(), 1..6),
         faults in prop::sample::subsequence((0..3).collect::<Vec<usize>>(), 0..3),

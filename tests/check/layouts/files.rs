@@ -127,6 +127,7 @@ fn agreed(ops: &[Op], model: Option<&str>) -> Option<Validity> {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn every_model_gives_the_files_of_a_run_one_verdict() {
     let is_drawn = |name: &&str| EXCEPTIONS.iter().all(|(other, _)| other != name);
     let mut untested = Vec::new();

@@ -8,14 +8,14 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    linearizable_etcd_is_valid_twice => etcd_twice("linearizable", 0),
     every_fault_is_observed_and_undone,
     ssh_survives_a_partition_of_its_jump_host,
-    a_gate_runs_in_network_namespaces_of_containers,
     outside_interference_is_reported,
     [nightly]
     systemd_does_not_restart_a_killed_store_early,
     serializable_etcd_is_caught_twice => etcd_twice("serializable", 1),
+    a_gate_runs_in_network_namespaces_of_containers,
+    linearizable_etcd_is_valid_twice => etcd_twice("linearizable", 0),
 ];
 
 /// The members talk on the second network, so a partition must block every address of a host.

@@ -5,8 +5,9 @@ use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    probe_names_the_host_and_the_remedy,
     a_forbidden_fault_reaches_no_host,
+    [nightly]
+    probe_names_the_host_and_the_remedy,
 ];
 
 fn a_forbidden_fault_reaches_no_host() -> Outcome {

@@ -235,6 +235,7 @@ impl Read for Endless {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn endless_lines_are_refused_with_bounded_memory() {
     for (start, pattern) in [
         (&b"{\"value\":\""[..], &b"aaaaaaaaaaaaaaaa"[..]),
@@ -345,6 +346,7 @@ proptest! {
 
     /// Valid histories with random deletions and insertions.
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn mutated_histories_never_panic(
         sample in proptest::sample::select([&SAMPLES[..], &[ETCD_SAMPLE]].concat()),
         edits in prop::collection::vec((any::<prop::sample::Index>(), 0..20usize, syntax_bytes()), 1..6),

@@ -278,6 +278,7 @@ fn what_passes_a_stronger_model_passes_every_weaker_one() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn renaming_opaque_values_changes_no_verdict() {
     holds_for_all(|kind, sample, disturbance| {
         sample.story(None).find(|it| it.contains('A'))?;

@@ -399,6 +399,7 @@ fn objects(is_ordered: bool, test: impl Fn(&Object)) {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn correct_collections_are_never_flagged() {
     for is_ordered in [false, true] {
         objects(is_ordered, |collections| {
@@ -419,6 +420,7 @@ fn correct_collections_are_never_flagged() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn each_violation_of_collections_is_caught_at_its_guarantee() {
     let four = [
         ReadYourWrites,

@@ -71,6 +71,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn answers_to_planted_levels_agree_with_the_lattice() {
     for (level, ..) in PLANTED {
         for (seed, vocabulary) in (1..).zip(VOCABULARIES) {

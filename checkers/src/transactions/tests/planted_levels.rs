@@ -159,7 +159,7 @@ fn histories_have_repeated_reads_and_reads_of_own_writes() {
 #[ignore = "slow: run with `-- --ignored`"]
 fn planted_isolation_of_counters_is_caught_where_sums_show_it() {
     for (level, keeps, broken) in PLANTED {
-        let (mut proven, mut caught, count) = (0, 0, 12);
+        let (mut proven, mut caught, count) = (0, 0, planted_seeds(4).min(12));
         for seed in 0..count {
             let shape = planted_shape(level, Vocabulary::Counters, seed, 100);
             let recording = simulate(shape);

@@ -364,6 +364,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn runs_count_only_for_the_same_options() {
         for options in [
             "--with reads=serializable",

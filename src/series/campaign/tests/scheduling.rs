@@ -49,6 +49,7 @@ fn endless_strategies_share_the_time_and_say_why() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn a_known_finding_takes_time_from_its_class() {
     let clock = |bugs: Vec<_>| {
         let mut night = Night::new(1, &[]);

@@ -139,6 +139,7 @@ fn spare_time_shrinks_each_new_violation_once() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn open_ended_gate_runs_until_interrupted_and_keeps_few_runs() {
     let mut bench = Bench::new();
     let exit = |seed| match seed {

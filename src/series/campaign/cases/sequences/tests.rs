@@ -145,6 +145,9 @@ fn every_pair_of_classes_that_can_overlap_does() {
     assert!(missing.len() > 130, "{}", missing.len());
     let mut ledger = Ledger::default();
     for (seed, class) in (0..6000).zip(classes.ids().filter(|it| classes[*it].is_drawn()).cycle()) {
+        if !missing.iter().any(|(a, b)| [*a, *b].contains(&class)) {
+            continue;
+        }
         let sequences = Sequences {
             space: &space,
             lessons: &lessons,
