@@ -131,6 +131,7 @@ fn every_class_has_a_first_case_without_other_unpromised_faults() {
 }
 
 #[test]
+#[ignore = "slow: run with `-- --ignored`"]
 fn every_pair_of_classes_that_can_overlap_does() {
     let space = with_upgrades();
     let classes = &space.classes;
@@ -145,9 +146,6 @@ fn every_pair_of_classes_that_can_overlap_does() {
     assert!(missing.len() > 130, "{}", missing.len());
     let mut ledger = Ledger::default();
     for (seed, class) in (0..6000).zip(classes.ids().filter(|it| classes[*it].is_drawn()).cycle()) {
-        if !missing.iter().any(|(a, b)| [*a, *b].contains(&class)) {
-            continue;
-        }
         let sequences = Sequences {
             space: &space,
             lessons: &lessons,
