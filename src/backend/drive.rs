@@ -144,6 +144,7 @@ pub fn drive(
     let mut harness = Vec::from_iter(facts.heal_failure.clone());
     harness.extend(damage);
     let recorder = reached.context.as_ref().map(|context| &context.recorder);
+    let recorder = recorder.or(reached.recorder.as_ref());
     if let Some(Err(error)) = recorder.map(Recorder::close) {
         harness.push(format!("the history is incomplete: {error}"));
     }
@@ -209,6 +210,8 @@ struct Reached {
     /// The time that the nodes took to start.
     ready: Option<Duration>,
     context: Option<Arc<RunContext>>,
+    /// The recorder until the context takes it. Nodes that do not start may still have assertions.
+    recorder: Option<Recorder>,
 }
 
 async fn supervised(
@@ -218,7 +221,10 @@ async fn supervised(
     progress: ProgressOf,
     stop: Stop,
 ) -> Result<(RunFacts, Reached), String> {
-    let mut reached = Reached::default();
+    let mut reached = Reached {
+        recorder,
+        ..Reached::default()
+    };
     let phases = async {
         let (took, plan, early) = match start(&nodes, plan, progress, &stop).await {
             Ok(ready) => ready,
@@ -229,7 +235,7 @@ async fn supervised(
             testbed: Some(Arc::clone(&nodes) as _),
             progress: progress(),
         };
-        let recorder = recorder.unwrap_or_else(Recorder::in_memory);
+        let recorder = reached.recorder.take().unwrap_or_else(Recorder::in_memory);
         let context = RunContext::new(plan, inputs, recorder, stop);
         let mut context = context.map_err(|error| error.to_string())?;
         if let Some(workload) = nodes.workload() {
