@@ -134,7 +134,7 @@ pub struct Verdict {
     pub harness: Part,
     pub coverage: Part,
     /// Why the run is undecided, if the machine was too busy to hold the store to its deadlines, or
-    /// if a virtual disk may have caused the failure.
+    /// if a virtual disk may have caused the failure. Beside a violation, only liveness is undecided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overload: Option<String>,
     /// Which of the two it is. Absent in older results.
@@ -177,9 +177,10 @@ pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
     let overload = overload(findings, safety).filter(|_| liveness.ok());
     let of_disk = disk_doubt(findings, safety);
     let doubt = if of_disk.is_some() { Doubt::VirtualDisk } else { Doubt::Overload };
+    let is_proven = safety == Validity::Invalid && of_disk.is_none() && !is_lag(findings);
     let overload = of_disk.or(overload);
     if overload.is_some() {
-        safety = Validity::Unknown;
+        safety = if is_proven { safety } else { Validity::Unknown };
         liveness = Part::default();
         coverage = Part::default();
     } else {
@@ -223,16 +224,20 @@ fn disk_doubt(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> 
 /// The anomalies of nodes that have not converged yet.
 const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
 
-/// If a busy machine can explain everything that went wrong, returns what did and the evidence.
+/// Whether the history's anomalies could all go away with more time.
+fn is_lag(findings: &VerdictInputs<'_>) -> bool {
+    let workload = findings.setting.and_then(|it| it.workload().ok());
+    let mut anomalies = findings.report.iter().flat_map(|it| &it.findings);
+    workload.is_some_and(|it| it.converges()) && anomalies.all(|it| LAGGING.contains(&it.anomaly))
+}
+
+/// If a busy machine can explain the anomalies or a missed deadline, returns which, and the evidence.
 fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
     let evidence = findings.facts?.overload.as_ref()?;
     let mut missed = Part::default();
     liveness::add_missed_deadlines(&mut missed, findings);
-    let what = if safety == Validity::Invalid {
-        let converges = findings.setting?.workload().ok()?.converges();
-        let mut anomalies = findings.report?.findings.iter();
-        let is_lag = converges && anomalies.all(|finding| LAGGING.contains(&finding.anomaly));
-        is_lag.then_some("the nodes had not converged at the final reads")?
+    let what = if safety == Validity::Invalid && is_lag(findings) {
+        "the nodes had not converged at the final reads"
     } else {
         missed.problems.first()?.lines().next()?
     };
@@ -249,7 +254,7 @@ impl Verdict {
         parts.into_iter().find(|part| !part.ok())?.cause
     }
 
-    /// Whether the run is undecided because of a busy machine, not because of a virtual disk.
+    /// Whether something is undecided because of a busy machine, not because of a virtual disk.
     pub fn is_overloaded(&self) -> bool {
         match self.doubt {
             Some(doubt) => doubt == Doubt::Overload,

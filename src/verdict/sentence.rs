@@ -32,7 +32,13 @@ pub fn of_run(
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),
     };
-    outcome(setting, verdict, report, facts) + &reactions + &disks::crash_states(facts)
+    let told = outcome(setting, verdict, report, facts) + &reactions + &disks::crash_states(facts);
+    match &verdict.overload {
+        Some(why) if verdict.exit() == Exit::Safety => {
+            format!("{told}. Whether it recovers is unknown: {why}")
+        }
+        _ => told,
+    }
 }
 
 fn outcome(

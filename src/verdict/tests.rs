@@ -137,6 +137,28 @@ fn a_refused_update_fails_liveness_unless_the_machine_was_overloaded() {
 }
 
 #[test]
+fn a_starved_store_misses_no_deadline_whatever_its_history() {
+    for validity in [Validity::Valid, Validity::Unknown, Validity::Invalid] {
+        for is_starved in [false, true] {
+            let mut facts = good_facts();
+            facts.recovery.push(silent());
+            facts.overload = is_starved.then(|| "n1 waited".into());
+            let verdict = judge(&VerdictInputs {
+                report: Some(&report(validity)),
+                facts: Some(&facts),
+                ..VerdictInputs::default()
+            });
+            assert_eq!(verdict.liveness.ok(), is_starved);
+            assert_eq!(verdict.is_overloaded(), is_starved);
+            assert_eq!(
+                verdict.exit() == Exit::Safety,
+                validity == Validity::Invalid
+            );
+        }
+    }
+}
+
+#[test]
 fn overload_is_read_from_its_type_and_only_in_old_files_from_words() {
     let mut facts = good_facts();
     facts.recovery.push(silent());

@@ -4,6 +4,7 @@ use std::fs;
 
 use nix::sys::signal::Signal;
 
+use crate::blame::expect;
 use crate::lab::{Lab, ended, signal, wait};
 use crate::real::lab;
 use crate::trials::{Outcome, Skipped, Test, tests};
@@ -22,6 +23,8 @@ pub const TESTS: &[Test] = tests![
     a_healed_store_must_answer_reads_of_new_writes => has_not_recovered("tires", "register"),
     healed_nodes_must_agree_on_old_writes => has_not_recovered("diverges", "set"),
     healed_nodes_must_agree_on_the_first_key => has_not_recovered("forgets", "register"),
+    [nightly]
+    a_loss_does_not_make_a_starved_store_late,
 ];
 
 const TARGET: &str = r#"
@@ -109,6 +112,24 @@ fn an_invented_value_is_a_symptom_of_its_own() -> Outcome {
         let found = symptoms("invents", workload)?;
         assert!(found.contains(THIN_AIR), "{workload}: {found}");
     }
+    Ok(())
+}
+
+/// Eight loops that share one core starve each other, however idle the machine is.
+fn a_loss_does_not_make_a_starved_store_late() -> Outcome {
+    let lab = lab_with_store()?;
+    let spin = "core=$(awk '/^Cpus_allowed_list/ { print $2 + 0 }' /proc/self/status)
+        for _ in 1 2 3 4 5 6 7 8; do taskset -c $core sh -c 'while :; do :; done' & done; wait";
+    fs::write(lab.path("spin.sh"), spin).unwrap();
+    let target = TARGET.replace("{dir}/log;", "{dir}/log && sh {dir}/spin.sh;");
+    fs::write(lab.path("t.toml"), target).unwrap();
+    let run = lab.run(&[KILL, &["--workload=set", "--with=flaw=drops", "--rate=60"]].concat());
+    expect(&run, 1, "Whether it recovers is unknown");
+    let found = run.results()["symptoms"].to_string();
+    assert!(
+        found.contains("lost") && !found.contains(NO_RECOVERY),
+        "{run}"
+    );
     Ok(())
 }
 

@@ -69,7 +69,10 @@ fn is_untested(class: usize, judgement: &Judgement) -> bool {
 
 /// A run whose failure counts is never tried again, and no other try takes its place.
 fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
-    let failed = BTreeSet::from_iter(judgement.sightings.iter().map(|it| it.run));
+    // An excuse for a wrong answer does not show that a starved store would have recovered.
+    let is_starved = |at: usize| runs[at].facts.lack == Some(Lack::Overload);
+    let decides = |it: &&Sighting| it.standing <= Standing::Open || !is_starved(it.run);
+    let failed = BTreeSet::from_iter(judgement.sightings.iter().filter(decides).map(|it| it.run));
     let is_decided = |at: usize| runs[at].has_verdict() || failed.contains(&at);
     let mut attempts = BTreeMap::<&str, Vec<usize>>::new();
     for (at, run) in runs.iter().enumerate() {
@@ -111,7 +114,7 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
         if run.purpose == Purpose::Test && injected.all(|it| policy.promises(it)) {
             undecided.push(Gap::NoVerdict {
                 run: at,
-                exit: run.exit,
+                exit: if is_starved(at) { Exit::Unknown } else { run.exit },
             });
         }
     }

@@ -41,8 +41,9 @@ pub(super) fn is_suspect(results: &Results) -> bool {
             _ => false,
         }
     });
-    let is_doubted =
-        verdict.overload.is_some() && (!verdict.is_overloaded() || !results.anomalies().is_empty());
+    let is_doubted = verdict.overload.is_some()
+        && verdict.exit() != Exit::Safety
+        && (!verdict.is_overloaded() || !results.anomalies().is_empty());
     let is_unread = |it: &Report| it.has_unread_assertions() || it.figures.contains_key(HUNG);
     is_deaf
         || is_doubted
@@ -198,7 +199,9 @@ impl Record {
             _ if !self.harness.is_empty() => Some(Lack::Harness),
             _ if self.suspect => None,
             (Exit::Liveness, _) if !self.is_finding() => Some(Lack::Start),
-            (Exit::Unknown, _) if results?.verdict.is_overloaded() => Some(Lack::Overload),
+            (Exit::Unknown | Exit::Safety, _) if results?.verdict.is_overloaded() => {
+                Some(Lack::Overload)
+            }
             (Exit::Unknown, _) | (Exit::Coverage, Some(Cause::NothingTested)) => {
                 let is_whole = results?.faults.iter().all(FaultRecord::observed) && self.ok_ops > 0;
                 let lack = match is_whole {
@@ -308,7 +311,7 @@ impl Record {
         format!("{}: {}", self.exit().word(), self.problem())
     }
 
-    /// A failure gets a retry only if it is a known finding that kept a fault from coming.
+    /// A failure gets a retry only if it has an excuse, and its run lacked a fault or was starved.
     pub(crate) fn is_retry_of(&self, earlier: &Record) -> bool {
         let reasons = self.retried.as_ref().map(|it| &it.reasons);
         let reason = reasons.and_then(|it| it.get(earlier.retries()));

@@ -53,6 +53,8 @@ pub struct Bug {
 enum BadLuck {
     FewCalls,
     Overload,
+    /// The machine is overloaded only after the load, in which bugs can show.
+    LateOverload,
     SkippedFault,
 }
 
@@ -228,8 +230,13 @@ impl Store {
         let before = state.unlucky_seeds.iter().filter(|it| **it == seed).count();
         (before < UNLUCKY_RUNS_MAX && state.rng.random_bool(self.bad_luck)).then(|| {
             state.unlucky_seeds.push(seed);
-            [BadLuck::FewCalls, BadLuck::Overload, BadLuck::SkippedFault]
-                [state.rng.random_range(0..3)]
+            let all = [
+                BadLuck::FewCalls,
+                BadLuck::Overload,
+                BadLuck::LateOverload,
+                BadLuck::SkippedFault,
+            ];
+            all[state.rng.random_range(0..all.len())]
         })
     }
 
@@ -318,6 +325,9 @@ fn give_verdict(results: &mut Results, luck: Option<BadLuck>) {
     let observed = results.faults.iter().filter(|it| it.observed()).count();
     let lacks_fault = observed < results.faults.len() && (observed == 0 || !results.setting.mixed);
     let problem = || ["a problem".to_owned()];
+    let is_starved = matches!(luck, Some(BadLuck::Overload | BadLuck::LateOverload))
+        && !results.symptoms.iter().any(Symptom::is_of_liveness);
+    verdict.overload = is_starved.then(|| "the machine was overloaded".to_owned());
     let exit = match (results.symptoms.first(), luck) {
         (Some(main), _) if main.is_of_liveness() => {
             verdict.liveness.add(Cause::Crashed, problem());
@@ -336,10 +346,7 @@ fn give_verdict(results: &mut Results, luck: Option<BadLuck>) {
             verdict.coverage.add(Cause::TooFewReads, problem());
             Exit::Coverage
         }
-        (None, Some(BadLuck::Overload)) => {
-            verdict.overload = Some("the machine was overloaded".to_owned());
-            Exit::Unknown
-        }
+        _ if is_starved => Exit::Unknown,
         _ if lacks_fault => {
             verdict.coverage.add(Cause::FaultNotObserved, problem());
             Exit::Coverage

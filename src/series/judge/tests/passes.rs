@@ -82,6 +82,24 @@ fn a_retry_repairs_bad_luck_and_never_a_failure() {
 }
 
 #[test]
+fn an_excused_violation_leaves_a_starved_run_without_a_verdict() {
+    let policy = &Policy {
+        expected: named("lost"),
+        retries_max: 1,
+        ..Policy::default()
+    };
+    let starved = |events| judge(&[lacking(Lack::Overload, 99, events)], policy);
+    let retry = Need::Retry {
+        run: 0,
+        lack: Lack::Overload,
+    };
+    assert_eq!(starved("!lost").exit(), Exit::Unknown);
+    assert_eq!(starved("!lost").needs, [retry]);
+    assert_eq!(starved("!lost !stale").exit(), Exit::Safety);
+    assert_eq!(starved("!lost !stale").needs, []);
+}
+
+#[test]
 fn a_named_promise_needs_a_test() {
     let named = vec![vec![class("power"), class("clock")]];
     let policy = Policy {
