@@ -86,11 +86,10 @@ fn a_correct_cluster_passes_also_in_a_join() -> Outcome {
 }
 
 fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
-    let lab = changed(
-        "replica.py",
-        "TAKEN = \"taken.tmp\"",
-        "TAKEN = \"snapshot\"",
-    )?;
+    // In the snapshot's own thread, an operation on the log could come between those on the file.
+    let in_thread = "_thread.start_new_thread(self.write_snapshot";
+    let in_place = format!("write_file(SNAPSHOT, data); {in_thread}");
+    let lab = changed("replica.py", in_thread, &in_place)?;
     let run = run(&lab, "crash-states:kills=24");
     expect(&run, 3, ":snapshot discarded nothing");
     expect(&run, 3, "The other nodes were killed at the same instant");
