@@ -76,16 +76,24 @@ impl Sequences<'_> {
 
     /// The run that is most likely to show whether the store survives a class of faults. Each
     /// further try strikes later, because a slow store may not have acknowledged a write yet.
+    /// The second strikes the leader, because followers may have no files.
     /// `choice` ends with the class.
     pub fn first_case(&self, class: ClassId, choice: &Choice<'_>) -> Option<Draft> {
         let space = self.space;
         let rng = &mut self.rng(0);
         let mut sizes = space.sizes().into_iter();
-        let (nodes, episode) =
+        let (nodes, mut episode) =
             sizes.find_map(|it| Some((it, self.stage(class, it).first_case(rng)?)))?;
+        let tries_before = choice.runs_with(FIRST_CASE) as u32;
+        if tries_before == 1 {
+            episode.situation = match episode.situation {
+                Situation::Needed => Situation::NeededToLead,
+                _ => Situation::Leading,
+            };
+        }
         let workload = *self.workloads(class).first()?;
         let mut schedule = Schedule::new(space, nodes, rng);
-        schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(choice.runs_with(FIRST_CASE) as u32));
+        schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(tries_before));
         schedule.add(&episode);
         let draft = Draft {
             settings: space.full_stress(workload),

@@ -94,6 +94,31 @@ fn clock_faults_get_a_workload_that_overwrites_if_there_is_one() {
 }
 
 #[test]
+fn a_class_without_an_answer_is_tried_on_the_leader_too() {
+    let space = with_upgrades();
+    let sequences = Sequences {
+        space: &space,
+        lessons: &lessons(&space),
+        seed: 1,
+    };
+    let mut of_followers = 0;
+    for id in space
+        .classes
+        .ids()
+        .filter(|it| space.classes[*it].is_drawn())
+    {
+        let mut ledger = Ledger::default();
+        let first = sequences.first_case(id, &ledger.choice()).unwrap();
+        of_followers += usize::from(first.path[0] == "follower");
+        ledger.begin(0, &first.path);
+        let second = sequences.first_case(id, &ledger.choice()).unwrap();
+        assert_eq!(second.path[0], "leader", "{}", second.schedule);
+        assert!(faults(&space, &second, 1).iter().any(|it| it.0 == id));
+    }
+    assert!(of_followers > 0);
+}
+
+#[test]
 fn every_class_has_a_first_case_without_other_unpromised_faults() {
     let space = with_upgrades();
     let classes = &space.classes;
