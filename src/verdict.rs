@@ -134,7 +134,7 @@ pub struct Verdict {
     pub harness: Part,
     pub coverage: Part,
     /// Why the run is undecided, if the machine was too busy to hold the store to its deadlines, or
-    /// if a virtual disk may have caused the failure. Beside a violation, only liveness is undecided.
+    /// if a virtual disk may have caused the failure. Beside a violation, only liveness is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overload: Option<String>,
     /// Which of the two it is. Absent in older results.
@@ -231,7 +231,7 @@ fn is_lag(findings: &VerdictInputs<'_>) -> bool {
     workload.is_some_and(|it| it.converges()) && anomalies.all(|it| LAGGING.contains(&it.anomaly))
 }
 
-/// If a busy machine can explain the anomalies or a missed deadline, returns which, and the evidence.
+/// If a busy machine can explain the anomalies or a missed deadline, says which, and why.
 fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
     let evidence = findings.facts?.overload.as_ref()?;
     let mut missed = Part::default();

@@ -261,11 +261,11 @@ fn exercised(campaign: &Campaign) -> Vec<(&'static str, String)> {
     lines.push(("not reached", phases(campaign, false)));
     lines.push((
         "crash points",
-        points_tried(campaign, &points.of(Strategy::CrashPoints), "crashes"),
+        points_tried(campaign, &points.of(Strategy::CrashPoints), "crash"),
     ));
     lines.push((
         "requests",
-        points_tried(campaign, &points.of(Strategy::Requests), "faults"),
+        points_tried(campaign, &points.of(Strategy::Requests), "fault"),
     ));
     let states = &campaign.crash_states;
     if states.recordings > 0 {
@@ -302,9 +302,9 @@ fn points_tried(campaign: &Campaign, points: &CrashPoints, noun: &str) -> String
     if points.all.is_empty() {
         return String::new();
     }
-    let crashes = points.crashes();
+    let crashes = counted(points.crashes(), noun);
     let mut text = format!(
-        "tried: {} of {}, with {crashes} {noun} in all",
+        "tried: {} of {}, with {crashes} in all",
         points.tried(),
         points.all.len()
     );

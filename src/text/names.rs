@@ -49,7 +49,8 @@ pub fn list(text: &str) -> impl Iterator<Item = &str> {
 
 /// Formats a count with its noun, as in `1 fault` or `2 faults`.
 pub fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+    let plural = if noun.ends_with("sh") { "es" } else { "s" };
+    format!("{count} {noun}{}", if count == 1 { "" } else { plural })
 }
 
 /// Joins names as in "n1, n2 and n4". Returns `None` if there are none.

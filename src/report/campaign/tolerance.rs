@@ -85,11 +85,15 @@ fn caveats(campaign: &Campaign) -> Vec<String> {
 }
 
 fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
+    let is_under_caveat = row.caveat.is_some() && row.answer == Answer::Fails;
     let findings = row
         .findings
         .iter()
         .map(|number| match &campaign.findings.0[number - 1] {
             it if it.known.is_some() => format!("finding {number} (known)"),
+            it if is_under_caveat && !it.is_promised && !it.is_open => {
+                format!("finding {number} (documented)")
+            }
             it if it.counts() && !it.is_confirmed => {
                 format!("finding {number} (cause not confirmed)")
             }
@@ -106,7 +110,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             let why = row
                 .obstacle
                 .as_deref()
-                .unwrap_or("no run with a verdict has had it");
+                .unwrap_or("it took effect in no run with a verdict");
             format!("not tested: {why}")
         }
     };
@@ -181,6 +185,8 @@ pub fn lost(campaign: &Campaign) -> String {
     let titles = Vec::from_iter(lost.map(|it| it.title.as_str()));
     if titles.is_empty() {
         String::new()
+    } else if campaign.excused().next().is_none() {
+        format!(". Excused findings: {}", titles.join("; "))
     } else {
         format!(" ({})", titles.join("; "))
     }

@@ -122,7 +122,7 @@ fn a_caveat_on_kills_leaves_pauses_and_restarts_promised() {
         search(&mut night, &[loss(&[fault])])
     };
     let texts = [
-        "kill must recover LOSES acknowledged writes",
+        "kill must recover LOSES acknowledged writes: finding 1 (documented)",
         "pause, restart, rolling-restart promised",
         "Documented: So it is. To count such losses, pass --survives kill.",
     ];

@@ -60,9 +60,8 @@ impl Context<'_> {
         (finding.anomaly == "lost" && has_outlasted && good < restarted).then(|| {
             let last = if seen.is_some() { "the last good read" } else { "the write" };
             format!(
-                "Between {last} and the first bad read, nodes were stopped and started again \
-                 (at {:.2} s).",
-                restarted as f64 / 1e9
+                "Between {last} and the first bad read, {}",
+                restart(restarted)
             )
         })
     }
@@ -195,14 +194,25 @@ impl Context<'_> {
                 describe(window)
             ));
         }
+        self.previous(whole, named)
+    }
+
+    /// For calls that no fault has overlapped.
+    fn previous(&self, whole: (i64, i64), named: &mut Vec<u64>) -> Option<String> {
+        let windows = &self.statistics.windows;
         let earlier = windows.iter().filter(|window| window.begin < whole.0);
         let when = format!("the problem appeared at {:.2} s", whole.1 as f64 / 1e9);
         match earlier.max_by_key(|window| window.end) {
             Some(window) => {
                 named.push(window.fault);
                 let previous = describe(window);
+                let restarted = self
+                    .restarted_ns
+                    .filter(|it| (window.begin..whole.1).contains(it));
+                let since =
+                    restarted.map_or(String::new(), |it| format!(" After it, {}", restart(it)));
                 Some(format!(
-                    "No fault was active when {when}. The previous fault was {previous}."
+                    "No fault was active when {when}. The previous fault was {previous}.{since}"
                 ))
             }
             None => (!windows.is_empty())
@@ -440,4 +450,10 @@ fn time(window: &FaultWindow) -> String {
         Some(end) => format!("{begin:.2}–{:.2} s", end as f64 / 1e9),
         None => format!("from {begin:.2} s"),
     }
+}
+
+/// Ends a sentence with the restart in the sequel.
+fn restart(at_ns: i64) -> String {
+    let at_s = at_ns as f64 / 1e9;
+    format!("nodes were stopped and started again (at {at_s:.2} s).")
 }
