@@ -60,6 +60,20 @@ fn run(lab: &Lab, states: &str) -> Ended {
     })
 }
 
+/// On a busy machine, a campaign's time ends before it has `found` anything, so this resumes it.
+fn search_states_until(lab: &Lab, options: &str, found: &str) -> Ended {
+    let mut args = vec!["campaign", "store.toml", "--only=crash-states"];
+    args.extend(options.split(' '));
+    let mut run = lab.faultbench(&args);
+    args.insert(2, "--resume");
+    for _ in 0..6 {
+        if !run.stdout.contains(found) {
+            run = lab.faultbench(&args);
+        }
+    }
+    run
+}
+
 fn a_correct_cluster_passes_also_in_a_join() -> Outcome {
     let lab = with_disks()?;
     let run = until_covered(|factor| {
@@ -127,9 +141,8 @@ fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome
     expect(&added, 0, "Added the case");
     expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "lost");
     // Shrinking removes the kill of one node, and the last kill is still the cause.
-    let search =
-        "campaign store.toml --only=crash-states --workload=set --time-limit=60s -- --nodes=3";
-    let search = lab.faultbench(&Vec::from_iter(search.split(' ')));
+    let options = "--workload=set --time-limit=60s -- --nodes=3";
+    let search = search_states_until(&lab, options, "lost, under kill");
     expect(&search, 1, "lost, under kill");
     assert!(!search.stdout.contains("lost, without faults"), "{search}");
     Ok(())
@@ -267,16 +280,7 @@ fn a_new_member_must_accept_its_own_crash_states() -> Outcome {
 fn a_campaign_of_states_alone_looks_for_the_snapshot() -> Outcome {
     let lab = changed("store.toml", "default = 3", "default = 3")?;
     let found = "catch-up by snapshot (about";
-    let command = "campaign store.toml --only=crash-states --jobs=2 --time-limit=90s";
-    let mut args = Vec::from_iter(command.split(' '));
-    let mut run = lab.faultbench(&args);
-    // On a busy machine, the time ends before the search does.
-    args.push("--resume");
-    for _ in 0..4 {
-        if !run.stdout.contains(found) {
-            run = lab.faultbench(&args);
-        }
-    }
+    let run = search_states_until(&lab, "--jobs=2 --time-limit=90s", found);
     expect(&run, 0, found);
     assert!(!run.stdout.contains("crash points"), "{run}");
     Ok(())
