@@ -110,7 +110,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             let why = row
                 .obstacle
                 .as_deref()
-                .unwrap_or("it took effect in no run with a verdict");
+                .unwrap_or("no run with a verdict has had it");
             format!("not tested: {why}")
         }
     };
