@@ -29,8 +29,11 @@ TIMEOUT = ["timeout", "--foreground", "20m"]
 Json = dict[str, Any]
 
 
-def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -> None:
-    """Runs one campaign in a new directory, and records its exit code and its times."""
+def run_campaign(server: Json, installed: Path, into: Path, awaited: list[Json]) -> None:
+    """Runs one campaign in a new directory, and records its exit code and its times.
+
+    If bugs are awaited, the campaign is stopped once they have all shown.
+    """
     gate = into / "store/gate" / f"campaign-{server['target']}"
     earlier = len(list(into.parent.glob("*/ended.json")))
     gate.mkdir(parents=True)
@@ -46,9 +49,9 @@ def run_campaign(server: Json, installed: Path, into: Path, until_found: bool) -
     start = time.monotonic()
     with (into / "output.txt").open("w") as output:
         child = subprocess.Popen([*TIMEOUT, *command], cwd=into, stdout=output, stderr=output)
-        while until_found and not os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+        while awaited and not os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
             time.sleep(1)
-            if all(sightings(bug, findings_of(server, into)) for bug in server["bug"]):
+            if all(sightings(bug, findings_of(server, into)) for bug in awaited):
                 child.send_signal(signal.SIGINT)
                 break
         _, status, usage = os.wait4(child.pid, 0)
@@ -120,9 +123,9 @@ def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
     return f"| {' | '.join(cells)} |", 3 * len(minutes) >= 2 * len(campaigns)
 
 
-def is_counted(server: Json) -> bool:
-    """Whether the server's campaign can fail the check."""
-    return server.get("fixed", False) or any(bug.get("counts", True) for bug in server["bug"])
+def counted_bugs(server: Json) -> list[Json]:
+    """The bugs that can fail the check by being missed."""
+    return [bug for bug in server.get("bug", []) if bug.get("counts", True)]
 
 
 def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
@@ -137,7 +140,7 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
         for bug in server.get("bug", []):
             text, is_found = row(bug, server, campaigns)
             print(text)
-            if not is_found and bug.get("counts", True):
+            if not is_found and bug in counted_bugs(server):
                 missed.append(bug["name"])
         for campaign in campaigns if server.get("fixed") else []:
             broken = [it["signature"] for it in campaign["findings"] if it["promised"]]
@@ -159,7 +162,7 @@ def main() -> None:
     parser.add_argument("servers", nargs="*", metavar="SERVER", help="names from zoo.toml [default: all]")
     parser.add_argument("--tries", type=int, default=1, help="new campaigns for each server")
     parser.add_argument("--until-found", action="store_true", help="stop when a server's bugs have shown")
-    parser.add_argument("--counted", action="store_true", help="skip servers whose bugs may all be missed")
+    parser.add_argument("--counted", action="store_true", help="spend no time on bugs that may be missed")
     parser.add_argument("--installed", type=Path, default=HERE.parent / "target/zoo", help="for the servers")
     parser.add_argument("--store", type=Path, default=HERE.parent / "store/zoo", help="for the campaigns")
     args = parser.parse_args()
@@ -168,14 +171,15 @@ def main() -> None:
         parser.error(f"there is no server {unknown[0]}; choose from {', '.join(known)}")
     servers = [known[name] for name in args.servers or known]
     if args.counted:
-        servers = [it for it in servers if is_counted(it)]
+        servers = [it for it in servers if it.get("fixed") or counted_bugs(it)]
     installed = args.installed.resolve()
     for server in servers * args.tries:
         # A server that cannot be installed is reported below.
         names = [server["name"], server.get("upgrade-to", server["name"])]
         if subprocess.run([HERE / "zoo-install.sh", installed, *names], check=False).returncode == 0:
             into = args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S")
-            run_campaign(server, installed, into, args.until_found and "bug" in server)
+            bugs = counted_bugs(server) if args.counted else server.get("bug", [])
+            run_campaign(server, installed, into, bugs if args.until_found else [])
     print_tolerance(servers, args.store)
     if problems := judge(zoo, servers, args.store):
         sys.exit("\n".join(problems))
