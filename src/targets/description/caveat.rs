@@ -79,7 +79,8 @@ impl Description {
         let options = self.options.iter().filter(|(_, it)| it.affects(workload));
         let of_options = options.filter_map(|(name, option)| {
             let value = setting.options.get(name).unwrap_or(&option.default);
-            let has_own_promise = option.promises.get(value) == Some(&setting.consistency);
+            let has_own_promise = option.promises.get(value) == Some(&setting.consistency)
+                && !option.is_too_weak(value, workload);
             let text =
                 format!("With {name}={value}, the store promises less than this run checks.");
             (option.weak.contains(value) && !has_own_promise).then(|| self.with_link(&text, name))
@@ -215,5 +216,17 @@ mod tests {
         assert_eq!(named("zookeeper", "register", None), "");
         assert!(named("zookeeper", "register", Some(["sync", "on"])).contains("sync=on"));
         assert!(named("nats", "set", None).contains("workload set"));
+    }
+
+    #[test]
+    fn a_bank_checks_more_than_read_committed() {
+        let postgres = crate::targets::describe("postgres").unwrap();
+        let mut setting = crate::plan::tests::setting();
+        setting.options = [("isolation".to_owned(), "read-committed".to_owned())].into();
+        setting.consistency = vec!["read-committed".to_owned()];
+        setting.workload = "list-append".to_owned();
+        assert!(postgres.weaknesses(&setting).is_empty());
+        setting.workload = "bank".to_owned();
+        assert!(postgres.weaknesses(&setting)[0].contains("promises less"));
     }
 }

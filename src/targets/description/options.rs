@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use faultbench_checkers::consistency::Model;
+use faultbench_checkers::consistency::{Anomaly, Model, breaks};
+use faultbench_checkers::registry::{Judged, ModelKind, model_named};
+use faultbench_workloads::workload_named;
 use serde::Deserialize;
 
 use super::Description;
@@ -56,6 +58,33 @@ impl Choices {
     pub fn affects(&self, workload: &str) -> bool {
         self.workloads.is_empty() || self.workloads.iter().any(|name| name == workload)
     }
+
+    /// What a weak value promises for a workload, if the workload's checker can check that.
+    pub(crate) fn promise(&self, value: &str, workload: &str) -> Option<&Vec<String>> {
+        let names = self
+            .promises
+            .get(value)
+            .filter(|_| self.affects(workload))?;
+        checker_of(workload)?.fits(&models(names)).ok()?;
+        Some(names)
+    }
+
+    /// Whether a store could keep the promise of a weak value, and still fail the workload.
+    /// A bank's total is checked under every model, but lost updates and read skew change it.
+    pub(crate) fn is_too_weak(&self, value: &str, workload: &str) -> bool {
+        let keeps_total = |it: Model| it == Model::Linearizable || breaks(Anomaly::GSingleItem, it);
+        let promise = self.promise(value, workload);
+        checker_of(workload).is_some_and(|it| it.judged == Judged::Bank)
+            && promise.is_some_and(|it| !models(it).into_iter().any(keeps_total))
+    }
+}
+
+fn checker_of(workload: &str) -> Option<&'static ModelKind> {
+    model_named((workload_named(workload)?.build)().claim().model)
+}
+
+fn models(names: &[String]) -> Vec<Model> {
+    names.iter().filter_map(|it| Model::from_name(it)).collect()
 }
 
 impl Description {

@@ -4,10 +4,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use faultbench_checkers::consistency::Model;
-use faultbench_checkers::registry::model_named;
-use faultbench_workloads::workload_named;
-
 use crate::faults::choice::{ALL, LEADER, ONE};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
@@ -97,6 +93,14 @@ impl Matrix {
     pub fn of(target: &Description, pinned: &BTreeMap<String, String>) -> Matrix {
         let mut options = target.options.clone();
         options.retain(|name, _| !pinned.contains_key(name));
+        let is_any_pinned = |is_such: &dyn Fn(&Choices, &String) -> bool| {
+            let mut all = target.options.iter();
+            all.any(|(name, option)| pinned.get(name).is_some_and(|it| is_such(option, it)))
+        };
+        // Two weak values together need not keep the promise of either.
+        if is_any_pinned(&|option, value| option.promises.contains_key(value)) {
+            options.values_mut().for_each(|it| it.promises.clear());
+        }
         let mut settings = vec![None];
         for (name, option) in &options {
             let others = option
@@ -108,6 +112,10 @@ impl Matrix {
         }
         let mut workloads = target.workloads.clone();
         workloads.retain(|name| !target.weak_workloads.contains(name));
+        let is_fair = |it: &String| !is_any_pinned(&|option, value| option.is_too_weak(value, it));
+        if workloads.iter().any(is_fair) {
+            workloads.retain(is_fair);
+        }
         workloads.sort_by_key(|name| {
             FIRST_WORKLOADS
                 .iter()
@@ -147,11 +155,9 @@ impl Matrix {
         let Some(option) = self.options.get(name).filter(|it| it.affects(workload)) else {
             return Vec::new();
         };
-        let weaker = option
-            .promises
-            .iter()
-            .filter(|(_, models)| can_check(workload, models));
-        let weaker = weaker.map(|(value, _)| value);
+        let weaker = option.promises.keys().filter(|it| {
+            option.promise(it, workload).is_some() && !option.is_too_weak(it, workload)
+        });
         option.safe().into_iter().skip(1).chain(weaker).collect()
     }
 
@@ -220,13 +226,6 @@ impl Matrix {
             false => 2 * fault + workload + usize::from(has_setting),
         }
     }
-}
-
-/// Whether the workload's checker can check these consistency models.
-pub(crate) fn can_check(workload: &str, models: &[String]) -> bool {
-    let models = Vec::from_iter(models.iter().filter_map(|it| Model::from_name(it)));
-    let judge = workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
-    judge.is_some_and(|it| it.fits(&models).is_ok())
 }
 
 /// A weak setting gives up fresh reads, or durability, or safety in a failover.

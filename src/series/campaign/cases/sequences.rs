@@ -209,13 +209,17 @@ impl Sequences<'_> {
             Stress::Some => self.space.stress(workload, rng),
             Stress::None => Vec::new(),
         };
+        // Two weak values together need not keep the promise of either.
+        let mut is_weakened = false;
         for (name, option) in matrix.options.iter().filter(|_| stress == Stress::Some) {
             // What a value adds to `survives` is tested by its classes.
             let is_free = option.stress.is_empty() && option.survives.is_empty();
             if let Some(value) = matrix.others(name, workload).choose(rng)
                 && is_free
                 && rng.random()
+                && !(is_weakened && option.weak.contains(value))
             {
+                is_weakened |= option.weak.contains(value);
                 settings.push(OptionValue::new(name, value));
             }
         }

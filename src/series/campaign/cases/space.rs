@@ -8,7 +8,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
 use super::classes::{Classes, known};
-use super::matrix::{Cell, Matrix, OptionValue, can_check, own_faults};
+use super::matrix::{Cell, Matrix, OptionValue, own_faults};
 use crate::faults::choice::choice_named;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::places::Places;
@@ -189,15 +189,9 @@ impl Space {
 
     /// The consistency models that these options promise in place of the target's own.
     pub fn weaker_models(&self, workload: &str, options: &BTreeMap<String, String>) -> Vec<String> {
-        let all = self.given.options.iter().chain(options);
-        let mut promised = all.filter_map(|(name, value)| {
-            let option = self.target.options.get(name)?;
-            option
-                .promises
-                .get(value)
-                .filter(|_| option.affects(workload))
-        });
-        let models = promised.next().filter(|models| can_check(workload, models));
+        let mut all = self.given.options.iter().chain(options);
+        let models =
+            all.find_map(|(name, value)| self.target.options.get(name)?.promise(value, workload));
         models.cloned().unwrap_or_default()
     }
 

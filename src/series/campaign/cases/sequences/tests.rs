@@ -93,6 +93,61 @@ fn clock_faults_get_a_workload_that_overwrites_if_there_is_one() {
     assert_eq!(workloads("rabbitmq"), ["queue".to_owned()].into());
 }
 
+const TWO_WEAK_OPTIONS: &str = "
+nodes = 1
+port = 7000
+client = { command = ['true'] }
+workloads = ['bank', 'list-append']
+process = [{ command = ['true', '{isolation}', '{reads}'] }]
+
+[options.isolation]
+default = 'full'
+weak = ['snapshot']
+promises.snapshot = ['snapshot-isolation']
+
+[options.reads]
+default = 'locked'
+weak = ['latest']
+promises.latest = ['read-committed']
+";
+
+/// The workloads and the weak values of all single faults and many sequences, with their models.
+fn demands(pinned: &[&str]) -> Vec<String> {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("store.toml");
+    std::fs::write(&file, TWO_WEAK_OPTIONS).unwrap();
+    let space = Space::of_options(
+        &[&["--target", file.to_str().unwrap()], pinned].concat(),
+        &[],
+    );
+    let mut all = space.singles(&[1]);
+    all.retain(|it| it.strategy != Strategy::Control);
+    all.extend(
+        drafts(&space, 200)
+            .iter()
+            .map(|it| space.combination(it, 1, 1)),
+    );
+    let demands = all.iter().map(|it| {
+        let spec = &it.case.spec;
+        let values = Vec::from_iter(spec.options.values().cloned()).join("+");
+        format!("{} {values}: {}", it.workload, spec.consistency.concat())
+    });
+    Vec::from_iter(BTreeSet::from_iter(demands))
+}
+
+#[test]
+fn no_run_asks_more_of_a_weak_value_than_it_promises() {
+    let latest = "list-append latest: read-committed";
+    let snapshot = "list-append snapshot: snapshot-isolation";
+    let of_bank = "bank snapshot: snapshot-isolation";
+    assert_eq!(
+        demands(&[]),
+        ["bank : ", of_bank, "list-append : ", latest, snapshot]
+    );
+    assert_eq!(demands(&["--with=reads=latest"]), [latest]);
+    assert_eq!(demands(&["--with=isolation=snapshot"]), [of_bank, snapshot]);
+}
+
 #[test]
 fn a_class_without_an_answer_is_tried_on_the_leader_too() {
     let space = with_upgrades();
