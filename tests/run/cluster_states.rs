@@ -21,6 +21,7 @@ pub const TESTS: &[Test] = tests![
     a_new_member_may_give_up_also_after_a_kill,
     a_new_member_must_accept_its_own_crash_states,
     a_missing_sync_is_named,
+    a_slow_node_that_waits_for_its_peers_gets_few_starts_without_them,
     a_campaign_of_states_alone_looks_for_the_snapshot,
     a_lone_node_has_one_state_of_each_kind,
     catching_up_belongs_to_the_hold_before_it,
@@ -300,6 +301,20 @@ fn catching_up_belongs_to_the_hold_before_it() -> Outcome {
     let all = results["file_operations"].as_array().unwrap().iter();
     let mut held = all.filter(|it| it["during"] == "hold" && it["operation"] == "write");
     assert!(held.any(|it| it["files"] == "./log/*.log"), "{run}");
+    Ok(())
+}
+
+fn a_slow_node_that_waits_for_its_peers_gets_few_starts_without_them() -> Outcome {
+    let waiting = r#"command = ["bash", "-c", """
+        [ -e {data}/started ] || sleep 6; touch {data}/started
+        until [ {n} != 3 ] || : </dev/tcp/{first}/{port}; do sleep 0.2; done
+        exec "$@" """, "-", "python3", "-S", "-E", "-c", "import sys; sys.path[0]"#;
+    let plain = &waiting[waiting.find("\"python3").unwrap()..];
+    let lab = changed("store.toml", &format!("command = [{plain}"), waiting)?;
+    let run = run(&lab, "crash-states:kills=8");
+    expect(&run, 0, "without peers");
+    let starts = run.results()["crash_states"]["started_alone"].as_u64();
+    assert!(matches!(starts, Some(1..=3)), "{run}");
     Ok(())
 }
 

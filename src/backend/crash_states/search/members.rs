@@ -4,6 +4,7 @@
 //! state first gets a start without peers, and only the suspects and one state of each kind rejoin.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::time::{Duration, Instant};
 
 use super::{Recorded, STATES_PER_REPLAY_MAX, Search, kills_among};
 use crate::backend::crash_states::snapshot::{Restored, Traces};
@@ -17,6 +18,9 @@ use crate::verdict::Symptom;
 const SUSPECTS_PER_SYMPTOM_MAX: u32 = 3;
 /// A search by kind has this many starts without peers for each.
 const STARTS_PER_KIND: u32 = 4;
+/// A node that opens its port only among peers is watched for as long as the whole cluster took to
+/// start. Such starts get only so much time for each state that was asked for.
+const WAIT_PER_STATE_MAX: Duration = Duration::from_secs(2);
 
 /// What the members of one cluster share.
 #[derive(Default)]
@@ -24,6 +28,8 @@ struct Tried {
     suspects: BTreeMap<Symptom, u32>,
     /// The kinds that have rejoined with the sequel.
     kinds: Vec<Outline>,
+    /// The time of the starts without peers that took as long as the cluster's start.
+    waited: Duration,
 }
 
 /// A member's states.
@@ -108,6 +114,12 @@ impl Search<'_> {
         for (recipe, state) in chunks.flat_map(|it| member.states.make(it)) {
             if self.is_over() || self.attempts >= until {
                 break;
+            } else if tried.waited >= WAIT_PER_STATE_MAX * until {
+                tracing::info!(
+                    "{} gets no more starts without peers: they are too slow",
+                    victim.node
+                );
+                break;
             } else if !digests.insert(state.image.digest()) {
                 self.tally.distinct -= 1;
                 continue;
@@ -117,7 +129,11 @@ impl Search<'_> {
                 image: state.image.clone(),
                 start: victim.start_at(recipe.at),
             };
+            let began = Instant::now();
             let suspicion = self.trials.start_alone(victim.node, &own).await?;
+            if began.elapsed() >= self.of.cluster.started_in() {
+                tried.waited += began.elapsed();
+            }
             self.tally.started_alone += 1;
             let Some(symptom) = suspicion else {
                 continue;

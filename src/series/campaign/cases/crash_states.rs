@@ -38,6 +38,8 @@ const SERVER_STATES: u64 = 24;
 const KIND_MS: u64 = 2_500;
 /// The time for one rejoin, with its share of the starts without peers, until that is measured.
 const REJOIN_MS: u64 = 6_000;
+/// If a cluster starts slowly, a rejoin with its sequel is taken to last as long as so many starts.
+const REJOIN_STARTS: u64 = 3;
 const ERRORS_PER_ROUND: u64 = 6;
 /// A library is back at once after an error, and the one operation that it mishandles may be rare.
 /// So some of its runs have many rounds of errors, with a few calls between two errors.
@@ -89,6 +91,9 @@ pub struct CrashStates {
     clusters_cpu_ms: u64,
     #[serde(skip)]
     cheapest_cpu_ms: Option<u64>,
+    /// Of any run of a cluster.
+    #[serde(skip)]
+    fastest_start_ms: Option<u64>,
 }
 
 /// What the next run of a lone node may be.
@@ -109,7 +114,8 @@ fn count_in(time: Duration, each_ms: u64) -> u32 {
 impl CrashStates {
     pub(crate) fn rejoins_in(&self, time: Duration) -> u32 {
         let measured_ms = self.clusters_took_ms.checked_div(self.rejoins);
-        count_in(time, measured_ms.unwrap_or(REJOIN_MS))
+        let starts_ms = REJOIN_STARTS.saturating_mul(self.fastest_start_ms.unwrap_or_default());
+        count_in(time, measured_ms.unwrap_or(REJOIN_MS.max(starts_ms)))
     }
 
     /// The CPU time of one rejoin, with its share of the starts without peers. Until that is
@@ -121,7 +127,10 @@ impl CrashStates {
 
     /// Takes note of any run that has served.
     pub(crate) fn learn_cost(&mut self, results: &Results) {
-        let cpu_ms = results.cpu_ms.filter(|_| results.setting.nodes > 1);
+        let is_cluster = results.setting.nodes > 1;
+        let start_ms = results.times_ms.ready.filter(|_| is_cluster);
+        self.fastest_start_ms = self.fastest_start_ms.into_iter().chain(start_ms).min();
+        let cpu_ms = results.cpu_ms.filter(|_| is_cluster);
         match results.crash_states {
             Some(_) => self.clusters_cpu_ms += cpu_ms.unwrap_or_default(),
             None => self.cheapest_cpu_ms = self.cheapest_cpu_ms.into_iter().chain(cpu_ms).min(),
@@ -445,6 +454,18 @@ impl Turn {
 mod tests {
     use super::*;
     use crate::series::campaign::ledger::Ledger;
+
+    #[test]
+    fn a_cluster_that_starts_slowly_gets_fewer_rejoins() {
+        let rejoins = |fastest_start_ms| {
+            let states = CrashStates {
+                fastest_start_ms,
+                ..CrashStates::default()
+            };
+            states.rejoins_in(Duration::from_secs(300))
+        };
+        assert_eq!([None, Some(500), Some(20_000)].map(rejoins), [50, 50, 5]);
+    }
 
     #[test]
     fn a_lone_node_begins_with_power_cuts_even_after_those_of_a_cluster() {
