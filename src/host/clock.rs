@@ -77,10 +77,11 @@ pub struct Clock {
 
 impl Clock {
     pub fn new(keeper: &Arc<Keeper>) -> Result<Clock, Refused> {
+        let line = Line::unskewed(host_ns());
         Ok(Clock {
             keeper: Arc::clone(keeper),
-            page: Arc::new(Page::new(&Line::HOST)?),
-            line: Mutex::new(Line::HOST),
+            page: Arc::new(Page::new(&line)?),
+            line: Mutex::new(line),
         })
     }
 
@@ -101,7 +102,7 @@ impl Clock {
     }
 
     pub fn reset(&self) {
-        self.change(|_, _| Line::HOST);
+        self.change(|host_ns, _| Line::unskewed(host_ns));
     }
 
     /// How far the clock is currently ahead of the host's.

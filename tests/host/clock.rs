@@ -249,8 +249,7 @@ fn programs() -> i32 {
     let clock = Arc::new(clock());
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("log");
-    for (offset_ns, rate) in [(0, 1.0), (HOUR, 1.0), (-HOUR, 0.5), (400 * 24 * HOUR, 4.0)] {
-        clock.set(Skew { offset_ns, rate });
+    let run_all = |state: &str| {
         for scenario in [
             "clock-program-asks",
             "clock-program-waits",
@@ -260,12 +259,16 @@ fn programs() -> i32 {
             spawn.stderr = Some(log.clone());
             let status = wait(&mut started(spawn.start()));
             let reported = fs::read_to_string(&log).unwrap();
-            assert!(
-                status.success(),
-                "{scenario} {offset_ns} {rate}: {status} {reported}"
-            );
+            assert!(status.success(), "{scenario} {state}: {status} {reported}");
         }
+    };
+    run_all("never set");
+    for (offset_ns, rate) in [(HOUR, 1.0), (-HOUR, 0.5), (400 * 24 * HOUR, 4.0)] {
+        clock.set(Skew { offset_ns, rate });
+        run_all(&format!("{offset_ns} {rate}"));
     }
+    clock.reset();
+    run_all("reset");
     0
 }
 

@@ -21,7 +21,8 @@ const RATE_BITS: u32 = 32;
 /// The node's time as a linear function of the host's time, in nanoseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Line {
-    /// A reference point in host time.
+    /// A reference point in host time. It must be recent, because the shim shortens a deadline
+    /// that is years after it.
     pub host_ns: i64,
     /// The node's time at the reference point.
     pub node_ns: i64,
@@ -30,11 +31,14 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) const HOST: Line = Line {
-        host_ns: 0,
-        node_ns: 0,
-        rate: 1.0,
-    };
+    /// The host's own time.
+    pub(super) fn unskewed(now_ns: i64) -> Line {
+        Line {
+            host_ns: now_ns,
+            node_ns: now_ns,
+            rate: 1.0,
+        }
+    }
 
     /// Converts host time to node time.
     pub(super) fn at(&self, host_ns: i64) -> i64 {
@@ -171,6 +175,6 @@ mod tests {
         assert_eq!(line.at(1_000), 5_000);
         assert_eq!(line.at(3_000), 8_000);
         assert_eq!(line.at(0), 3_500);
-        assert_eq!(Line::HOST.at(i64::MAX), i64::MAX);
+        assert_eq!(Line::unskewed(7).at(i64::MAX), i64::MAX);
     }
 }
