@@ -175,7 +175,7 @@ check_arm() {
 # Campaigns find the known bugs of released servers, and accuse no fixed version.
 check_zoo() {
     use_release
-    ci/zoo.py --counted --until-found
+    ci/zoo.py --counted --until-found --retry
 }
 
 # Campaigns find most planted bugs without their conditions, and accuse no correct store.

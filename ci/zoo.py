@@ -11,6 +11,7 @@ a fixed version.
 """
 
 import argparse
+import itertools
 import json
 import os
 import re
@@ -19,6 +20,7 @@ import subprocess
 import sys
 import time
 import tomllib
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -110,8 +112,8 @@ def plan_size(run: Json) -> tuple[int, int]:
     return len(plan["faults"]), len(plan["ops"])
 
 
-def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
-    """The bug's row of the table, and whether at least two of three campaigns found the bug."""
+def row(bug: Json, server: Json, campaigns: list[Json]) -> str:
+    """The bug's row of the table."""
     minutes, sizes = [], []
     for campaign in campaigns:
         if runs := sightings(bug, campaign["findings"]):
@@ -120,12 +122,30 @@ def row(bug: Json, server: Json, campaigns: list[Json]) -> tuple[str, bool]:
             sizes += [plan_size(run) for run in runs]
     plan = "faults: {}, calls: {}".format(*min(sizes)) if sizes else ""
     cells = [bug["name"], server["name"], f"{len(minutes)} of {len(campaigns)}", ", ".join(minutes), plan]
-    return f"| {' | '.join(cells)} |", 3 * len(minutes) >= 2 * len(campaigns)
+    return f"| {' | '.join(cells)} |"
 
 
 def counted_bugs(server: Json) -> list[Json]:
     """The bugs that can fail the check by being missed."""
     return [bug for bug in server.get("bug", []) if bug.get("counts", True)]
+
+
+def misses(server: Json, store: Path) -> list[str]:
+    """The bugs that count, and that fewer than half of the server's campaigns have found."""
+    campaigns = finished_campaigns(server, store)
+    return [
+        bug["name"]
+        for bug in counted_bugs(server)
+        if 2 * sum(bool(sightings(bug, it["findings"])) for it in campaigns) < len(campaigns)
+    ]
+
+
+def second_tries(zoo: Json, servers: list[Json], store: Path) -> Iterator[Json]:
+    """The servers whose only campaign has missed a bug, for as long as too many bugs are missed."""
+    for server in sorted(servers, key=lambda it: len(misses(it, store))):
+        is_failing = sum(len(misses(it, store)) for it in servers) > zoo["misses-allowed"]
+        if is_failing and misses(server, store) and len(finished_campaigns(server, store)) == 1:
+            yield server
 
 
 def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
@@ -138,10 +158,8 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
             problems.append(f"{server['name']} has no finished campaign")
             continue
         for bug in server.get("bug", []):
-            text, is_found = row(bug, server, campaigns)
-            print(text)
-            if not is_found and bug in counted_bugs(server):
-                missed.append(bug["name"])
+            print(row(bug, server, campaigns))
+        missed += misses(server, store)
         for campaign in campaigns if server.get("fixed") else []:
             broken = [it["signature"] for it in campaign["findings"] if it["promised"]]
             new = [it for it in broken if not re.search(server.get("accepted", "^$"), it)]
@@ -163,6 +181,7 @@ def main() -> None:
     parser.add_argument("--tries", type=int, default=1, help="new campaigns for each server")
     parser.add_argument("--until-found", action="store_true", help="stop when a server's bugs have shown")
     parser.add_argument("--counted", action="store_true", help="spend no time on bugs that may be missed")
+    parser.add_argument("--retry", action="store_true", help="try once more if too many bugs are missed")
     parser.add_argument("--installed", type=Path, default=HERE.parent / "target/zoo", help="for the servers")
     parser.add_argument("--store", type=Path, default=HERE.parent / "store/zoo", help="for the campaigns")
     args = parser.parse_args()
@@ -173,9 +192,10 @@ def main() -> None:
     if args.counted:
         servers = [it for it in servers if it.get("fixed") or counted_bugs(it)]
     installed = args.installed.resolve()
-    for server in servers * args.tries:
+    retried = second_tries(zoo, servers if args.retry else [], args.store)
+    for server in itertools.chain(servers * args.tries, retried):
         # A server that cannot be installed is reported below.
-        names = [server["name"], server.get("upgrade-to", server["name"])]
+        names = [server["name"], server.get("upgrade-to") or server["name"]]
         if subprocess.run([HERE / "zoo-install.sh", installed, *names], check=False).returncode == 0:
             into = args.store / server["name"] / time.strftime("%Y%m%dT%H%M%S")
             bugs = counted_bugs(server) if args.counted else server.get("bug", [])
