@@ -36,6 +36,9 @@ pub struct Choices {
     /// For a weak value, the consistency models that it does promise. Campaigns hold it to them.
     #[serde(default)]
     pub promises: BTreeMap<String, Vec<String>>,
+    /// For a value in `promises`, the workloads that check more than it promises.
+    #[serde(default, rename = "weak-workloads")]
+    pub(crate) weak_workloads: BTreeMap<String, Vec<String>>,
     /// The workloads that the option affects. An empty list means all workloads.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
@@ -74,8 +77,10 @@ impl Choices {
     pub(crate) fn is_too_weak(&self, value: &str, workload: &str) -> bool {
         let keeps_total = |it: Model| it == Model::Linearizable || breaks(Anomaly::GSingleItem, it);
         let promise = self.promise(value, workload);
-        checker_of(workload).is_some_and(|it| it.judged == Judged::Bank)
-            && promise.is_some_and(|it| !models(it).into_iter().any(keeps_total))
+        let mut listed = self.weak_workloads.get(value).into_iter().flatten();
+        listed.any(|it| it == workload)
+            || checker_of(workload).is_some_and(|it| it.judged == Judged::Bank)
+                && promise.is_some_and(|it| !models(it).into_iter().any(keeps_total))
     }
 }
 
@@ -91,6 +96,14 @@ impl Description {
     fn check_promises_of(&self, option: &Choices) -> Result<(), String> {
         for survives in option.survives.values() {
             self.promises_in(survives)?;
+        }
+        for (value, workloads) in &option.weak_workloads {
+            if !option.promises.contains_key(value) {
+                return Err(format!(
+                    "{value:?} is in `weak-workloads` but not in `promises`"
+                ));
+            }
+            self.check_workloads_named(workloads)?;
         }
         for (value, models) in &option.promises {
             if !option.weak.contains(value) || models.is_empty() {

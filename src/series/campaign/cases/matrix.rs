@@ -321,6 +321,16 @@ mod tests {
     }
 
     #[test]
+    fn each_isolation_level_gets_only_the_workloads_that_it_can_pass() {
+        let postgres = crate::targets::describe("postgres").unwrap();
+        let matrix = Matrix::of(&postgres, &BTreeMap::new());
+        let levels = |workload| matrix.others("isolation", workload);
+        assert_eq!(levels("bank"), ["repeatable-read"]);
+        assert_eq!(levels("rw-range"), ["read-committed"]);
+        assert_eq!(levels("rw-register"), ["read-committed", "repeatable-read"]);
+    }
+
+    #[test]
     fn all_custom_faults_are_included() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/extending/redis.toml");
         let faults = Matrix::of(&crate::targets::describe(path).unwrap(), &BTreeMap::new()).faults;
