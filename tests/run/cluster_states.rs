@@ -312,7 +312,7 @@ fn a_slow_node_that_waits_for_its_peers_gets_few_starts_without_them() -> Outcom
     let plain = &waiting[waiting.find("\"python3").unwrap()..];
     let lab = changed("store.toml", &format!("command = [{plain}"), waiting)?;
     let run = run(&lab, "crash-states:kills=8");
-    expect(&run, 0, "without peers");
+    expect(&run, 0, "n3 got fewer starts without peers than asked for");
     let starts = run.results()["crash_states"]["started_alone"].as_u64();
     assert!(matches!(starts, Some(1..=3)), "{run}");
     Ok(())

@@ -115,10 +115,11 @@ impl Search<'_> {
             if self.is_over() || self.attempts >= until {
                 break;
             } else if tried.waited >= WAIT_PER_STATE_MAX * until {
-                tracing::info!(
-                    "{} gets no more starts without peers: they are too slow",
+                self.tally.warnings.push(format!(
+                    "{} got fewer starts without peers than asked for, because they are slow; \
+                     ask for more states to try more",
                     victim.node
-                );
+                ));
                 break;
             } else if !digests.insert(state.image.digest()) {
                 self.tally.distinct -= 1;
