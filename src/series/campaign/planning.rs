@@ -101,6 +101,7 @@ impl Selection {
             asked: workloads.chain(&self.faults).cloned().collect(),
             ..Campaign::default()
         };
+        campaign.notes.extend(space.matrix.notes());
         let mut rejected = Vec::new();
         for single in space.singles(&self.seeds()) {
             match check(&space, &single) {
@@ -182,6 +183,7 @@ impl Selection {
             let meant = |it: &String| names::find(it, known()).unwrap_or(it).to_owned();
             space.matrix.workloads = workloads.iter().map(meant).collect();
             space.matrix.weak_workloads.clear();
+            space.matrix.unfair_workloads.clear();
         }
         if !self.faults.is_empty() {
             let faults = self.faults.iter().map(|it| single_fault(it, &space.target));
@@ -383,6 +385,20 @@ mod tests {
             assert_eq!(plan.setting.time_limit_ms, 1_400);
             assert_eq!(plan.faults[0].start_ms..plan.faults[0].end_ms, 400..1_000);
         }
+    }
+
+    #[test]
+    fn a_workload_that_a_weak_value_rules_out_is_reported() {
+        let notes = |workload: &str| {
+            let args = format!("--target=postgres --with=isolation=read-committed {workload}");
+            let selection = Selection {
+                given: RunSpec::parse(&Vec::from_iter(args.split_whitespace())).unwrap(),
+                ..Selection::default()
+            };
+            Vec::from_iter(selection.space().unwrap().matrix.notes())
+        };
+        assert!(notes("")[0].starts_with("Left out: the workload bank,"));
+        assert!(notes("--workload=bank").is_empty());
     }
 
     #[test]

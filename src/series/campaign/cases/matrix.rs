@@ -78,6 +78,8 @@ pub struct Matrix {
     pub workloads: Vec<String>,
     /// Each runs once, as a control.
     pub weak_workloads: Vec<String>,
+    /// Left out, because they check more than a pinned value promises.
+    pub(crate) unfair_workloads: Vec<String>,
     pub faults: Vec<SingleFault>,
     /// A weak setting runs under each of these in turn, until one exposes it.
     pub control_faults: Vec<SingleFault>,
@@ -113,9 +115,9 @@ impl Matrix {
         let mut workloads = target.workloads.clone();
         workloads.retain(|name| !target.weak_workloads.contains(name));
         let is_fair = |it: &String| !is_any_pinned(&|option, value| option.is_too_weak(value, it));
-        if workloads.iter().any(is_fair) {
-            workloads.retain(is_fair);
-        }
+        let is_any_fair = workloads.iter().any(is_fair);
+        let unfair_workloads =
+            Vec::from_iter(workloads.extract_if(.., |it| is_any_fair && !is_fair(it)));
         workloads.sort_by_key(|name| {
             FIRST_WORKLOADS
                 .iter()
@@ -126,12 +128,23 @@ impl Matrix {
             settings,
             workloads,
             weak_workloads: target.weak_workloads.clone(),
+            unfair_workloads,
             faults: single_faults(target),
             control_faults: control_faults(target),
             pinned: pinned.clone(),
             options,
             has_roles: !target.role.is_empty(),
         }
+    }
+
+    /// What the report says about the workloads that are left out.
+    pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
+        self.unfair_workloads.iter().map(|name| {
+            format!(
+                "Left out: the workload {name}, which checks more than the store promises with \
+                 these options; `--workload {name}` runs it."
+            )
+        })
     }
 
     /// The target options for the `chosen` settings. Any other option with a weak default gets
