@@ -41,7 +41,7 @@ check_properties() {
     # So many cases of the laws would take hours in this build; `laws` runs them in an optimized one.
     FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
         -- --include-ignored --skip keep_the_laws
-    FAULTBENCH_LAYOUTS=20000 cargo test --workspace --locked --features databases --test check layouts \
+    FAULTBENCH_LAYOUTS=$PROPTEST_CASES cargo test --workspace --locked --features databases --test check layouts \
         -- --include-ignored
 }
 
