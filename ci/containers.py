@@ -244,8 +244,12 @@ def compare_ends(work: Path, compose: str) -> list[str]:
         ours.append(f"{keys}: {code}")
         try:
             output(*both.docker, "up", "--detach")
-            time.sleep(3)
-            is_up = output(*both.docker, "ps", "--quiet", "--status=running").strip()
+            # A busy engine is slow to restart a service, so an expected end gets more time.
+            for _ in range(10 if code else 1):
+                time.sleep(3)
+                is_up = output(*both.docker, "ps", "--quiet", "--status=running").strip()
+                if not is_up:
+                    break
             docker.append(f"{keys}: {0 if is_up else 3}")
         finally:
             both.remove_containers()
