@@ -38,11 +38,12 @@ check_interface() {
 check_properties() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM} PROPTEST_CASES=${PROPTEST_CASES:-4000}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED PROPTEST_CASES=$PROPTEST_CASES"
+    # Unoptimized, the checkers' oracles take most of an hour. This keeps their debug assertions.
+    tests=(cargo test --workspace --locked --features databases --no-fail-fast
+        --config profile.dev.package.faultbench-checkers.opt-level=1)
     # So many cases of the laws would take hours in this build; `laws` runs them in an optimized one.
-    FAULTBENCH_PLANTED_SEEDS=60 cargo test --workspace --locked --features databases --lib --no-fail-fast \
-        -- --include-ignored --skip keep_the_laws
-    FAULTBENCH_LAYOUTS=$PROPTEST_CASES cargo test --workspace --locked --features databases --test check layouts \
-        -- --include-ignored
+    FAULTBENCH_PLANTED_SEEDS=60 "${tests[@]}" --lib -- --include-ignored --skip keep_the_laws
+    FAULTBENCH_LAYOUTS=$PROPTEST_CASES "${tests[@]}" --test check layouts -- --include-ignored
 }
 
 # Each case of the campaigns has two nights.
