@@ -148,6 +148,14 @@ def second_tries(zoo: Json, servers: list[Json], store: Path) -> Iterator[Json]:
             yield server
 
 
+def is_accepted(server: Json, finding: Json) -> bool:
+    """Whether a known flaw of a fixed version explains each run in which it broke this promise."""
+    flaws = [it for it in server.get("accepted", []) if re.search(it["symptom"], finding["signature"])]
+    files = [Path(run["dir"]) / "results.json" for run in finding["runs"] if run["promised"]]
+    results = [it.read_text() if it.exists() else "" for it in files] or [""]
+    return all(any(re.search(flaw.get("results", ""), text) for flaw in flaws) for text in results)
+
+
 def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
     """Prints the table, and returns what is wrong."""
     problems, missed = [], []
@@ -161,8 +169,8 @@ def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
             print(row(bug, server, campaigns))
         missed += misses(server, store)
         for campaign in campaigns if server.get("fixed") else []:
-            broken = [it["signature"] for it in campaign["findings"] if it["promised"]]
-            new = [it for it in broken if not re.search(server.get("accepted", "^$"), it)]
+            broken = [it for it in campaign["findings"] if it["promised"]]
+            new = [it["signature"] for it in broken if not is_accepted(server, it)]
             if new or campaign["exit"] != 0 and not broken:
                 problems.append(f"{server['name']} is fixed, but exited with {campaign['exit']}: {new}")
             # A server that never starts may have nothing but accepted findings.
