@@ -8,7 +8,7 @@ use std::path::Path;
 
 use nix::sys::signal::Signal;
 
-use crate::lab::{Lab, signal};
+use crate::lab::{Lab, signal, until_covered};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -17,6 +17,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
     etcd_has_no_phantoms,
+    the_store_directory_may_have_a_space,
     zookeeper_clients_reconnect,
     a_holder_keeps_its_lock_after_its_last_call,
     redis_loses_what_a_deposed_primary_acknowledged,
@@ -135,6 +136,18 @@ fn a_serializable_read_of_etcd_is_caught_being_stale() -> Outcome {
     let more = [&faults[..], &["--reads", "serializable", "--rate=400"]].concat();
     let run = lab.run(&args("etcd", "register", &more));
     assert_eq!(run.code, Some(1), "{run}");
+    Ok(())
+}
+
+fn the_store_directory_may_have_a_space() -> Outcome {
+    let lab = lab(&["redis-server", "redis-sentinel", "redis-cli"])?;
+    for target in ["redis", "redis-sentinel", "redis-cluster"] {
+        let run = until_covered(|seconds| {
+            let limit = format!("--time-limit={seconds}s");
+            lab.run(&[target, "--workload=set", "--store=my runs", &limit])
+        });
+        assert_eq!(run.code, Some(0), "{target}: {run}");
+    }
     Ok(())
 }
 
