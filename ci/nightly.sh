@@ -143,10 +143,10 @@ check_databases() {
     faultbench gate merge store/databases-{1,2} --junit target/databases.xml
 }
 
-# Every built-in database works in its newest version, and below a path with a space.
+# Every built-in database works in its newest version, and below a path that needs quoting.
 check_probes() {
     use_release
-    ci/newest.sh --store 'store/newest versions'
+    ci/newest.sh --store "store/José's \"newest\" #1, \$a:b"
 }
 
 needs_docker() { docker info >/dev/null || { echo "this check needs a running Docker engine" >&2 && false; }; }

@@ -29,6 +29,7 @@ mod mark;
 pub mod memory;
 #[cfg(target_env = "gnu")]
 pub mod nss;
+pub(crate) mod plain_path;
 pub mod process;
 mod processor;
 pub mod refused;

@@ -48,8 +48,9 @@ use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
 use crate::host::disk::Disk;
 use crate::host::fabric::Fabric;
+use crate::host::plain_path::{Alias, PlainPath};
 use crate::host::process::{Spawn, User};
-use crate::host::sandbox::shared_memory;
+use crate::host::sandbox::{has_own_mounts, shared_memory};
 use crate::runner::checks::CheckRules;
 use crate::runner::client::{Client, CpuUse, System, TestRun};
 use crate::runner::demands::Desk;
@@ -58,6 +59,7 @@ use crate::targets::Target;
 use crate::targets::access::Access;
 use crate::targets::description::{ClientKind, ClientPlacement, Probe};
 use crate::targets::location::{ClientLocation, Network};
+use crate::targets::place::Place;
 use crate::text::shell::Output;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -101,6 +103,8 @@ pub struct Cluster {
     log_search: Arc<LogSearch>,
     pub(super) desk: Desk,
     keeps_starts: AtomicBool,
+    /// Holds the directories of the members. It must be dropped after the disks.
+    dir: Arc<PlainPath>,
 }
 
 impl Cluster {
@@ -123,6 +127,10 @@ impl Cluster {
         dir: &Path,
         needs: Needs,
     ) -> Result<Cluster, String> {
+        // A container's root cannot be below a shared mount, and it mounts `{data}` by itself.
+        let may_mount = has_own_mounts() && !target.description.has_containers();
+        let alias = if may_mount { Alias::Mount } else { Alias::Link };
+        let dir = Arc::new(PlainPath::of(dir, alias));
         Cluster::with_sdk(fabric, target, images, dir, needs, Sdk::new)
     }
 
@@ -130,7 +138,7 @@ impl Cluster {
         fabric: Arc<Fabric>,
         mut target: Target,
         images: &Images,
-        dir: &Path,
+        dir: Arc<PlainPath>,
         needs: Needs,
         sdk: fn(&Target, &[Member]) -> Result<Sdk, String>,
     ) -> Result<Cluster, String> {
@@ -141,7 +149,7 @@ impl Cluster {
         let member = |node| {
             Member::new(
                 description.name_of(node),
-                dir,
+                &dir,
                 description.processes(node).len(),
             )
         };
@@ -172,6 +180,7 @@ impl Cluster {
             fabric,
             target,
             members,
+            dir,
             topology,
             awaited: Mutex::default(),
             failed_start: Mutex::default(),
@@ -197,6 +206,11 @@ impl Cluster {
         NodeId::all(self.members.len())
     }
 
+    fn place(&self, node: NodeId) -> Place<'_> {
+        let data = self.members[node.0].plain_data();
+        self.target.place(node, &self.addresses, data)
+    }
+
     fn location(&self, node: NodeId, network: &Arc<dyn Network>) -> ClientLocation {
         ClientLocation {
             node,
@@ -220,8 +234,7 @@ impl Cluster {
         let member = &self.members[node.0];
         let removed: Vec<NodeId> = self.all().filter(|node| !self.is_member(*node)).collect();
         let mut state = member.lock();
-        let data = member.data();
-        let mut place = self.target.place(node, &self.addresses, &data);
+        let mut place = self.place(node);
         place.removed = &removed;
         let kind = &self.target.description.processes(node)[process];
         let (command, inside) = match self.container_start(&place, state.mode) {
@@ -243,7 +256,7 @@ impl Cluster {
             program: command.program,
             args: command.args,
             env: [command.env, self.sdk.env(node, inside.is_some())].concat(),
-            cwd: Some(data.clone()),
+            cwd: Some(place.data.to_owned()),
             namespace: self.fabric.namespace(node),
             diversion: self.fabric.diversion(node),
             syncs: self.disks.of(node).and_then(Disk::syncs),
@@ -258,7 +271,7 @@ impl Cluster {
             Some(library) => {
                 self.keep_files_of_start();
                 let (started, input, output) = spawn.start_piped().map_err(cannot)?;
-                library.attach(network::pipes(input, output, Box::new(()))?, &data);
+                library.attach(network::pipes(input, output, Box::new(()))?, place.data);
                 started
             }
         };

@@ -25,6 +25,7 @@ pub(crate) mod user;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::fcntl::OFlag;
 use nix::sched::{CloneFlags, unshare};
@@ -36,6 +37,13 @@ use crate::host::mark::{self, Mark};
 use crate::host::refused::Refused;
 use signals::Signals;
 pub use signals::is_ignored;
+
+static HAS_OWN_MOUNTS: AtomicBool = AtomicBool::new(false);
+
+/// Whether this process is a controller whose mounts the host does not see.
+pub(crate) fn has_own_mounts() -> bool {
+    HAS_OWN_MOUNTS.load(Ordering::Relaxed)
+}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Options {
@@ -133,6 +141,7 @@ pub fn enter_to_write(options: Options, output: &Path) -> Result<Entered, Sandbo
             let has_namespaces = mark.is_none();
             let entered = init::run(entered, mark, &alive_reader, report_writer, &signals);
             if has_namespaces {
+                HAS_OWN_MOUNTS.store(true, Ordering::Relaxed);
                 shared_memory::separate(writes_to_shared);
             }
             Ok(entered)

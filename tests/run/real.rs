@@ -17,7 +17,9 @@ pub const TESTS: &[Test] = tests![
     [slow]
     etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
     etcd_has_no_phantoms,
-    the_store_directory_may_have_a_space,
+    the_store_directory_may_have_any_name,
+    a_power_cut_reaches_the_files_below_any_name,
+    a_replay_opens_a_kept_state_in_its_own_directory,
     zookeeper_clients_reconnect,
     a_holder_keeps_its_lock_after_its_last_call,
     redis_loses_what_a_deposed_primary_acknowledged,
@@ -139,15 +141,55 @@ fn a_serializable_read_of_etcd_is_caught_being_stale() -> Outcome {
     Ok(())
 }
 
-fn the_store_directory_may_have_a_space() -> Outcome {
+const ODD_STORE: &str = r#"--store=José's "runs" #1, $a:\b"#;
+
+fn the_store_directory_may_have_any_name() -> Outcome {
     let lab = lab(&["redis-server", "redis-sentinel", "redis-cli"])?;
     for target in ["redis", "redis-sentinel", "redis-cluster"] {
         let run = until_covered(|seconds| {
             let limit = format!("--time-limit={seconds}s");
-            lab.run(&[target, "--workload=set", "--store=my runs", &limit])
+            lab.run(&[target, "--workload=set", ODD_STORE, &limit])
         });
         assert_eq!(run.code, Some(0), "{target}: {run}");
     }
+    Ok(())
+}
+
+fn a_power_cut_reaches_the_files_below_any_name() -> Outcome {
+    let lab = lab(&["redis-server"])?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    for (sync, codes) in [("always", &[0][..]), ("no", &[1, 3])] {
+        let run = until_covered(|factor| {
+            let limit = format!("--time-limit={}s", 2 * factor);
+            let sync = format!("--with=appendfsync={sync}");
+            let cut = "--schedule=power:clean at 1s for 100ms";
+            lab.run(&["redis", "--workload=set", ODD_STORE, &sync, cut, &limit])
+        });
+        assert!(codes.contains(&run.code.unwrap()), "{sync}: {run}");
+    }
+    Ok(())
+}
+
+/// Redis finds its files by a path in its settings, which are among the kept files.
+fn a_replay_opens_a_kept_state_in_its_own_directory() -> Outcome {
+    let lab = lab(&["redis-server"])?;
+    crate::faults::needs(&lab, "fuse-device")?;
+    let run = until_covered(|seconds| {
+        let limit = format!("--time-limit={seconds}s");
+        let states = "--schedule=crash-states=4";
+        lab.run(&[
+            "redis",
+            "--workload=set",
+            "--with=appendfsync=no",
+            states,
+            &limit,
+        ])
+    });
+    assert!(matches!(run.code, Some(1 | 3)), "{run}");
+    let dir = lab.latest().canonicalize().unwrap();
+    std::fs::rename(dir, lab.path("moved")).unwrap();
+    let replayed = lab.faultbench(&["replay", "moved", ODD_STORE]);
+    crate::blame::expect(&replayed, run.code.unwrap(), "the earlier run has kept");
     Ok(())
 }
 

@@ -367,8 +367,7 @@ impl Cluster {
     /// Prepares to run one of the target's commands on a node, in its container if it has one.
     /// Output goes to `commands.log`.
     pub(super) fn task(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
-        let data = self.members[node.0].data();
-        let place = self.target.place(node, &self.addresses, &data);
+        let place = self.place(node);
         match self.container_command(&place, argv) {
             Some((command, inside)) => Ok(self.task_of(node, command, Some(inside))),
             None => self.task_on_host(node, argv),
@@ -377,8 +376,7 @@ impl Cluster {
 
     /// Like [`Cluster::task`], but always with this machine's programs.
     pub(super) fn task_on_host(&self, node: NodeId, argv: &[Template]) -> Result<NodeTask, String> {
-        let data = self.members[node.0].data();
-        let place = self.target.place(node, &self.addresses, &data);
+        let place = self.place(node);
         Ok(self.task_of(node, self.target.command_on_node(argv, &place)?, None))
     }
 
@@ -405,7 +403,7 @@ impl Cluster {
             user: None,
             within: COMMAND_TIMEOUT,
             log: member.dir().join("commands.log"),
-            cwd: member.data(),
+            cwd: member.plain_data().to_owned(),
         }
     }
 

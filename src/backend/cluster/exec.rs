@@ -35,7 +35,6 @@ impl Cluster {
         let name = self.topology.name(node);
         let member = self.members.get(node.0);
         let member = member.ok_or_else(|| format!("there is no node {name}"))?;
-        let data = member.data();
         let container = self
             .target
             .description
@@ -43,7 +42,7 @@ impl Cluster {
             .filter(|_| !exec.outside);
         let inside = container.map(|it| 1 + i32::from(it.launch.has_init));
         let pid = member.lock().main_pid().map(|pid| inside.unwrap_or(pid));
-        let place = self.target.place(node, &self.addresses, &data);
+        let place = self.place(node);
         let value = |placeholder: &str| match placeholder {
             "pid" => pid.map(|pid| pid.to_string()),
             other => Some(

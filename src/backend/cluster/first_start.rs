@@ -31,7 +31,7 @@ impl Cluster {
     fn initialise(&self, node: NodeId, process: usize) -> Result<(), String> {
         let data = self.members[node.0].data();
         let kind = &self.target.description.processes(node)[process];
-        let place = self.target.place(node, &self.addresses, &data);
+        let place = self.place(node);
         for (name, text) in &kind.files {
             let path = data.join(name);
             fs::write(&path, self.target.render(text, &place))

@@ -15,6 +15,7 @@ use super::modes::Modes;
 use crate::backend::crashes::Noticed;
 use crate::faults::testbed::{Pause, StartMode};
 use crate::host::clock::Clock;
+use crate::host::plain_path::PlainPath;
 use crate::host::process::{Process, ProcessError};
 use crate::runner::client::CpuUse;
 use crate::topology::node::NodeId;
@@ -25,6 +26,7 @@ const EXIT_POLL: Duration = Duration::from_millis(2);
 
 pub struct Member {
     dir: PathBuf,
+    plain_data: PathBuf,
     state: Mutex<State>,
     pub commands: Arc<RunningCommands>,
 }
@@ -119,8 +121,9 @@ pub struct DiskState {
 }
 
 impl Member {
-    pub fn new(name: String, parent: &Path, processes: usize) -> Result<Member, String> {
-        let dir = parent.join(&name);
+    pub fn new(name: String, parent: &PlainPath, processes: usize) -> Result<Member, String> {
+        let dir = parent.real().join(&name);
+        let plain_data = parent.plain().join(&name).join("data");
         let data = dir.join("data");
         fs::create_dir_all(&data)
             .map_err(|error| format!("cannot create {} for {name}: {error}", data.display()))?;
@@ -132,6 +135,7 @@ impl Member {
         };
         Ok(Member {
             dir,
+            plain_data,
             state: Mutex::new(state),
             commands: Arc::default(),
         })
@@ -149,6 +153,11 @@ impl Member {
     /// The data directory, which survives a kill.
     pub fn data(&self) -> PathBuf {
         self.dir.join("data")
+    }
+
+    /// The value of `{data}`.
+    pub fn plain_data(&self) -> &Path {
+        &self.plain_data
     }
 
     pub fn lock(&self) -> MutexGuard<'_, State> {

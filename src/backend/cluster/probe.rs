@@ -70,8 +70,7 @@ impl Cluster {
                 _ => {}
             }
         }
-        let data = self.members[node.0].data();
-        let place = self.target.place(node, &self.addresses, &data);
+        let place = self.place(node);
         match probe {
             Probe::None => Ok(()),
             Probe::Tcp(address) => {

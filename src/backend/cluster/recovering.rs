@@ -70,15 +70,29 @@ impl Cluster {
             disks: has_disk,
             ..Needs::default()
         };
-        let dir = self.node_dir(NodeId(0));
         Cluster::with_sdk(
             Arc::clone(&self.fabric),
             target,
             &Images::default(),
-            dir.parent().unwrap_or(dir),
+            Arc::clone(&self.dir),
             needs,
             |_, _| Ok(Sdk::default()),
         )
+    }
+
+    /// The value of `{data}`.
+    pub(in crate::backend) fn data_path(&self, node: NodeId) -> String {
+        self.members[node.0].plain_data().display().to_string()
+    }
+
+    /// Makes the settings among the files of another run name this run's `{data}`, not `old`.
+    pub(in crate::backend) fn relocate(&self, node: NodeId, image: &mut Image, old: &str) {
+        let member = &self.members[node.0];
+        for file in &member.lock().disk.supplied {
+            if let Ok(file) = file.strip_prefix(member.data()) {
+                image.replace_text(file, old, &self.data_path(node));
+            }
+        }
     }
 
     /// Replaces the node's files. A virtual disk must not have been used yet.

@@ -130,8 +130,7 @@ impl Cluster {
         for (name, value) in self.sdk.env(NodeId::CLIENTS, false) {
             task.set_env(&name.to_string_lossy(), &value.to_string_lossy());
         }
-        let data = self.members[run.node.0].data();
-        let place = self.target.place(run.node, &self.addresses, &data);
+        let place = self.place(run.node);
         for name in EXPORTED {
             let variable = format!("FAULTBENCH_{}", name.to_uppercase());
             task.set_env(&variable, &place.value(name).unwrap_or_default());

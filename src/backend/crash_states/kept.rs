@@ -49,11 +49,20 @@ struct Kept {
     starts: Vec<Start>,
     #[serde(default)]
     operations: Vec<FileStep>,
+    /// Each node's `{data}`. Older states lack it, and are taken to be where they were made.
+    #[serde(default)]
+    data_paths: Vec<String>,
 }
 
 fn folder(of: &Recording, run: &RunDir, node: NodeId, number: usize) -> PathBuf {
     let node = of.plan.setting.topology().name(node);
     run.nodes().join(node).join(STATES).join(number.to_string())
+}
+
+/// The data directory of the node that has this [`folder`].
+fn data_path_beside(folder: &Path) -> Option<String> {
+    let node = folder.ancestors().nth(2)?.canonicalize().ok()?;
+    Some(node.join(DATA).display().to_string())
 }
 
 /// What `results.json` says of the states that [`save`] has kept.
@@ -89,6 +98,11 @@ pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
             victim: it.snapshot.victim.0,
             operations: it.operations.clone(),
             starts: it.snapshot.nodes.iter().map(|it| it.start).collect(),
+            data_paths: of
+                .cluster
+                .all()
+                .map(|it| of.cluster.data_path(it))
+                .collect(),
         };
         let write = || -> io::Result<()> {
             for (node, own) in of.cluster.all().zip(&it.snapshot.nodes) {
@@ -175,8 +189,13 @@ async fn try_one(
         return Err("was left out, since it has another number of nodes".to_owned());
     }
     let restored = |(node, dir): (usize, &PathBuf)| {
+        let mut image = Image::read(&dir.join(DATA)).map_err(|it| unreadable(&it))?;
+        let old = kept.data_paths.get(node).cloned();
+        if let Some(old) = old.or_else(|| data_path_beside(dir)) {
+            of.cluster.relocate(NodeId(node), &mut image, &old);
+        }
         Ok(Restored {
-            image: Image::read(&dir.join(DATA)).map_err(|it| unreadable(&it))?,
+            image,
             start: kept.starts.get(node).copied().unwrap_or_default(),
         })
     };

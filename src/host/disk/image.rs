@@ -223,6 +223,18 @@ impl Image {
         node.times.map_or(Ok(()), |it| it.save(path))
     }
 
+    /// Does nothing if the file is missing or is not text.
+    pub(crate) fn replace_text(&mut self, file: &Path, old: &str, new: &str) {
+        let below = |dir, name| self.names.entries.get(&dir)?.get(name).copied();
+        if let Some(file) = file.iter().try_fold(ROOT, below)
+            && let Ok(text) = String::from_utf8(self.bytes(file, &(0..self.size(file))))
+            && text.contains(old)
+        {
+            self.resize(file, 0);
+            self.write(file, 0, text.replace(old, new).as_bytes());
+        }
+    }
+
     /// Equal for images that differ at most in times that the kernel has chosen.
     pub fn digest(&self) -> u64 {
         self.digest_below(ROOT)

@@ -44,6 +44,8 @@ pub(super) struct Storage {
 struct Dirs {
     name: String,
     data: PathBuf,
+    /// Where the container sees `data`.
+    plain_data: PathBuf,
     /// The files of `data` without the virtual disk, if there is one. What is written here
     /// survives power cuts, and mounts of it do not keep the disk busy.
     direct: PathBuf,
@@ -89,6 +91,7 @@ impl Storage {
             Dirs {
                 name: member.name(),
                 data: member.data(),
+                plain_data: member.plain_data().to_owned(),
                 direct: disks.backing(node).unwrap_or_else(|| member.data()),
                 container: member.dir().join("container"),
                 root_is_data: !has_data && (has_whole_disk || !volumes.iter().any(is_own)),
@@ -300,7 +303,7 @@ impl Storage {
             }
         }
         if recipe.has_data {
-            mounts.push(bind(dirs.data.clone(), dirs.data.clone(), false));
+            mounts.push(bind(dirs.data.clone(), dirs.plain_data.clone(), false));
         }
         for name in names::FILES {
             let target = Path::new("/etc").join(name);
