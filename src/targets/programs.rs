@@ -24,6 +24,18 @@ const SERVERS: &[&str] = &[
 /// Directories that contain one subdirectory for each installed version of a server.
 const VERSIONS: &[(&str, &str)] = &[("/usr/lib/postgresql", "bin")];
 
+/// Packages put a wrapper on PATH that runs this server as the host's own, under another user.
+const RABBITMQ_WRAPPER: &str = "/usr/sbin/rabbitmq-server";
+const RABBITMQ_SERVER: &str = "/usr/lib/rabbitmq/bin/rabbitmq-server";
+
+fn without_wrapper(program: PathBuf) -> PathBuf {
+    let server = Path::new(RABBITMQ_SERVER);
+    let is_wrapper = program.file_name() == server.file_name()
+        && server.is_file()
+        && program.canonicalize().ok() == fs::canonicalize(RABBITMQ_WRAPPER).ok();
+    if is_wrapper { server.to_owned() } else { program }
+}
+
 /// The paths given with `--binary`, by program name.
 type Given = BTreeMap<String, PathBuf>;
 
@@ -97,6 +109,7 @@ pub fn find(
     search_dirs(given)
         .into_iter()
         .find_map(|place| Some(place.join(program)).filter(is_file))
+        .map(without_wrapper)
         .ok_or_else(|| {
             let install = match install {
                 Some(command) => format!("install it (`{command}`)"),
