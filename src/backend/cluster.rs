@@ -28,6 +28,7 @@ mod start_order;
 mod starts;
 mod suite;
 mod supplied;
+mod system;
 mod testbed;
 
 use std::net::Ipv4Addr;
@@ -36,7 +37,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
@@ -51,16 +51,12 @@ use crate::host::fabric::Fabric;
 use crate::host::plain_path::{Alias, PlainPath};
 use crate::host::process::{Spawn, User};
 use crate::host::sandbox::{has_own_mounts, shared_memory};
-use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, CpuUse, System, TestRun};
 use crate::runner::demands::Desk;
-use crate::runner::sdk::Inbox;
 use crate::targets::Target;
 use crate::targets::access::Access;
-use crate::targets::description::{ClientKind, ClientPlacement, Probe};
+use crate::targets::description::{ClientKind, ClientPlacement};
 use crate::targets::location::{ClientLocation, Network};
 use crate::targets::place::Place;
-use crate::text::shell::Output;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 use crate::verdict::logs::failure::FailureOutput;
@@ -345,105 +341,6 @@ impl Cluster {
         self.sdk.finish();
         shared_memory::clear();
         drop(self.log_watch.lock().take());
-    }
-}
-
-impl System for Cluster {
-    fn connect(&self, node: NodeId) -> Box<dyn Client> {
-        self.target.connect(self.location(node, &self.clients))
-    }
-
-    fn complaints(&self, node: NodeId) -> Option<String> {
-        let log = self.members[node.0].dir().join(network::CLIENT_LOG);
-        let is_program = matches!(self.target.description.client, ClientKind::Command(_));
-        is_program.then(|| log::failure_excerpt(&[log]))
-    }
-
-    fn load_begins(&self) {
-        self.fabric.load_begins();
-        self.disks.load_begins();
-    }
-
-    fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
-        Some(self.members[node.0].lock().cpu_use())
-    }
-
-    fn cpu_use_of_disks(&self) -> CpuUse {
-        let [ran, waited] = crate::host::disk::scheduling();
-        CpuUse { ran, waited }
-    }
-
-    fn cpu_use_of_late_commands(&self) -> CpuUse {
-        let uses = self.members.iter().map(|it| it.commands.use_of_late());
-        uses.fold(CpuUse::default(), CpuUse::and)
-    }
-
-    fn is_idle(&self, node: NodeId) -> bool {
-        !self.members[node.0].lock().is_busy()
-    }
-
-    fn supports(&self, call: &Call) -> bool {
-        self.target.description.supports(call)
-    }
-
-    fn may_lose_writes(&self) -> bool {
-        self.target.description.may_lose_writes()
-    }
-
-    fn is_library(&self) -> bool {
-        self.library().is_some()
-    }
-
-    fn maintenance(&self) -> Vec<&'static str> {
-        let all = self.target.description.maintenance.iter();
-        let suiting = all.filter(|(_, it)| it.suits(&self.target.workload));
-        suiting
-            .filter(|(_, it)| it.check_size(self.members.len()).is_ok())
-            .map(|(name, _)| crate::text::names::intern(name))
-            .collect()
-    }
-
-    fn inbox(&self) -> Option<&Inbox> {
-        Some(&self.sdk.inbox)
-    }
-
-    fn desk(&self) -> Option<&Desk> {
-        Some(&self.desk)
-    }
-
-    fn checks(&self) -> Vec<CheckRules> {
-        self.target.description.checks(&self.target.workload)
-    }
-
-    fn run_check<'a>(
-        &'a self,
-        name: &'a str,
-        node: NodeId,
-    ) -> BoxFuture<'a, Result<Output, String>> {
-        Box::pin(self.check_output(name, node))
-    }
-
-    fn run_test<'a>(&'a self, run: TestRun<'a>, kill: BoxFuture<'a, ()>) -> BoxFuture<'a, Outcome> {
-        Box::pin(self.test(run, kill))
-    }
-
-    fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            self.until_other_roles_serve(within).await?;
-            self.until_settled(within).await
-        })
-    }
-
-    fn is_probed(&self, node: NodeId) -> bool {
-        let description = &self.target.description;
-        let mut probes = description.processes(node).iter().flat_map(|it| &it.ready);
-        description.client != ClientKind::Health && description.serves_clients(node)
-            || !self.exposed(node).is_empty()
-            || probes.any(|probe| !matches!(probe, Probe::None))
-    }
-
-    fn health(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(self.is_healthy(node, Duration::MAX))
     }
 }
 
