@@ -123,8 +123,10 @@ impl Cluster {
         dir: &Path,
         needs: Needs,
     ) -> Result<Cluster, String> {
-        // A container's root cannot be below a shared mount, and it mounts `{data}` by itself.
-        let may_mount = has_own_mounts() && !target.description.has_containers();
+        // No hard link crosses a mount, and a user's `init` may make one. A container's root cannot
+        // be below a shared mount.
+        let may_mount =
+            has_own_mounts() && target.is_built_in && !target.description.has_containers();
         let alias = if may_mount { Alias::Mount } else { Alias::Link };
         let dir = Arc::new(PlainPath::of(dir, alias));
         Cluster::with_sdk(fabric, target, images, dir, needs, Sdk::new)
