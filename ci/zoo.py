@@ -148,12 +148,20 @@ def second_tries(zoo: Json, servers: list[Json], store: Path) -> Iterator[Json]:
             yield server
 
 
+def explains(flaw: Json, run: Path) -> bool:
+    """A campaign may remove the logs of a finding's runs, but not those of its best one."""
+    results = run / "results.json"
+    logs = [it.read_text(errors="replace") for it in run.glob("nodes/*/stderr.log")]
+    is_logged = not logs or any(re.search(flaw.get("log", ""), it) for it in logs)
+    text = results.read_text() if results.exists() else ""
+    return is_logged and bool(re.search(flaw.get("results", ""), text))
+
+
 def is_accepted(server: Json, finding: Json) -> bool:
     """Whether a known flaw of a fixed version explains each run in which it broke this promise."""
     flaws = [it for it in server.get("accepted", []) if re.search(it["symptom"], finding["signature"])]
-    files = [Path(run["dir"]) / "results.json" for run in finding["runs"] if run["promised"]]
-    results = [it.read_text() if it.exists() else "" for it in files] or [""]
-    return all(any(re.search(flaw.get("results", ""), text) for flaw in flaws) for text in results)
+    runs = [it for it in finding["runs"] if it["promised"]] or finding["runs"]
+    return bool(runs) and all(any(explains(flaw, Path(it["dir"])) for flaw in flaws) for it in runs)
 
 
 def judge(zoo: Json, servers: list[Json], store: Path) -> list[str]:
