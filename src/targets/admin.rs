@@ -50,6 +50,14 @@ impl Target {
         driver.status(&at).await
     }
 
+    /// See [`Driver::doubts_leader`].
+    pub(crate) async fn doubts_leader(&self, location: &ClientLocation) -> bool {
+        match self.driver_at(location) {
+            Some((driver, at)) => driver.doubts_leader(&at).await,
+            None => false,
+        }
+    }
+
     /// See [`Driver::has_caught_up`].
     pub async fn has_caught_up(&self, location: &ClientLocation) -> bool {
         match (self.driver_at(location), self.sql_client(location)) {

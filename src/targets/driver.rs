@@ -33,6 +33,11 @@ pub trait Driver: Send + Sync {
         false
     }
 
+    /// Whether the given node may be about to replace the leader that its status still names.
+    fn doubts_leader<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, bool> {
+        Box::pin(async { false })
+    }
+
     /// Whether the given node believes that it has caught up with its peers. A node that is still
     /// behind may return stale data to the final reads.
     fn has_caught_up<'a>(&'a self, _seat: &'a ClientLocation) -> BoxFuture<'a, bool> {

@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     a_program_that_dies_in_a_fault_fails_the_run_and_leaves_nothing,
     [slow]
     a_program_starts_and_ends_faults,
+    a_wait_outlasts_a_failover_that_has_begun,
     a_trigger_is_armed_and_fires,
     a_fault_without_effect_is_no_pass,
     a_refused_fault_is_neither_a_pass_nor_a_violation,
@@ -60,6 +61,20 @@ fn a_program_starts_and_ends_faults() -> Outcome {
     assert_eq!(ended["faults"][0]["observed"], true);
     expect(&lab.faultbench(&["logs"]), 0, "begins: pause");
     expect(&lab.faultbench(&["replay"]), 0, "under 1 observed fault");
+    Ok(())
+}
+
+/// Until a replica is promoted, all sentinels and servers still agree on the old primary.
+fn a_wait_outlasts_a_failover_that_has_begun() -> Outcome {
+    let run = script(
+        &real::lab(&["redis-server", "redis-sentinel", "redis-cli"])?,
+        &["redis-sentinel", "--with=down-after=10000", PLAIN],
+        r#"eval "$FAULTBENCH_ADDRESSES"
+        until redis-cli -h "$n2" -p 26379 sentinel failover faultbench | grep OK; do sleep 1; done
+        faultbench fault wait
+        redis-cli -h "$n1" role | grep -x slave"#,
+    );
+    expect(&run, 0, "passed its tests");
     Ok(())
 }
 

@@ -143,7 +143,25 @@ pub(super) trait Nodes: Testbed {
 
     async fn until_settled(&self, within: Duration) -> Result<(), String> {
         self.until_one_leads(within).await?;
+        // Doubt that outlasts the deadline is no failure, because the nodes agree. A Redis sentinel
+        // puts off its failover for 30 s after a pause or a clock jump.
+        let deadline = Instant::now() + within;
+        while self.is_leader_doubted().await && Instant::now() < deadline {
+            tokio::time::sleep(READY_POLL).await;
+            self.until_one_leads(within).await?;
+        }
         self.until_caught_up(within).await
+    }
+
+    /// Whether a node may be about to replace the leader. One that is too busy to answer may be.
+    async fn is_leader_doubted(&self) -> bool {
+        let topology = self.topology();
+        let members = topology.servers().filter(|it| self.is_member(*it));
+        let answers = members.map(|node| async move {
+            let location = self.monitor(node);
+            timeout(Self::STATUS_WITHIN, self.target().doubts_leader(&location)).await
+        });
+        join_all(answers).await.iter().any(|it| *it != Ok(false))
     }
 
     /// Asks the serving nodes for their status. An entry is `None` if the node does not respond.

@@ -77,36 +77,58 @@ impl Driver for Sentinel {
     /// Reports the primary if the node's sentinel and its Redis server both name the same primary.
     fn status<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let mut sentinel = Wire::open(location, sentinel(location.address()))
-                .await
-                .ok()?;
-            let watched = sentinel.ask(&[&"SENTINEL", &"MASTER", &self.watched]).await;
-            let watched = watched.ok()?.list().ok()?;
-            let field = |name: &str| {
-                watched
-                    .chunks(2)
-                    .find(|pair| pair[0].text() == Some(name))?
-                    .last()?
-                    .text()
-            };
-            let address = field("ip")?;
+            let primary = Primary::seen_from(location, &self.watched).await?;
+            let address = primary.field("ip")?;
             let leader = location.node_at(address)?;
             let mut own = Wire::open(location, location.server()).await.ok()?;
             let follows = Role::of(&mut own)
                 .await
                 .ok()?
                 .fits(leader, address, location);
-            let term = field("config-epoch")?.parse().ok()?;
+            let term = primary.field("config-epoch")?.parse().ok()?;
             follows.then_some(NodeStatus {
                 leader: Some(leader),
                 term,
             })
         })
     }
+
+    fn doubts_leader<'a>(&'a self, location: &'a ClientLocation) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let primary = Primary::seen_from(location, &self.watched).await;
+            primary.is_none_or(|it| it.is_doubted())
+        })
+    }
 }
 
 fn sentinel(address: Ipv4Addr) -> SocketAddr {
     SocketAddr::from((address, SENTINEL_PORT))
+}
+
+/// The reply to `SENTINEL MASTER`: what one sentinel knows of the primary.
+struct Primary(Vec<Reply>);
+
+impl Primary {
+    async fn seen_from(location: &ClientLocation, watched: &str) -> Option<Primary> {
+        let address = sentinel(location.address());
+        let mut sentinel = Wire::open(location, address).await.ok()?;
+        let reply = sentinel.ask(&[&"SENTINEL", &"MASTER", &watched]).await;
+        reply.ok()?.list().ok().map(Primary)
+    }
+
+    fn field(&self, name: &str) -> Option<&str> {
+        let mut pairs = self.0.chunks(2);
+        let pair = pairs.find(|pair| pair[0].text() == Some(name))?;
+        pair.last()?.text()
+    }
+
+    /// Whether the sentinel has begun a failover, or counts the time until it may begin one. It
+    /// completes a failover even if the primary answers again.
+    fn is_doubted(&self) -> bool {
+        let mut flags = self.field("flags").unwrap_or_default().split(',');
+        let has_unanswered_ping = self.field("last-ping-sent").is_some_and(|ms| ms != "0");
+        has_unanswered_ping || flags.any(|it| matches!(it, "disconnected" | "failover_in_progress"))
+    }
 }
 
 /// The reply to `ROLE`.
