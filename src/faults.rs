@@ -13,6 +13,7 @@ pub mod crash_states;
 mod custom;
 mod disk;
 pub mod disk_fault;
+pub mod effects;
 pub mod evidence;
 pub(crate) mod fate;
 pub mod in_place;
@@ -54,14 +55,15 @@ pub use crate::compat::faults::*;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 pub use clock::{FAMILY as CLOCK, JUMP as CLOCK_JUMP};
-pub(crate) use custom::{is_reserved, yields};
+pub(crate) use custom::{EFFECTS as OWN_EFFECTS, is_reserved, yields};
 pub use disk::{FAMILY as DISK, fail_once};
+use effects::{Data, Declaration, Device, Effects, Milder};
 use evidence::{Injected, Injection};
 pub use kill::FAMILY as KILL;
 use link_fault::Effect;
 pub use lose_disk::FAMILY as LOSE_DISK;
 pub use membership::{GROW, REPLACE, SHRINK};
-pub(crate) use memory::FAMILY as MEMORY;
+
 pub use one_request::FAMILY as REQUEST;
 pub use packets::DELAY;
 pub(crate) use packets::HOLD;
@@ -77,38 +79,61 @@ use selector::{NodeSelector, SelectedNodes};
 pub use start_modes::{CONFIG_DRIFT, UPGRADE};
 use testbed::Testbed;
 
-pub const FAMILIES: &[&Family] = &[
-    &partition::FAMILY,
-    &kill::FAMILY,
-    &pause::FAMILY,
-    &power::FAMILY,
-    &power::STRICT,
-    &crash_states::FAMILY,
-    &disk::FAMILY,
-    &cpu::FAMILY,
-    &memory::FAMILY,
-    &restart::FAMILY,
-    &rolling_restart::FAMILY,
-    &UPGRADE,
-    &CONFIG_DRIFT,
-    &REPLACE,
-    &SHRINK,
-    &GROW,
-    &lose_disk::FAMILY,
-    &corrupt_file::FAMILY,
-    &clock::FAMILY,
-    &packets::DELAY,
-    &packets::LOSS,
-    &packets::DUPLICATE,
-    &packets::REORDER,
-    &packets::CORRUPT,
-    &packets::TAMPER,
-    &packets::RATE,
-    &packets::MTU,
-    &packets::RESET,
-    &packets::HOLD,
-    &REQUEST,
+/// Seeds depend on this order, so a new family goes last.
+const DECLARATIONS: &[Declaration] = &[
+    partition::DECLARATION,
+    kill::DECLARATION,
+    pause::DECLARATION,
+    power::DECLARATION,
+    power::STRICT_DECLARATION,
+    crash_states::DECLARATION,
+    disk::DECLARATION,
+    cpu::DECLARATION,
+    memory::DECLARATION,
+    restart::DECLARATION,
+    rolling_restart::DECLARATION,
+    start_modes::UPGRADE_DECLARATION,
+    start_modes::DRIFT_DECLARATION,
+    membership::REPLACE_DECLARATION,
+    membership::SHRINK_DECLARATION,
+    membership::GROW_DECLARATION,
+    lose_disk::DECLARATION,
+    corrupt_file::DECLARATION,
+    clock::DECLARATION,
+    packets::DELAY_DECLARATION,
+    packets::LOSS_DECLARATION,
+    packets::DUPLICATE_DECLARATION,
+    packets::REORDER_DECLARATION,
+    packets::CORRUPT_DECLARATION,
+    packets::TAMPER_DECLARATION,
+    packets::RATE_DECLARATION,
+    packets::MTU_DECLARATION,
+    packets::RESET_DECLARATION,
+    packets::HOLD_DECLARATION,
+    one_request::DECLARATION,
 ];
+
+pub const FAMILIES: &[&Family] = &{
+    let mut all = [&KILL; DECLARATIONS.len()];
+    let mut at = 0;
+    while at < all.len() {
+        all[at] = DECLARATIONS[at].family;
+        at += 1;
+    }
+    all
+};
+
+/// The built-in families with their effects.
+pub fn declarations() -> impl Iterator<Item = &'static Declaration> + Clone {
+    let all = DECLARATIONS.iter();
+    #[cfg(test)]
+    let all = all.chain(effects::tests::ADDED.get());
+    all
+}
+
+pub(crate) fn families() -> impl Iterator<Item = &'static Family> + Clone {
+    declarations().map(|it| it.family)
+}
 
 /// A kind of fault, as named in `--nemesis`.
 #[derive(Debug)]
@@ -189,6 +214,15 @@ pub enum Strength {
 pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
     fn family(&self) -> &'static Family;
 
+    fn effects(&self) -> Effects {
+        Effects::of(self.family(), &self.to_string())
+    }
+
+    /// A fault that this one [includes](Effects::includes), with as many of its parameters as fit.
+    fn reduced_to(&self, milder: Milder) -> Arc<dyn Action> {
+        milder.action()
+    }
+
     fn outage(&self) -> Outage {
         Outage::Nothing
     }
@@ -205,7 +239,7 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
 
     /// Whether it makes a disk answer with errors.
     fn fails_file_operations(&self) -> bool {
-        false
+        self.effects().data == Data::FailedWrites
     }
 
     /// The crash states that it asks for.
@@ -220,21 +254,6 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
 
     /// Injects the fault on the selected nodes or links. Can fail, for example if a node is down.
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection;
-}
-
-/// Whether this family ends a node at once, and leaves it files that it must recover from.
-pub(crate) fn is_crash(family: &str) -> bool {
-    [&KILL, &POWER, &STRICT_POWER, &crash_states::FAMILY]
-        .iter()
-        .any(|it| it.name == family)
-}
-
-/// Whether this family crashes a node or gives it a copy of the data, so that a sequel is due.
-pub(crate) fn calls_for_sequel(family: &str) -> bool {
-    is_crash(family)
-        || [&REPLACE, &SHRINK, &GROW]
-            .iter()
-            .any(|it| it.name == family)
 }
 
 /// The part of a cluster that is unavailable during a fault.
@@ -270,14 +289,14 @@ impl Fault {
         self.action.family().name
     }
 
+    pub fn effects(&self) -> Effects {
+        self.action.effects()
+    }
+
     /// Whether it is the target's own, and only has the name of a built-in fault.
     pub(crate) fn hides_built_in(&self) -> bool {
         let family = self.action.family();
-        yields(family.name)
-            && family
-                .modes
-                .iter()
-                .all(|it| matches!(it.strength, Strength::Commands))
+        yields(family.name) && custom::is_own(family)
     }
 
     /// The nodes that the fault names explicitly.
@@ -337,21 +356,13 @@ impl Needs {
     }
 
     pub fn of<'a>(faults: impl Iterator<Item = &'a Fault> + Clone) -> Needs {
-        let faults = faults.filter(|fault| !fault.hides_built_in());
-        let any_of = |family: &Family| faults.clone().any(|fault| fault.family() == family.name);
+        let any = |has: fn(Effects) -> bool| faults.clone().map(Fault::effects).any(has);
         Needs {
-            clocks: any_of(&clock::FAMILY),
-            disks: [
-                &power::FAMILY,
-                &power::STRICT,
-                &disk::FAMILY,
-                &crash_states::FAMILY,
-            ]
-            .into_iter()
-            .any(any_of),
-            strict_names: any_of(&power::STRICT),
+            clocks: any(|it| it.device == Some(Device::Clock)),
+            disks: any(Effects::needs_disk),
+            strict_names: any(|it| it.data == Data::UnsyncedNames && !it.is_after_the_run()),
             reads: false,
-            refusals: faults.clone().any(|it| it.action.fails_file_operations()),
+            refusals: any(|it| it.data == Data::FailedWrites),
         }
     }
 }

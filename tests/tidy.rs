@@ -1,5 +1,8 @@
 //! Enforces project rules that the compiler cannot check. See `ARCHITECTURE.md`.
 
+#[cfg(target_os = "linux")]
+#[path = "tidy/effects.rs"]
+mod effects;
 #[path = "tidy/fields.rs"]
 mod fields;
 #[path = "tidy/findings.rs"]

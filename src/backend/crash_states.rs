@@ -22,8 +22,8 @@ use std::sync::Arc;
 use super::cluster::Cluster;
 use super::outcome::FinishedRun;
 use crate::faults::crash_states::{CrashStates, FAMILY, Flaw, Variant};
+use crate::faults::effects::{Data, Effects, Members};
 use crate::faults::evidence::Evidence;
-use crate::faults::{GROW, LOSE_DISK, POWER, SHRINK, STRICT_POWER, UPGRADE, corrupt_file};
 use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
 use crate::runner::stop::Stop;
@@ -52,16 +52,11 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
     let workload = plan.setting.workload().map_err(|error| error.to_string())?;
     let mut faults = plan.faults.iter().map(|it| &it.fault);
     let is_cluster = plan.setting.nodes > 1;
-    let mut changing = vec![
-        &POWER,
-        &STRICT_POWER,
-        &LOSE_DISK,
-        &corrupt_file::FAMILY,
-        &SHRINK,
-        &GROW,
-    ];
-    changing.extend((!is_cluster).then_some(&UPGRADE));
-    let changing = Vec::from_iter(changing.iter().map(|it| it.name));
+    // A recording knows only the changes that the nodes make, and those of a replaced member.
+    let changes_files = |it: Effects| {
+        it.restarts() && it.data != Data::Nothing && it.members != Members::Replaced
+            || it.is_upgrade() && !is_cluster
+    };
     let problem = if is_cluster && !target.role.is_empty() {
         "a single node, or a cluster without roles".to_owned()
     } else if is_cluster && asked.variant == Variant::Controls {
@@ -74,7 +69,7 @@ pub fn check(plan: &Plan, target: &Description) -> Result<(), String> {
     } else if !sequel::suits(&*workload) {
         "a workload whose final reads show the data, such as `set`".to_owned()
     } else if let Some(other) = faults.find(|it| {
-        changing.contains(&it.family()) || it.action.crash_states().is_some_and(|it| it != asked)
+        changes_files(it.effects()) || it.action.crash_states().is_some_and(|it| it != asked)
     }) {
         format!("a run without `{}`", other.action)
     } else {

@@ -11,6 +11,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
+use super::effects::{Data, Declaration, Device, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::task::FaultTask;
@@ -78,6 +79,22 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: Some(Device::Clock),
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(
+    &FAMILY,
+    &[("jump", EFFECTS), ("drift", EFFECTS), ("strobe", EFFECTS)],
+);
 
 const MS: i64 = 1_000_000;
 const SECOND: i64 = 1000 * MS;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Milder, Process, StartMode};
 use super::evidence::{Evidence, Injected, Injection};
 use super::kill::Down;
 use super::request::Request;
@@ -63,6 +64,28 @@ pub const FAMILY: Family = Family {
     bearable: false,
     usual: &["one", "minority"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Usual),
+    data: Data::PartsOfFiles,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(
+    &FAMILY,
+    &[
+        ("", EFFECTS),
+        ("flip-bit", EFFECTS),
+        ("zero-block", EFFECTS),
+        ("cut-tail", EFFECTS),
+        ("remove-file", EFFECTS),
+    ],
+);
 
 /// The number of bits flipped on each node, unless the damage is aimed.
 const FLIPS: usize = 4;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use rand::Rng;
 use tokio::time::Instant;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask};
@@ -33,6 +34,19 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["one", "minority", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 /// The quota period. The kernel and container engines use the same value by default.
 const PERIOD: Duration = Duration::from_millis(100);

@@ -7,6 +7,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::effects::{
+    Data, Declaration, Device, Effects, Links, Members, Milder, Process, StartMode,
+};
 use super::evidence::{Evidence, Injection, active};
 use super::request::Request;
 use super::selector::SelectedNodes;
@@ -58,6 +61,39 @@ pub const FAMILY: Family = Family {
     bearable: false,
     usual: &["all"],
 };
+
+const CUTS: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Usual),
+    data: Data::Unsynced,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: Some(Device::RecordedDisk),
+    follow_up: None,
+};
+
+const STRICT_CUTS: Effects = Effects {
+    data: Data::UnsyncedNames,
+    includes: &[Milder::Power, Milder::Kill],
+    ..CUTS
+};
+
+const KILLS: Effects = Effects {
+    data: Data::Nothing,
+    includes: &[],
+    ..CUTS
+};
+
+pub const DECLARATION: Declaration = Declaration::new(
+    &FAMILY,
+    &[
+        ("", CUTS),
+        ("strict", STRICT_CUTS),
+        ("controls", CUTS),
+        ("kills", KILLS),
+    ],
+);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Variant {
@@ -308,6 +344,10 @@ impl fmt::Display for CrashStates {
 impl Action for CrashStates {
     fn family(&self) -> &'static Family {
         &FAMILY
+    }
+
+    fn reduced_to(&self, milder: Milder) -> Arc<dyn Action> {
+        self.with(if milder == Milder::Kill { Variant::Kills } else { Variant::Usual })
     }
 
     fn crash_states(&self) -> Option<CrashStates> {

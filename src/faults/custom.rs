@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
+use super::effects::{Data, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injected, Injection};
 use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
@@ -28,6 +29,25 @@ const RESERVED: &str = "partition kill pause power strict-power disk cpu memory 
     rolling-restart upgrade config-drift replace shrink grow lose-disk corrupt-file clock delay \
     loss duplicate reorder corrupt tamper rate mtu reset hold";
 
+/// faultbench cannot see what the commands do, so it expects the store to keep running and to keep
+/// its data. A caveat in the target file can say otherwise.
+pub(crate) const EFFECTS: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+/// Whether a target file defines this family.
+pub(super) fn is_own(family: &Family) -> bool {
+    let mut modes = family.modes.iter();
+    modes.all(|it| matches!(it.strength, Strength::Commands))
+}
+
 /// Whether a target's own fault or maintenance cannot have this name.
 pub(crate) fn is_reserved(name: &str) -> bool {
     RESERVED.split(' ').any(|it| it == name)
@@ -36,7 +56,7 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 /// Whether a built-in fault has this name, unless the target has its own. In a plan, the bare name
 /// means the target's, so the built-in actions must all have a mode or a strength.
 pub(crate) fn yields(name: &str) -> bool {
-    !is_reserved(name) && super::FAMILIES.iter().any(|it| it.name == name)
+    !is_reserved(name) && super::families().any(|it| it.name == name)
 }
 
 /// Returns the family for a custom fault's name. The fault's commands are not part of the family;

@@ -10,6 +10,9 @@ use std::time::Duration;
 
 use rand::Rng;
 
+use super::effects::{
+    Data, Declaration, Device, Effects, FollowUp, Links, Members, Milder, Process, StartMode,
+};
 use super::evidence::{Evidence, Injection, active};
 use super::request::Request;
 use super::selector::SelectedNodes;
@@ -98,6 +101,47 @@ pub const FAMILY: Family = Family {
     usual: &["one", "minority", "leader"],
 };
 
+const ERRORS: Effects = Effects {
+    process: Process::MayExit,
+    restart: Some(StartMode::Usual),
+    data: Data::FailedWrites,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: Some(Device::Disk),
+    follow_up: Some(FollowUp::Restart),
+};
+
+const SLOW: Effects = Effects {
+    data: Data::Nothing,
+    follow_up: None,
+    ..ERRORS
+};
+
+const FAILED_SYNC: Effects = Effects {
+    follow_up: Some(FollowUp::PowerCut),
+    ..ERRORS
+};
+
+const IGNORED_SYNCS: Effects = Effects {
+    data: Data::Synced,
+    ..FAILED_SYNC
+};
+
+pub const DECLARATION: Declaration = Declaration::new(
+    &FAMILY,
+    &[
+        ("full", ERRORS),
+        ("read-only", ERRORS),
+        ("slow", SLOW),
+        ("errors", ERRORS),
+        ("lying-sync", IGNORED_SYNCS),
+        ("fail-once=drop-pages", FAILED_SYNC),
+        ("fail-once", ERRORS),
+    ],
+)
+.with_separate_modes();
+
 #[derive(Debug)]
 struct DiskAction(DiskFault);
 
@@ -127,10 +171,6 @@ impl fmt::Display for DiskAction {
 impl Action for DiskAction {
     fn family(&self) -> &'static Family {
         &FAMILY
-    }
-
-    fn fails_file_operations(&self) -> bool {
-        !matches!(self.0, DiskFault::Slow(_) | DiskFault::LyingSync)
     }
 
     fn inject(&self, testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {

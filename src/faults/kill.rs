@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process, StartMode};
 use super::evidence::{Evidence, Injected, Injection};
 use super::loss::Discarded;
 use super::selector::SelectedNodes;
@@ -19,6 +20,19 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Usual),
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 /// Fails if all selected nodes are already down.
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Milder, Process, StartMode};
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::{Contents, Testbed};
@@ -19,6 +20,19 @@ pub const FAMILY: Family = Family {
     bearable: false,
     usual: &["one", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Usual),
+    data: Data::Everything,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 /// Wipes the selected nodes that are up. Fails if all are down.
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
+use super::effects::{Data, Declaration, Effects, FollowUp, Links, Members, Process};
 use super::evidence::{Evidence, Injection};
 use super::selector::SelectedNodes;
 use super::task::{FaultEnd, FaultTask, of_tasks};
@@ -45,6 +46,31 @@ pub const GROW: Family = Family {
     })],
     ..REPLACE
 };
+
+const REPLACED: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Joining),
+    data: Data::Everything,
+    members: Members::Replaced,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: Some(FollowUp::AllNodesUp),
+};
+
+const REMOVED: Effects = Effects {
+    members: Members::Removed,
+    ..REPLACED
+};
+
+const ADDED: Effects = Effects {
+    members: Members::Added,
+    ..REPLACED
+};
+
+pub const REPLACE_DECLARATION: Declaration = Declaration::new(&REPLACE, &[("", REPLACED)]);
+pub const SHRINK_DECLARATION: Declaration = Declaration::new(&SHRINK, &[("", REMOVED)]);
+pub const GROW_DECLARATION: Declaration = Declaration::new(&GROW, &[("", ADDED)]);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -123,7 +149,7 @@ async fn until_others_have_joined(testbed: &dyn Testbed, nodes: &[NodeId]) -> Re
 /// The spare nodes, which join the cluster during `grow` faults. They are removed before the
 /// workload starts, and rejoin before the final reads.
 pub fn spares<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<NodeId> {
-    let growing = faults.filter(|fault| fault.family() == GROW.name);
+    let growing = faults.filter(|fault| fault.effects().adds_a_member());
     let mut nodes: Vec<NodeId> = growing.flat_map(Fault::nodes).collect();
     nodes.sort();
     nodes.dedup();

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Milder, Process, StartMode};
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::Testbed;
@@ -19,6 +20,19 @@ pub const FAMILY: Family = Family {
     bearable: false,
     usual: &["one", "minority", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::MayExit,
+    restart: Some(StartMode::Usual),
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 const MIB: f64 = 1024.0 * 1024.0;
 

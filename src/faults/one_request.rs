@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::{oneshot, watch};
 
+use super::effects::{Data, Declaration, Device, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injection, active};
 use super::request::Request;
 use super::request_fault::{HeldRequest, Order, RequestFault};
@@ -67,6 +68,29 @@ pub const FAMILY: Family = Family {
     bearable: false,
     usual: &["all"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Degraded,
+    includes: &[],
+    device: Some(Device::Relay),
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(
+    &FAMILY,
+    &[
+        ("error", EFFECTS),
+        ("reset", EFFECTS),
+        ("drop", EFFECTS),
+        ("cut", EFFECTS),
+        ("late", EFFECTS),
+        ("orphan", EFFECTS),
+    ],
+);
 
 impl RequestFault {
     pub const UNAVAILABLE: RequestFault = RequestFault::Error { status: 503 };

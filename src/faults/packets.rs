@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
+use super::effects::{Data, Declaration, Effects, FollowUp, Links, Members, Process};
 use super::link_fault::{Effect, LinkFault};
 use super::{Family, Mode, Scope, Strength};
 use crate::faults::link::conditions::Conditions;
@@ -173,6 +174,39 @@ pub const HOLD: Family = Family {
     }))],
     ..LINK_FAULT
 };
+
+const DEGRADES: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Degraded,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+const ALTERS: Effects = Effects {
+    links: Links::Altered,
+    follow_up: Some(FollowUp::Restart),
+    ..DEGRADES
+};
+
+const HOLDS: Effects = Effects {
+    links: Links::Held,
+    ..DEGRADES
+};
+
+pub const DELAY_DECLARATION: Declaration = Declaration::new(&DELAY, &[("", DEGRADES)]);
+pub const LOSS_DECLARATION: Declaration = Declaration::new(&LOSS, &[("", DEGRADES)]);
+pub const DUPLICATE_DECLARATION: Declaration = Declaration::new(&DUPLICATE, &[("", DEGRADES)]);
+pub const REORDER_DECLARATION: Declaration = Declaration::new(&REORDER, &[("", DEGRADES)]);
+pub const CORRUPT_DECLARATION: Declaration = Declaration::new(&CORRUPT, &[("", DEGRADES)]);
+pub const TAMPER_DECLARATION: Declaration = Declaration::new(&TAMPER, &[("", ALTERS)]);
+pub const RATE_DECLARATION: Declaration = Declaration::new(&RATE, &[("", DEGRADES)]);
+pub const MTU_DECLARATION: Declaration = Declaration::new(&MTU, &[("", DEGRADES)]);
+pub const RESET_DECLARATION: Declaration = Declaration::new(&RESET, &[("", DEGRADES)]);
+pub const HOLD_DECLARATION: Declaration = Declaration::new(&HOLD, &[("", HOLDS)]);
 
 const HELD: Effect = Effect {
     describe: |_| "held".to_owned(),

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process};
 use super::link_fault::{Effect, LinkFault};
 use super::{Family, Mode, Scope, Strength};
 use crate::faults::link::conditions::Conditions;
@@ -25,6 +26,19 @@ pub const FAMILY: Family = Family {
         "one-way",
     ],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Runs,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Cut,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 const CUT: Effect = Effect {
     describe: |counters| match counters.held_packets {

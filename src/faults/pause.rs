@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injected, Injection};
 use super::selector::SelectedNodes;
 use super::testbed::{Pause as Stopped, Testbed};
@@ -18,6 +19,19 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Paused,
+    restart: None,
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 /// Pauses the selected nodes. Fails if none is running.
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {

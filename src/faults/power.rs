@@ -7,6 +7,9 @@ use std::sync::Arc;
 
 use rand::Rng;
 
+use super::effects::{
+    Data, Declaration, Device, Effects, Links, Members, Milder, Process, StartMode,
+};
 use super::evidence::{Evidence, Injection};
 use super::kill::Down;
 use super::selector::SelectedNodes;
@@ -64,6 +67,38 @@ pub const STRICT: Family = Family {
     usual: &["one", "minority", "majority", "all", "leader"],
 };
 
+const CUT: Effects = Effects {
+    process: Process::Killed,
+    restart: Some(StartMode::Usual),
+    data: Data::Unsynced,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::Kill],
+    device: Some(Device::Disk),
+    follow_up: None,
+};
+
+const TORN_CUT: Effects = Effects {
+    includes: &[Milder::CleanPower, Milder::Kill],
+    ..CUT
+};
+
+const STRICT_CUT: Effects = Effects {
+    data: Data::UnsyncedNames,
+    includes: &[Milder::Power, Milder::Kill],
+    ..CUT
+};
+
+const STRICT_TORN_CUT: Effects = Effects {
+    includes: &[Milder::Power, Milder::CleanPower, Milder::Kill],
+    ..STRICT_CUT
+};
+
+pub const DECLARATION: Declaration =
+    Declaration::new(&FAMILY, &[("clean", CUT), ("torn", TORN_CUT)]);
+pub const STRICT_DECLARATION: Declaration =
+    Declaration::new(&STRICT, &[("", STRICT_CUT), ("torn", STRICT_TORN_CUT)]);
+
 #[derive(Debug)]
 struct Cut {
     family: &'static Family,
@@ -96,6 +131,13 @@ impl fmt::Display for Cut {
 impl Action for Cut {
     fn family(&self) -> &'static Family {
         self.family
+    }
+
+    fn reduced_to(&self, milder: Milder) -> Arc<dyn Action> {
+        match (milder, self.tear) {
+            (Milder::Power, Some(_)) => cut(&FAMILY, TORN.name, self.tear),
+            _ => milder.action(),
+        }
     }
 
     fn outage(&self) -> Outage {

@@ -18,6 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::custom::{self, Commands};
+use super::effects::Effects;
 use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::places::{Aim, Places};
@@ -173,6 +174,11 @@ impl Request {
             };
             Some(Fault { action, on })
         })
+    }
+
+    /// If the request leaves the mode open, these are the effects of the family's first.
+    pub fn effects(&self) -> Effects {
+        Effects::of(self.family, &self.anywhere().to_string())
     }
 
     pub fn is_of(&self, family: &Family) -> bool {
@@ -351,7 +357,7 @@ fn with_strength(word: &str) -> (&str, Option<&str>) {
 }
 
 fn named_request(name: &str, custom: &[Request]) -> Result<Request, String> {
-    let built_in = FAMILIES.iter().copied().map(Request::of);
+    let built_in = super::families().map(Request::of);
     let known: Vec<Request> = built_in.chain(custom.iter().cloned()).collect();
     let found = known.iter().rfind(|request| same(name, request.family()));
     let missing = || names::missing("nemesis", name, known.iter().map(Request::family));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process, StartMode};
 use super::evidence::Injection;
 use super::kill::Down;
 use super::selector::SelectedNodes;
@@ -16,6 +17,19 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["one", "minority", "majority", "all", "leader"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Stopped,
+    restart: Some(StartMode::Usual),
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 /// Fails if all selected nodes are already down.
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {

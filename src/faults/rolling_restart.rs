@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::task::JoinHandle;
 
+use super::effects::{Data, Declaration, Effects, Links, Members, Process};
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
 use super::testbed::{StartMode, Testbed};
@@ -18,6 +19,19 @@ pub const FAMILY: Family = Family {
     bearable: true,
     usual: &["all"],
 };
+
+const EFFECTS: Effects = Effects {
+    process: Process::Stopped,
+    restart: Some(StartMode::Usual),
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[],
+    device: None,
+    follow_up: None,
+};
+
+pub const DECLARATION: Declaration = Declaration::new(&FAMILY, &[("", EFFECTS)]);
 
 fn inject(testbed: &Arc<dyn Testbed>, selected: &SelectedNodes) -> Injection {
     let what = format!("{} {}", FAMILY.name, selected.nodes_in_words);

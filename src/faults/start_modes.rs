@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::effects::{Data, Declaration, Effects, FollowUp, Links, Members, Milder, Process};
 use super::evidence::{Evidence, Injection, active};
 use super::rolling_restart::{Rolling, changed};
 use super::selector::SelectedNodes;
@@ -45,6 +46,37 @@ pub const CONFIG_DRIFT: Family = Family {
     bearable: false,
     usual: &["one", "leader"],
 };
+
+const ROLLED_BACK: Effects = Effects {
+    process: Process::Stopped,
+    restart: Some(StartMode::Upgraded),
+    data: Data::Nothing,
+    members: Members::Unchanged,
+    links: Links::Intact,
+    includes: &[Milder::RollingRestart],
+    device: None,
+    follow_up: None,
+};
+
+const UPGRADED: Effects = Effects {
+    follow_up: Some(FollowUp::Rollout),
+    ..ROLLED_BACK
+};
+
+const DRIFTED: Effects = Effects {
+    restart: Some(StartMode::Drifted),
+    ..ROLLED_BACK
+};
+
+pub const UPGRADE_DECLARATION: Declaration = Declaration::new(
+    &UPGRADE,
+    &[
+        ("", ROLLED_BACK),
+        ("rolling", UPGRADED),
+        ("at-once", UPGRADED),
+    ],
+);
+pub const DRIFT_DECLARATION: Declaration = Declaration::new(&CONFIG_DRIFT, &[("", DRIFTED)]);
 
 /// Healing restores the nodes and reports how the fault changed their command lines. The evidence
 /// is indeterminate if the nodes cannot be restored.

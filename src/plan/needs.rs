@@ -8,9 +8,9 @@ use faultbench_checkers::check::spelling::Spelling;
 use super::Setting;
 use super::program::Device;
 use super::schedule::PlannedFault;
+use crate::faults::Needs;
 use crate::faults::link::{Link, one_way};
 use crate::faults::trigger::{Event, FileEvent, Operation};
-use crate::faults::{Needs, calls_for_sequel};
 use crate::topology::node::NodeId;
 
 impl Setting {
@@ -44,7 +44,8 @@ impl Plan {
     /// Whether a fault may crash a real node, replace it or fail its disk.
     pub(crate) fn may_have_sequel(&self) -> bool {
         let harms = |it: &PlannedFault| {
-            calls_for_sequel(it.fault.family()) || it.fault.action.fails_file_operations()
+            it.fault.effects().needs_post_recovery_check()
+                || it.fault.action.fails_file_operations()
         };
         let setting = &self.setting;
         !setting.simulated && !setting.is_maelstrom() && self.faults.iter().any(harms)

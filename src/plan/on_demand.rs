@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::schedule::{FOR_MS_MAX, PlannedFault};
 use super::script::Entry;
 use super::{Plan, Setting};
+use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
 use crate::faults::request::Request;
-use crate::faults::{Fault, GROW};
 use crate::seed::Seed;
 
 /// What decides how the words of a fault are read.
@@ -43,8 +43,7 @@ impl Asking<'_> {
         // It is for the caller to say whether its faults make sense together.
         let fault = draw(&in_place).or_else(|| draw(&InPlace::nothing(&topology)));
         let fault = fault.ok_or_else(|| format!("{} does not fit this cluster", entry.request))?;
-        let is_of_whole_run = fault.action.crash_states().is_some() || fault.family() == GROW.name;
-        if is_of_whole_run && !fault.hides_built_in() {
+        if fault.effects().is_after_the_run() || fault.effects().adds_a_member() {
             return Err(format!(
                 "{} must be planned before a run; pass it in --schedule",
                 fault.family()

@@ -106,7 +106,7 @@ impl PlannedFault {
             Some(trigger) if trigger.event == Event::Leader && leaderless => {
                 "`when leader` needs a target that reports its leader".to_owned()
             }
-            Some(trigger) if trigger.at_start_up && self.fault.family() != "kill" => {
+            Some(trigger) if trigger.at_start_up && !self.fault.effects().is_plain_kill() => {
                 "only `kill` can happen at start-up".to_owned()
             }
             Some(trigger) if trigger.for_ms > FOR_MS_MAX => {

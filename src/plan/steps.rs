@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use super::schedule::PlannedFault;
 use super::virtual_time::VirtualTime;
 use super::{Plan, PlannedOp, Setting, TIME_MS_MAX};
-use crate::faults::GROW;
 use crate::topology::node::NodeId;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,7 +78,7 @@ impl Plan {
         let growing = self
             .faults
             .iter()
-            .filter(|it| it.fault.family() == GROW.name);
+            .filter(|it| it.fault.effects().adds_a_member());
         let untimed = |planned: PlannedFault| PlannedFault {
             start_ms: 0,
             end_ms: 1,

@@ -22,13 +22,14 @@ use super::RunContext;
 use super::sdk::Inbox;
 use super::stop::stop_pair;
 use super::timetable::Timetable;
+use crate::faults::effects::{Effects, Links};
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
 use crate::faults::selector::{NodeSelector, SelectedNodes, cut_off_by, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::trigger::{Armed, Fired, Held, Trigger};
-use crate::faults::{Fault, GROW, HOLD, Outage, membership};
+use crate::faults::{Fault, Outage, membership};
 use crate::plan::schedule::PlannedFault;
 use crate::text::names::Name;
 use crate::topology::Topology;
@@ -106,6 +107,10 @@ impl FaultRecord {
         }
     }
 
+    pub fn effects(&self) -> Effects {
+        Effects::named(if self.plan.starts_with(self.family) { &self.plan } else { self.family })
+    }
+
     pub fn was_injected(&self) -> bool {
         !matches!(self.evidence, Evidence::Skipped { .. })
     }
@@ -174,7 +179,7 @@ pub(super) async fn remove_spares(
         .plan
         .faults
         .iter()
-        .find(|it| it.fault.family() == GROW.name);
+        .find(|it| it.fault.effects().adds_a_member());
     let Some((testbed, first)) = context.testbed.as_ref().zip(first) else {
         return Ok(());
     };
@@ -339,7 +344,7 @@ async fn keep_until(
     record.evidence = injected.heal().await;
     past.lock().note_end(&away);
     if let Ok(events) = testbed.events() {
-        let must_recover = !away.is_empty() || record.family == HOLD.name;
+        let must_recover = !away.is_empty() || record.effects().links == Links::Held;
         events.end_activity(&selected.nodes, record.family, must_recover);
     }
     if !silenced.is_empty() {

@@ -1,13 +1,9 @@
 //! Makes the plan of a contrast run: that of a failed run, without some of its faults.
 
-use std::sync::Arc;
-
-use super::judge::{Milder, Removal};
+use super::judge::Removal;
 use super::unplanned::Unplanned;
-use crate::faults::crash_states::Variant;
-use crate::faults::request::Request;
+use crate::faults::Action;
 use crate::faults::trigger::{Event, Trigger};
-use crate::faults::{Action, KILL, POWER, POWER_CLEAN, ROLLING_RESTART};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
 
@@ -22,7 +18,7 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
         faults.retain(|it| it.id != removal.fault || removal.leaves.is_some());
         let planned = faults.iter_mut().find(|it| it.id == removal.fault);
         if let Some((planned, milder)) = planned.zip(removal.leaves) {
-            planned.fault.action = in_place_of(&*planned.fault.action, milder);
+            planned.fault.action = planned.fault.action.reduced_to(milder);
             planned.kind = None;
         }
     }
@@ -84,19 +80,6 @@ fn in_place_of_error(waiting: &PlannedFault, all: &[PlannedFault]) -> Option<Pla
         }),
         ..waiting.clone()
     })
-}
-
-fn in_place_of(action: &dyn Action, milder: Milder) -> Arc<dyn Action> {
-    let request = match (action.crash_states(), milder) {
-        (_, Milder::RollingRestart) => Request::of(&ROLLING_RESTART),
-        (Some(states), Milder::Power) => return states.with(Variant::Usual),
-        (Some(states), Milder::Kill) => return states.with(Variant::Kills),
-        (None, Milder::Power) => Request::of(&POWER).in_mode(&POWER_CLEAN),
-        (None, Milder::Kill) => Request::of(&KILL),
-    };
-    request
-        .only_action()
-        .expect("none of these faults has a strength")
 }
 
 #[cfg(test)]

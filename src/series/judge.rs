@@ -20,7 +20,7 @@ pub(crate) use replays::Recall;
 pub use replays::Status;
 pub(crate) use replays::Tally;
 pub(crate) use ruling::{Gap, Need, Sighting, Standing};
-pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run};
+pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
 pub use table::Answer;
 pub(crate) use table::Row;
 

@@ -5,11 +5,9 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
+use crate::faults::effects::{self, Data, Process};
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{
-    CONFIG_DRIFT, KILL, LOSE_DISK, POWER, ROLLING_RESTART, STRICT_POWER, UPGRADE, corrupt_file,
-};
 use crate::plan::schedule::PlannedFault;
 use crate::text::clip::escaped;
 use crate::verdict::Symptom;
@@ -60,22 +58,21 @@ struct Written {
 /// The fault in `--nemesis` syntax, and the milder faults that it includes.
 pub fn names_of(planned: &PlannedFault) -> Vec<String> {
     let action = &planned.fault.action;
-    let family = action.family().name;
-    let states = action.crash_states().map(|it| it.variant.power_cut());
-    let family = states.as_ref().map_or(family, Request::family);
-    let is_cut = [POWER.name, STRICT_POWER.name].contains(&family);
-    let is_kill = is_cut || [LOSE_DISK.name, corrupt_file::FAMILY.name].contains(&family);
-    let implied = [
-        is_cut.then_some(POWER.name),
-        is_kill.then_some(KILL.name),
-        [CONFIG_DRIFT.name, UPGRADE.name]
-            .contains(&family)
-            .then_some(ROLLING_RESTART.name),
-        planned.is_at_start_up().then_some(START_UP),
-    ];
+    let effects = action.effects();
     let mut names = vec![action.to_string()];
-    names.extend(states.map(|it| it.to_string()));
-    names.extend(implied.into_iter().flatten().map(str::to_owned));
+    names.extend(
+        action
+            .crash_states()
+            .map(|it| it.variant.power_cut().to_string()),
+    );
+    if effects.data == Data::Unsynced {
+        names.push(effects::word(&**action));
+    }
+    if effects.process != Process::MayExit {
+        let included = effects.includes.iter().filter(|it| !it.is_a_mode());
+        names.extend(included.map(|it| it.word().to_owned()));
+    }
+    names.extend(planned.is_at_start_up().then(|| START_UP.to_owned()));
     names
 }
 

@@ -8,15 +8,15 @@ use std::path::Path;
 use super::description::{ClientKind, Description, ProcessKind};
 use super::place::Place;
 use super::{NodeCommand, Target};
+use crate::faults::effects::{Effects, Members};
 use crate::faults::testbed::StartMode;
-use crate::faults::{CONFIG_DRIFT, GROW, REPLACE, SHRINK, UPGRADE};
 use crate::plan::Setting;
 use crate::topology::node::NodeId;
 
 /// Fails if a requested fault needs a start mode that is not configured.
 pub fn check(description: &Description, setting: &Setting) -> Result<(), String> {
-    let asks = |family| setting.nemesis.iter().any(|request| request.is_of(family));
-    if asks(&UPGRADE) && setting.upgrades.is_empty() {
+    let asks = |has: fn(Effects) -> bool| setting.nemesis.iter().any(|it| has(it.effects()));
+    if asks(Effects::is_upgrade) && setting.upgrades.is_empty() {
         return Err("the upgrade fault needs --upgrade-to PROGRAM=PATH".to_owned());
     }
     if let Some(path) = setting.upgrades.values().find(|path| !path.is_file()) {
@@ -27,7 +27,7 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         description.client,
         ClientKind::Embedded | ClientKind::BuiltIn(_)
     );
-    if (asks(&GROW) || asks(&SHRINK))
+    if asks(|it| matches!(it.members, Members::Added | Members::Removed))
         && !has_driver
         && (description.remove.is_empty() || description.replace.is_empty())
     {
@@ -41,8 +41,12 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         processes.any(|(_, process)| is_given(process))
     };
     let missing = match () {
-        () if asks(&CONFIG_DRIFT) && !has(|it| !it.drift.is_empty()) => "drift",
-        () if [&REPLACE, &GROW, &SHRINK].into_iter().any(asks) && !has(|it| it.join.is_some()) => {
+        () if asks(|it| it.restart == Some(StartMode::Drifted))
+            && !has(|it| !it.drift.is_empty()) =>
+        {
+            "drift"
+        }
+        () if asks(|it| it.restart == Some(StartMode::Joining)) && !has(|it| it.join.is_some()) => {
             "join"
         }
         () => return Ok(()),

@@ -10,7 +10,6 @@ use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics}
 
 use super::{Cause, Part, VerdictInputs, asked};
 pub use crate::compat::coverage::*;
-use crate::faults::PARTITION;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::topology::Topology;
@@ -229,7 +228,7 @@ impl<'a> Kind<'a> {
             // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
             let beside = all.iter().filter(|it| {
-                it.family == PARTITION.name && (it.begin_ns..it.end_ns).contains(&record.begin_ns)
+                it.effects().is_partition() && (it.begin_ns..it.end_ns).contains(&record.begin_ns)
             });
             let mut cut_off = Vec::from_iter(
                 beside

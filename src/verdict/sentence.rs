@@ -176,7 +176,7 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
 /// A note for a failed run in which most nodes lost their disks, which few stores can survive.
 pub fn erased_majority(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
-    let losses = begun.filter(|fault| fault.family == "lose-disk");
+    let losses = begun.filter(|fault| fault.effects().loses_disk());
     let erased = Vec::from_iter(losses.flat_map(|fault| fault.nodes.clone()));
     let mut groups = setting.topology().groups().into_iter();
     let group = groups.find(|group| group.votes_of(&erased) >= group.majority());

@@ -9,13 +9,13 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all};
 
 use super::Cluster;
+use crate::faults::effects::Effects;
 use crate::faults::link::Link;
 use crate::faults::request_fault::HeldRequest;
 use crate::faults::testbed::Events;
 use crate::faults::trigger::{
     Armed, FileCount, FileEvent, Fired, Held, RequestCount, RequestEvent,
 };
-use crate::faults::{HOLD, PARTITION};
 use crate::text::names::Name;
 use crate::text::pattern::occurs_in;
 use crate::topology::node::NodeId;
@@ -88,7 +88,7 @@ impl Events for Cluster {
     }
 
     fn end_activity(&self, nodes: &[NodeId], activity: Name, must_recover: bool) {
-        let was_cut_off = [PARTITION.name, HOLD.name].contains(&activity);
+        let was_cut_off = Effects::named(activity).cuts_off();
         let least = if was_cut_off { RECONNECTION } else { RECOVERY_MIN };
         let recovery = least.max(*self.started_in.lock()) * u32::from(must_recover);
         let all = nodes.iter().filter_map(|node| self.disks.tripwires(*node));

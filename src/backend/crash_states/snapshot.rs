@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use super::story::Story;
 use crate::backend::cluster::Cluster;
 use crate::backend::cluster::modes::Modes;
-use crate::faults::REPLACE;
 use crate::faults::testbed::StartMode;
 use crate::host::disk::{Image, Recipe, Shape, Trace};
 use crate::runner::faults::FaultRecord;
@@ -70,7 +69,7 @@ impl Traces {
         let traced = |node| {
             let joins = faults
                 .iter()
-                .filter(|it| it.family == REPLACE.name && it.nodes.contains(&node));
+                .filter(|it| it.effects().restarts_empty() && it.nodes.contains(&node));
             Some(Traced {
                 trace: cluster.take_trace(node)?,
                 modes: cluster.modes(node),

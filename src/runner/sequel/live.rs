@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{LAG_MAX, Sequel, Step, may_lag, suits};
 use crate::faults::testbed::{FaultStep, Testbed};
-use crate::faults::{calls_for_sequel, is_crash};
+
 use crate::runner::overload::{CpuMeter, Part};
 use crate::runner::worker::Worker;
 use crate::runner::{
@@ -40,7 +40,10 @@ pub(crate) struct Taken {
 
 /// The nodes that are to be maintained and restarted; `None` if the run gets no sequel.
 pub(in crate::runner) fn harmed(context: &RunContext, facts: &RunFacts) -> Option<Vec<NodeId>> {
-    let harms = facts.faults.iter().filter(|it| calls_for_sequel(it.family));
+    let harms = facts
+        .faults
+        .iter()
+        .filter(|it| it.effects().needs_post_recovery_check());
     let is_harmed = |node: &NodeId| {
         context.disk_report(*node).errors > 0 || harms.clone().any(|it| it.nodes.contains(node))
     };
@@ -78,7 +81,7 @@ pub(in crate::runner) async fn take(
     let crashes = facts
         .faults
         .iter()
-        .filter(|it| it.was_injected() && is_crash(it.family) && !it.stopped.is_empty());
+        .filter(|it| it.was_injected() && it.effects().is_crash() && !it.stopped.is_empty());
     let mut live = Live {
         context,
         testbed,

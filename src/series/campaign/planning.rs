@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Memory;
 use super::cases::crash_states;
-use super::cases::matrix::{SingleFault, own_faults};
+use super::cases::matrix::SingleFault;
 use super::{Campaign, Combination, Space, Strategy, Tolerance, cores};
 use crate::backend::{self, Backend, Parallelism, RunError};
 use crate::faults::trigger::START_UP;
@@ -176,7 +176,7 @@ impl Selection {
         let power = space.classes.named(POWER.name);
         if !space.classes[power].is_promised {
             // Any setting may lose data then.
-            (space.matrix.control_faults).retain(|it| !it.entry.request.is_of(&POWER));
+            (space.matrix.control_faults).retain(|it| !it.entry.request.effects().is_power_cut());
         }
         if !workloads.is_empty() {
             let known = || space.target.workloads.iter().map(String::as_str);
@@ -220,7 +220,7 @@ impl Selection {
         (campaign.combinations).retain(|it| it.strategy != Strategy::Control || !is_excluded(it));
         let mut strategies = vec![Strategy::Single, Strategy::Swarm];
         strategies.extend(has_requests.then_some(Strategy::Requests));
-        if backend.has_events() && !space.excluded.contains(&"power") {
+        if backend.has_events() && space.has_disks() {
             strategies.push(Strategy::CrashPoints);
             let of_cluster = crash_states::check_cluster(space);
             space.has_cluster_states = of_cluster.is_ok() && self.wants(Strategy::CrashStates);
@@ -310,7 +310,7 @@ impl Selection {
         let is_asked = self.strategies.contains(&Strategy::Requests);
         let id = space.classes.named(REQUEST.name);
         let obstacle = &mut space.classes[id].obstacle;
-        if own_faults(&space.target).any(|it| it.is_of(&REQUEST)) {
+        if space.target.defines(REQUEST.name) {
             *obstacle = Some("the target file has its own fault named `request`".to_owned());
         } else if space.target.role.is_empty() && !is_asked {
             obstacle.get_or_insert_with(|| "pass --only requests".to_owned());

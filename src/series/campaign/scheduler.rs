@@ -19,7 +19,7 @@ use super::cases::space::{Draft, Space};
 use super::ledger::Ledger;
 use super::{Campaign, Strategy};
 use crate::backend::RunError;
-use crate::faults::corrupt_file::FAMILY as CORRUPT_FILE;
+use crate::faults::effects::Data;
 use crate::faults::trigger::Event;
 use crate::host::machine::Headroom;
 use crate::plan::Plan;
@@ -338,7 +338,7 @@ impl Search<'_> {
     fn separate(&mut self, at: usize, rounds: &Rounds, seen: &Seen) {
         let is_crash = |it: &&PlannedFault| match &it.when {
             Some(trigger) => trigger.event != Event::Error,
-            None => it.fault.family() == CORRUPT_FILE.name,
+            None => it.fault.effects().data == Data::PartsOfFiles,
         };
         let has_fired = |it| record_of(it, seen.results.as_ref()?).filter(|it| it.was_injected());
         let crashes = rounds.apart().zip(seen.faults.iter().filter(is_crash));

@@ -1,5 +1,6 @@
 //! Whole campaigns on the model store.
 
+mod added_family;
 mod laws;
 pub(super) mod night;
 mod scheduling;

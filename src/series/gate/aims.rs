@@ -3,7 +3,6 @@
 
 use super::expect::Surroundings;
 use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Side, Trigger};
-use crate::faults::{DISK, REQUEST};
 use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::record_of;
@@ -90,7 +89,8 @@ impl Aiming {
         let mut classes = self.recorded(recording);
         let has_lost_work = !self.has_fired && self.has_lost_work(&classes, then);
         // These faults fail the operation itself, so at another one they would be other faults.
-        let needs_operation = [DISK.name, REQUEST.name].contains(&self.fault.fault.family());
+        let effects = self.fault.fault.effects();
+        let needs_operation = effects.is_disk_fault() || effects.is_request_fault();
         classes.retain(|it| it.is_alike || !self.has_fired && !needs_operation);
         let can_stand_in = |it: &Recorded| self.can_stand_in(it, &then.routine);
         if has_lost_work || !self.has_fired && !classes.iter().any(can_stand_in) {

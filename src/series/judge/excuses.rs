@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::policy::Policy;
 use super::ruling::{Need, Sighting, Standing};
-use super::run::{Contrast, Failure, Fault, Lack, Milder, Purpose, Reach, Removal, Run};
+use super::run::{Contrast, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
+use crate::faults::effects::Milder;
 use crate::verdict::{Exit, Symptom};
 
 /// The most tries of one contrast run.
@@ -71,7 +72,7 @@ pub(super) fn weigh(runs: &[Run], policy: &Policy<'_>) -> Vec<Sighting> {
 
 /// Within a class, a crash is harsher than a pause.
 fn harshness(fault: Option<&Fault>) -> Option<impl Ord + use<>> {
-    fault.map(|it| (it.class, it.includes(Milder::Kill.word())))
+    fault.map(|it| (it.class, it.kills()))
 }
 
 fn harshest<'a>(faults: &[&'a Fault], fits: impl Fn(&Fault) -> bool) -> Option<&'a Fault> {
@@ -101,7 +102,7 @@ fn without_class(run: &Run, class: usize) -> Vec<Removal> {
     let meant = run.facts.faults.iter().filter(|it| it.class == class);
     let removal = |fault: &Fault| Removal {
         fault: fault.id,
-        leaves: fault.milder.first().copied(),
+        leaves: fault.milder.iter().copied().find(|it| !it.is_a_mode()),
     };
     meant.map(removal).collect()
 }
@@ -170,7 +171,7 @@ impl<'a> Scales<'a> {
             };
         }
         let cause = harshest(&suspects, |_| true);
-        let contrast = cause.map(|it| without_name(run, |name| name == it.word));
+        let contrast = cause.map(|it| without_name(run, |name| it.is_called(name)));
         Claim {
             is_certain: true,
             ..claim(Standing::Counts, cause, Vec::from_iter(contrast))

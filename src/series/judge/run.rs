@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::minimum::Minimum;
 use crate::faults::crash_states::Flaw;
+use crate::faults::effects::Milder;
 use crate::verdict::{Exit, Symptom};
 
 #[derive(Debug, Clone)]
@@ -51,15 +52,6 @@ pub(crate) struct Removal {
     pub fault: u32,
     /// What takes its place.
     pub leaves: Option<Milder>,
-}
-
-/// A fault that harsher ones include.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Milder {
-    Power,
-    Kill,
-    RollingRestart,
 }
 
 /// What happened in a run, whatever the policy. Journals store this.
@@ -142,17 +134,22 @@ pub(crate) enum Lack {
     Harness,
 }
 
-impl Milder {
-    pub fn word(self) -> &'static str {
-        match self {
-            Milder::Power => "power",
-            Milder::Kill => "kill",
-            Milder::RollingRestart => "rolling-restart",
-        }
-    }
-}
-
 impl Fault {
+    /// Whether this is its word, or that word with a mode.
+    pub(super) fn is_called(&self, name: &str) -> bool {
+        let rest = name.strip_prefix(&self.word);
+        rest.is_some_and(|it| it.is_empty() || it.starts_with(':'))
+    }
+
+    /// Whether it did no more than a kill.
+    pub fn is_kill(&self) -> bool {
+        self.word == Milder::Kill.word()
+    }
+
+    pub fn kills(&self) -> bool {
+        self.includes(Milder::Kill.word())
+    }
+
     pub fn includes(&self, word: &str) -> bool {
         self.names.iter().any(|it| it == word)
     }

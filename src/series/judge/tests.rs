@@ -7,6 +7,7 @@ mod passes;
 
 use super::*;
 use crate::faults::crash_states::Flaw;
+use crate::faults::effects::Milder;
 use crate::series::known::Known;
 use crate::verdict::Symptom;
 use crate::verdict::symptom::Named;

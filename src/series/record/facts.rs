@@ -4,14 +4,14 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite::HUNG;
 
 use super::Record;
+use crate::faults::KILL;
 use crate::faults::crash_states::Flaw;
-use crate::faults::disk_fault::Failure as DiskFailure;
+use crate::faults::effects::{self};
 use crate::faults::trigger::START_UP;
-use crate::faults::{DISK, KILL, MEMORY, fail_once};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
-use crate::series::judge::{Facts, Failure, Fault, Lack, Milder, Minimum, Purpose, Reach, Run};
+use crate::series::judge::{Facts, Failure, Fault, Lack, Minimum, Purpose, Reach, Run};
 use crate::series::known::names_of;
 use crate::series::unplanned::Unplanned;
 use crate::verdict::results::Results;
@@ -105,9 +105,8 @@ fn flaws_of(symptom: &Symptom, results: &Results) -> Vec<Option<Flaw>> {
 /// A state that fails although every write survives has had a kill, whatever the others have had.
 fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[PlannedFault]) {
     let mut own = faults.iter().zip(planned);
-    let cut = own.find(|(it, planned)| {
-        planned.fault.action.crash_states().is_some() && it.word != KILL.name
-    });
+    let cut =
+        own.find(|(it, planned)| planned.fault.action.crash_states().is_some() && !it.is_kill());
     let Some(cut) = cut.map(|(it, _)| it.id) else {
         return;
     };
@@ -120,20 +119,10 @@ fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[Pla
     faults.extend(is_needed.then(|| kill.fault()));
 }
 
-/// The modes of `disk` are different faults, and so is the one that fails a sync.
 fn word_of(planned: &PlannedFault) -> String {
-    let action = &planned.fault.action;
-    let failed_sync = fail_once(DiskFailure::DropPages);
-    match action.crash_states() {
-        _ if planned.is_at_start_up() => START_UP.to_owned(),
-        Some(states) => states.variant.power_cut().family().to_owned(),
-        None if failed_sync.covers(action) => failed_sync.to_string(),
-        None if action.family().name == DISK.name => action
-            .to_string()
-            .chars()
-            .take_while(|it| !['=', '#'].contains(it))
-            .collect(),
-        None => action.family().name.to_owned(),
+    match planned.is_at_start_up() {
+        true => START_UP.to_owned(),
+        false => effects::word(&*planned.fault.action),
     }
 }
 
@@ -142,17 +131,20 @@ fn tests(planned: &PlannedFault, fault: &Fault, record: &FaultRecord, results: &
     if planned.fault.action.crash_states().is_some() {
         return results.crash_states.as_ref().map_or(0, |it| it.tried);
     }
-    let harms_until = if fault.includes(KILL.name) { record.begin_ns } else { record.end_ns };
+    let harms_until = if fault.kills() { record.begin_ns } else { record.end_ns };
     u64::from(planned.is_at_start_up() || results.first_update_ns <= harms_until)
 }
 
 /// Without results, a fault may have been injected.
 fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> Fault {
     let topology = || results.map(|it| it.setting.topology()).unwrap_or_default();
+    let effects = planned.fault.effects();
     let mut fault = Fault {
         id: planned.id,
         word: word_of(planned),
         names: names_of(planned),
+        // Only a disk reports whether its node has exited. Any other node may well have.
+        milder: if effects.is_disk_fault() { Vec::new() } else { effects.includes.to_vec() },
         aimed: planned.when.as_ref().map(|_| planned.in_words(&topology())),
         ..Fault::default()
     };
@@ -165,12 +157,16 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
             if !results.symptoms.is_empty() && results.was_only_a_kill(record) {
                 fault.word = KILL.name.to_owned();
                 fault.names = vec![fault.word.clone()];
+                fault.milder.clear();
             }
             // The restart of a node that has stopped may be all that the failure needs.
             let stops = [Reaction::Exited, Reaction::NeededRestart];
             let has_stopped = stops.iter().any(|it| results.disk_reactions.contains(it));
-            if !results.symptoms.is_empty() && record.family == DISK.name && has_stopped {
-                fault.names.push(KILL.name.to_owned());
+            if !results.symptoms.is_empty() && effects.is_disk_fault() && has_stopped {
+                fault.milder = effects.includes.to_vec();
+                fault
+                    .names
+                    .extend(effects.includes.iter().map(|it| it.word().to_owned()));
             }
             if record.observed() {
                 fault.tests = tests(planned, &fault, record, results);
@@ -179,16 +175,7 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
         None if results.is_none() && run.faults_observed > 0 => fault.reach = Reach::Injected,
         _ => {}
     }
-    let is_left =
-        |it: &Milder| fault.includes(it.word()) && ![it.word(), START_UP].contains(&&*fault.word);
-    fault.milder = [Milder::Power, Milder::Kill, Milder::RollingRestart]
-        .into_iter()
-        .filter(is_left)
-        .collect();
-    // A node without memory may well have died.
-    fault
-        .milder
-        .extend((planned.fault.family() == MEMORY.name).then_some(Milder::Kill));
+
     fault
 }
 
@@ -227,7 +214,7 @@ impl Record {
         let mut faults = Vec::from_iter(planned.iter().map(|it| fault_of(it, self, results)));
         let is_killed = faults
             .iter()
-            .any(|it| it.reach > Reach::Skipped && it.includes(KILL.name));
+            .any(|it| it.reach > Reach::Skipped && it.kills());
         // A restart adds nothing to a kill, but a kill of all nodes does.
         let kills_all = results.is_some_and(Results::restarts_by_killing_all);
         let restarted_ns = results

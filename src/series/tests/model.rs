@@ -185,7 +185,8 @@ fn record(planned: &PlannedFault, plan: &Plan, is_skipped: bool) -> FaultRecord 
         false => Evidence::installed(String::new()),
     };
     let record = json!({
-        "id": planned.id, "family": planned.fault.family(), "plan": "", "what": "", "nodes": nodes,
+        "id": planned.id, "family": planned.fault.family(), "plan": planned.fault.to_string(),
+        "what": "", "nodes": nodes,
         "begin_ns": ns(planned.start_ms), "end_ns": ns(planned.end_ms), "evidence": evidence,
         "when": planned.when.as_ref().map(ToString::to_string),
     });

@@ -2,7 +2,6 @@
 
 use rand::Rng;
 
-use crate::faults::GROW;
 use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::virtual_time::Reseed;
@@ -16,7 +15,10 @@ const DELAY_MS_MAX: u64 = 500;
 /// Ends the load at `end_ms`, if it lasts longer. The steps before that time stay as they are.
 pub fn until(plan: &Plan, end_ms: u64) -> Plan {
     let mut plan = plan.clone();
-    let is_growing = plan.faults.iter().any(|it| it.fault.family() == GROW.name);
+    let is_growing = plan
+        .faults
+        .iter()
+        .any(|it| it.fault.effects().adds_a_member());
     if end_ms < plan.setting.time_limit_ms && !is_growing {
         plan.setting.time_limit_ms = end_ms;
         plan.ops.retain(|op| op.at_us < end_ms * 1000);
@@ -41,7 +43,9 @@ pub fn branch(plan: &Plan, at_ms: u64, number: u64) -> Plan {
     let mut plan = plan.clone();
     plan.faults.retain_mut(|planned: &mut PlannedFault| {
         // Without a `grow` fault, its node would be a member from the start.
-        if planned.end_ms < at_ms || planned.is_at_start_up() || planned.fault.family() == GROW.name
+        if planned.end_ms < at_ms
+            || planned.is_at_start_up()
+            || planned.fault.effects().adds_a_member()
         {
             return true;
         }

@@ -4,6 +4,7 @@ use serde::Deserialize;
 
 use super::layout::NodeKind;
 use super::{Argv, ClientPlacement, Description, ProcessKind};
+use crate::faults::effects::Effects;
 use crate::faults::{FAMILIES, Scope};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, Setting};
@@ -20,8 +21,6 @@ const SUPPORTED: [&str; 6] = [
     "restart",
     "rolling-restart",
 ];
-/// The fault families that stop the store, and so need a way to restart it.
-const STOPPING: [&str; 3] = ["kill", "restart", "rolling-restart"];
 
 /// The default `shell`. It never prompts, and it notices a dead connection within seconds.
 /// It shares no connection, because ending it must end the login.
@@ -95,7 +94,9 @@ impl Description {
     }
 
     pub fn allows_stopping(&self) -> bool {
-        STOPPING.iter().any(|family| self.allows(family))
+        SUPPORTED
+            .iter()
+            .any(|it| Effects::named(it).restarts() && self.allows(it))
     }
 
     /// The fault families that `allow` does not list.

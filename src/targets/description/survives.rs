@@ -1,6 +1,7 @@
 //! What a store promises to survive, beyond the faults that every store must.
 
 use super::Description;
+use crate::faults::effects::{Data, Effects, Members};
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::text::names::same;
@@ -20,17 +21,16 @@ pub struct Survives {
 impl Survives {
     /// Whether a fault of this kind can harm files, and has no promise.
     pub(crate) fn leaves_out(&self, kind: &str) -> bool {
-        let family = match kind.split([':', '=', '#']).collect::<Vec<_>>()[..] {
-            ["crash-states", "strict", ..] => "strict-power",
-            ["disk", "slow", ..] => return false,
-            [
-                family @ ("power" | "strict-power" | "disk" | "corrupt-file" | "lose-disk"),
-                ..,
-            ] => family,
-            _ => return false,
-        };
-        let names_it = |it: &Request| {
-            [it.family(), it.family().trim_start_matches("strict-")].contains(&family)
+        let effects = Effects::named(kind);
+        // Whoever asks for the usual crash states asks whether the store survives them.
+        let is_asked = effects.is_after_the_run() && effects.data == Data::Unsynced;
+        if effects.data == Data::Nothing || effects.members != Members::Unchanged || is_asked {
+            return false;
+        }
+        let names_it = |promise: &Request| {
+            let promised = promise.effects();
+            promise.opened().covers(&kind) && !effects.is_after_the_run()
+                || effects.is_power_cut() && promised.data == Data::UnsyncedNames
         };
         !self.all && !self.faults.iter().any(names_it)
     }

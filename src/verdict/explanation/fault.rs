@@ -5,6 +5,7 @@ use faultbench_checkers::history::events::FaultWindow;
 
 use super::Context;
 use super::operations::{Operation, cell, shortened};
+use crate::faults::effects::{Device, Effects};
 use crate::runner::faults::FaultRecord;
 use crate::topology::node::NodeId;
 
@@ -311,7 +312,7 @@ impl Context<'_> {
     /// Whether the fault is a partition that cut `node` off from the majority.
     fn isolates(&self, window: &FaultWindow, node: Option<&str>) -> bool {
         self.record(window).is_some_and(|fault| {
-            fault.family == "partition" && self.contains(&fault.minority_side, node)
+            fault.effects().is_partition() && self.contains(&fault.minority_side, node)
         })
     }
 
@@ -354,7 +355,8 @@ impl Context<'_> {
     /// Explains how a fault relates to the operations, unless the fault's name makes that clear.
     fn note(&self, window: &FaultWindow, operations: &[Operation]) -> Option<String> {
         let wrong = operations.iter().rfind(|op| op.wrong)?;
-        if window.family == "clock" && window.end.is_some() && window.end < wrong.end_ns {
+        let is_of_clocks = Effects::named(&window.family).device == Some(Device::Clock);
+        if is_of_clocks && window.end.is_some() && window.end < wrong.end_ns {
             let way = if window.what.contains("jump=-") { "forward " } else { "" };
             return Some(format!(
                 " When the fault ended, the clocks jumped {way}to the correct time."
@@ -365,7 +367,7 @@ impl Context<'_> {
         // Some partitions, such as rings, do not split the cluster into a majority and a minority.
         let has_sides = self
             .record(window)
-            .filter(|it| it.family == "partition")
+            .filter(|it| it.effects().is_partition())
             .and_then(|it| it.minority_side.first())
             .is_some_and(|cut_off| self.are_peers(node, &self.topology.name(*cut_off)));
         let mut note = String::new();
@@ -374,7 +376,7 @@ impl Context<'_> {
             .statistics
             .windows
             .iter()
-            .filter(|it| it.family == "partition");
+            .filter(|it| Effects::named(&it.family).is_partition());
         let is_alone = partitions.filter(|it| is_during(it, wrong)).count() == 1;
         if is_active && is_alone && has_sides && !self.isolates(window, Some(node)) {
             note += &format!(" {node} was on the majority side.");

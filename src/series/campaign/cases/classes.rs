@@ -10,17 +10,18 @@ use std::ops::{Index, IndexMut};
 
 use super::matrix::{Matrix, OptionValue, own_faults};
 use crate::faults::choice::{ALL, MAJORITY, NodeChoice};
+use crate::faults::effects::Effects;
 use crate::faults::places::Aim;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{FAMILIES, Scope, crash_states};
+use crate::faults::{OWN_EFFECTS, Scope, families};
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
 use crate::series::campaign::ledger::Offer;
 use crate::targets::description::{Description, Survives};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
-use known::{KNOWN, Known, Nature, Trace};
+use known::{KNOWN, Known};
 
 /// The fewest nodes of which one can lose its data while a majority keeps it.
 pub const NODES_WITH_COPIES: usize = 3;
@@ -35,7 +36,8 @@ pub struct Class {
     pub title: String,
     /// The most revealing first.
     pub kinds: Vec<Kind>,
-    pub nature: Nature,
+    /// Those of its main fault. They decide where the class fits in a sequence.
+    pub effects: Effects,
     pub is_promised: bool,
     /// Why the promise does not cover lost writes and stale reads.
     pub caveat: Option<String>,
@@ -120,11 +122,12 @@ impl Class {
             move |text: &&str| Kind::new(text.parse().expect("it is a built-in fault"), nodes_min)
         };
         let with_copies = known.kinds_with_copies.iter().map(kind(NODES_WITH_COPIES));
+        let kinds = Vec::from_iter(known.kinds.iter().map(kind(1)).chain(with_copies));
         Class {
             name: known.name,
             title: known.title.to_owned(),
-            kinds: known.kinds.iter().map(kind(1)).chain(with_copies).collect(),
-            nature: known.nature,
+            effects: kinds.first().map_or(OWN_EFFECTS, |it| it.request.effects()),
+            kinds,
             is_promised: false,
             caveat: None,
             setting: None,
@@ -137,13 +140,13 @@ impl Class {
         }
     }
 
-    fn of_one(request: Request, nature: Nature) -> Class {
+    fn of_one(request: Request, effects: Effects) -> Class {
         let title = request.to_string();
         Class {
             name: crate::text::names::intern(&title),
             title,
             kinds: vec![Kind::new(request, 1)],
-            nature,
+            effects,
             needs: None,
             ..Class::known(&KNOWN[0])
         }
@@ -158,11 +161,11 @@ impl Class {
 
     /// Whether one run can have the faults of both classes at the same time.
     pub fn can_overlap(&self, other: &Class) -> bool {
-        let wounds = |it: &Class| it.nature.trace == Trace::Wound;
+        let wounds = |it: &Class| it.effects.can_destroy_node();
         let stops_all = |it: &Class| {
-            it.nature.is_instant && it.kinds.iter().all(|kind| kind.request.places().is_some())
+            it.effects.is_instant() && it.kinds.iter().all(|kind| kind.request.places().is_some())
         };
-        let are_crashes = self.nature.is_instant && other.nature.is_instant;
+        let are_crashes = self.effects.is_instant() && other.effects.is_instant();
         let is_pointless = wounds(self) && wounds(other)
             || are_crashes && (stops_all(self) || stops_all(other))
             || self.name == other.name;
@@ -188,7 +191,7 @@ impl Class {
         let requests = self.kinds.iter().map(|kind| &kind.request);
         let fitting = requests.filter(|it| it.covers(hit.what));
         fitting
-            .filter(|it| is_wide || it.places().is_none() || self.nature.trace != Trace::Unsynced)
+            .filter(|it| is_wide || it.places().is_none() || !self.effects.is_power_cut())
             .map(|it| it.anywhere().to_string().len())
             .max()
     }
@@ -198,25 +201,26 @@ impl Classes {
     /// `more` is what the user promises beyond the target file.
     pub fn of(target: &Description, matrix: &Matrix, more: &Survives) -> Classes {
         let mut all = Vec::from_iter(KNOWN.iter().map(Class::known));
-        // Crash states are power cuts.
-        for family in FAMILIES
-            .iter()
-            .filter(|it| it.name != crash_states::FAMILY.name)
-        {
+        for family in families() {
             for mode in family.modes {
                 let request = Request::of(family).in_mode(mode);
+                let effects = request.effects();
+                // Crash states have the classes of the crashes that they stand for.
+                if effects.is_after_the_run() {
+                    continue;
+                }
                 let mut kinds = all.iter().flat_map(|class| &class.kinds);
                 if kinds.any(|it| it.request.covers(&request) || request.covers(&it.request)) {
                     continue;
                 }
-                let nature = if family.bearable { known::PASSING } else { known::WOUND };
+
                 let joins = family.bearable && family.strikes == Scope::Links;
                 match all
                     .iter_mut()
                     .find(|it| joins && it.name == known::PARTITION)
                 {
                     Some(class) => class.kinds.push(Kind::new(request, 1)),
-                    None => all.push(Class::of_one(request, nature)),
+                    None => all.push(Class::of_one(request, effects)),
                 }
             }
         }
@@ -228,7 +232,7 @@ impl Classes {
                         name,
                         title: name.to_owned(),
                         is_mixed: fault.in_all,
-                        ..Class::of_one(request, known::PASSING)
+                        ..Class::of_one(request, OWN_EFFECTS)
                     });
                 }
                 None => {

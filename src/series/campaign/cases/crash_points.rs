@@ -22,7 +22,6 @@ use super::classes::ClassId;
 use super::lessons::Lessons;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
-use crate::faults::REQUEST;
 use crate::faults::trigger::{Event, LOAD};
 use crate::plan::schedule::PlannedFault;
 use crate::series::campaign::ledger::{Choice, Offer};
@@ -379,7 +378,7 @@ impl CrashPoints {
             let point = &mut self.all[at];
             let is_damage = point.on_leader.is_some();
             let was_injected = record.is_some_and(|it| it.was_injected());
-            let has_fired = if is_damage || point.fault.is_of(&REQUEST) {
+            let has_fired = if is_damage || point.fault.effects().is_request_fault() {
                 record.is_some_and(|it| it.observed())
             } else {
                 was_injected

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::classes::{ClassId, known};
 use super::matrix::OptionValue;
 use super::space::{Draft, Space};
+use crate::faults::effects::Effects;
 use crate::faults::request::Request;
 use crate::faults::{HOLD, PARTITION, RESTART};
 use crate::plan::burst::Burst;
@@ -28,7 +29,7 @@ impl Absence {
 
     /// Whether this is the phase of a node that returns from an absence.
     pub fn is_phase(during: &str) -> bool {
-        [HOLD.name, PARTITION.name].contains(&during)
+        Effects::named(during).cuts_off()
     }
 
     /// Its calls. The node should have left `felt_ms` before, since it may have led.

@@ -3,8 +3,9 @@
 use super::classes::{Class, Kind, known};
 use super::space::Space;
 use crate::backend::check_faults;
+use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{DISK, POWER, STRICT_POWER};
+use crate::faults::{POWER, families};
 use crate::plan::script::{Entry, Script};
 use crate::series::spec::RunSpec;
 
@@ -12,11 +13,19 @@ const TRIAL_MS: u64 = 10_000;
 const NOT_HERE: &str = "it cannot be injected here; see `faultbench doctor`";
 
 impl Space {
+    /// Power cuts are excluded where there are no virtual disks.
+    pub(crate) fn has_disks(&self) -> bool {
+        !self.excluded.contains(&POWER.name)
+    }
+
     /// Call this once [`Space::excluded`] is known.
     pub fn find_obstacles(&mut self) {
-        // Power cuts are excluded where there are no virtual disks.
-        if self.excluded.contains(&POWER.name) {
-            self.excluded.extend([STRICT_POWER.name, DISK.name]);
+        if !self.has_disks() {
+            let of_disks = families().filter(|it| Request::of(it).effects().needs_disk());
+            let built_in = of_disks
+                .map(|it| it.name)
+                .filter(|it| !self.target.defines(it));
+            self.excluded.extend(built_in);
         }
         for id in self.classes.ids() {
             let class = &self.classes[id];
@@ -24,7 +33,7 @@ impl Space {
                 Vec::from_iter(class.kinds.iter().map(|it| self.try_kind(class, it).err()));
             let obstacle = match class.name {
                 known::LOAD => None,
-                START_UP if self.excluded.contains(&POWER.name) => Some(NOT_HERE.to_owned()),
+                START_UP if !self.has_disks() => Some(NOT_HERE.to_owned()),
                 START_UP => (self.target.has_several_processes_on_a_node())
                     .then(|| "a node has several processes".to_owned()),
                 _ if problems.is_empty() => class.needs.map(str::to_owned),
@@ -38,8 +47,8 @@ impl Space {
             let is_refused = |kind: &Kind| {
                 self.excluded.contains(&kind.request.family()) && self.size_for(kind).is_some()
             };
-            let is_refused_here = class.kinds.iter().any(is_refused)
-                || class.name == START_UP && self.excluded.contains(&POWER.name);
+            let is_refused_here =
+                class.kinds.iter().any(is_refused) || class.name == START_UP && !self.has_disks();
             let class = &mut self.classes[id];
             class.is_refused_here = is_refused_here;
             for (kind, problem) in class.kinds.iter_mut().zip(problems) {

@@ -13,10 +13,11 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
 use super::classes::ClassId;
-use super::classes::known::{self, Trace};
+use super::classes::known;
 use super::lessons::Lessons;
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, REPEAT_FACTOR, Space};
+use crate::faults::effects::Device;
 use crate::faults::link::conditions::{Conditions, Delay, Distribution};
 use crate::plan::burst::Burst;
 use crate::seed::Seed;
@@ -193,10 +194,12 @@ impl Sequences<'_> {
     fn workloads(&self, class: ClassId) -> Vec<&String> {
         let all = self.space.matrix.workloads.iter();
         let class = &self.space.classes[class];
-        let suits = |it: &&String| match class.nature.trace {
-            _ if class.name == known::CLOCK => !ADDING_WORKLOADS.contains(&it.as_str()),
-            Trace::Nothing => true,
-            _ => FIRST_WORKLOADS.contains(&it.as_str()),
+        let suits = |it: &&String| {
+            if class.effects.device == Some(Device::Clock) {
+                !ADDING_WORKLOADS.contains(&it.as_str())
+            } else {
+                !class.effects.can_harm_data() || FIRST_WORKLOADS.contains(&it.as_str())
+            }
         };
         let best = Vec::from_iter(all.clone().filter(suits));
         if best.is_empty() { all.collect() } else { best }
@@ -255,7 +258,7 @@ fn extend(schedule: &mut Schedule<'_>, first: Episode, stage: &Stage<'_>, rng: &
         };
         schedule.add(&episode);
         let mut strikes = episode.overlapping.iter().chain([&episode.strike]);
-        if strikes.any(|it| it.nature.trace == Trace::Wound)
+        if strikes.any(|it| it.effects.can_destroy_node())
             || schedule.at_ms >= stage.space.length_ms(SEQUENCE_MS_MIN)
         {
             return;

@@ -9,11 +9,11 @@ use rand_chacha::ChaCha8Rng;
 
 use super::classes::{Classes, known};
 use super::matrix::{Cell, Matrix, OptionValue, own_faults};
+use crate::faults::FAMILIES;
 use crate::faults::choice::choice_named;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{FAMILIES, LOSE_DISK, REPLACE, UPGRADE};
 use crate::plan::TIME_MS_MAX;
 use crate::plan::burst::Burst;
 use crate::plan::script::Script;
@@ -165,12 +165,13 @@ impl Space {
     /// The promised faults that give a node an empty disk.
     pub fn disk_losses(&self) -> Vec<Request> {
         let all = self.renewals().into_iter();
-        all.filter(|it| !it.is_of(&UPGRADE)).collect()
+        all.filter(|it| !it.effects().is_upgrade()).collect()
     }
 
     /// Those, and then the upgrade of one node.
     pub(crate) fn renewals(&self) -> Vec<Request> {
-        let is_open = |it: &&Request| !it.is_of(&UPGRADE) || it.to_string() == known::UPGRADE;
+        let is_open =
+            |it: &&Request| !it.effects().is_upgrade() || it.to_string() == known::UPGRADE;
         let promised = self
             .classes
             .iter()
@@ -178,13 +179,10 @@ impl Space {
         let kinds = promised
             .flat_map(|it| &it.kinds)
             .filter(|it| it.is_possible);
-        let requests = Vec::from_iter(kinds.map(|it| &it.request).filter(is_open));
-        let of = |family| requests.iter().copied().filter(move |it| it.is_of(family));
-        [&REPLACE, &LOSE_DISK, &UPGRADE]
-            .into_iter()
-            .flat_map(of)
-            .cloned()
-            .collect()
+        let mut requests = Vec::from_iter(kinds.map(|it| &it.request).filter(is_open).cloned());
+        requests.retain(|it| it.effects().restarts_empty() || it.effects().is_upgrade());
+        requests.sort_by_key(|it| it.effects().is_upgrade());
+        requests
     }
 
     /// The consistency models that these options promise in place of the target's own.

@@ -17,17 +17,6 @@ use crate::verdict::run_dir::RunDir;
 const LINES_MAX: usize = 50_000;
 const MESSAGES_MAX: usize = 100_000;
 
-/// The fault families that end a node's processes and start them again.
-const RESTARTING: [&str; 7] = [
-    "kill",
-    "power",
-    "strict-power",
-    "restart",
-    "rolling-restart",
-    "replace",
-    "lose-disk",
-];
-
 #[derive(Default, Serialize)]
 pub struct Exercised {
     /// The successful calls.
@@ -53,7 +42,7 @@ impl Exercised {
             if fault.observed() {
                 *self.faults.entry(fault.family).or_default() += 1;
             }
-            if fault.was_injected() && RESTARTING.contains(&fault.family) {
+            if fault.was_injected() && fault.effects().restarts() {
                 self.restarts += fault.nodes.len() as u64;
             }
         }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::faults::effects::FollowUp;
 use crate::runner::disks::Reaction;
-use crate::series::campaign::cases::classes::known::{self, Sequel, Trace};
+use crate::series::campaign::cases::classes::known;
 use crate::series::campaign::cases::classes::{ClassId, Classes};
 use crate::series::campaign::cases::matrix::OptionValue;
 use crate::series::campaign::{Campaign, Combination, Strategy, is_decided};
@@ -100,7 +101,7 @@ impl Tolerance {
             runs: 0,
             points: 0,
             points_tried: 0,
-            needs_power_cut: class.nature.sequel == Sequel::PowerCut,
+            needs_power_cut: class.effects.follow_up == Some(FollowUp::PowerCut),
             is_refused_here: class.is_refused_here,
             findings: Vec::new(),
             reactions: BTreeSet::new(),
@@ -119,11 +120,10 @@ impl Tolerance {
         let mut due = Vec::from_iter(classes.ids().rev().filter(is_due));
         due.sort_by_key(|id| {
             let class = &classes[*id];
-            let trace = class.nature.trace;
             (
                 !class.is_promised,
-                trace == Trace::Nothing,
-                trace != Trace::Unsynced,
+                !class.effects.can_harm_data(),
+                !class.effects.is_power_cut(),
             )
         });
         due
@@ -150,7 +150,7 @@ impl Tolerance {
         results: &Results,
     ) {
         let is_wound =
-            |it: &&Fault| it.tests > 0 && classes[ClassId(it.class)].nature.trace == Trace::Wound;
+            |it: &&Fault| it.tests > 0 && classes[ClassId(it.class)].effects.can_destroy_node();
         for fault in faults
             .iter()
             .filter(is_wound)

@@ -246,16 +246,14 @@ impl Search<'_> {
                 &cluster,
             );
             fault.planned_class = class.unwrap_or(ClassId(0)).0;
-            fault.class = if fault.word == known::KILL && planned.fault.family() != known::KILL {
+            fault.class = if fault.is_kill() && !planned.fault.effects().is_plain_kill() {
                 kill.0
             } else {
                 fault.planned_class
             };
             if fault.reach > Reach::Skipped {
                 combination.classes.extend(class);
-                combination
-                    .classes
-                    .extend(fault.includes(known::KILL).then_some(kill));
+                combination.classes.extend(fault.kills().then_some(kill));
             }
         }
         for fault in run

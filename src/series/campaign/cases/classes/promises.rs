@@ -1,9 +1,8 @@
 //! Decides which classes a store promises to survive. A class is split if the promise holds only
 //! for some of its faults, settings or nodes.
 
-use super::known::{self, Trace};
+use super::known;
 use super::{Class, Kind, NODES_WITH_COPIES, is_for_many};
-use crate::faults::FAMILIES;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
@@ -63,7 +62,7 @@ pub fn apply(
             let class = Class {
                 is_promised: true,
                 only: Some(promise.clone()),
-                ..Class::of_one(promise.clone(), classes[at].nature)
+                ..Class::of_one(promise.clone(), classes[at].effects)
             };
             classes.insert(at, class);
         }
@@ -111,7 +110,7 @@ fn apart(mut class: Class, is_excused: impl Fn(&Kind) -> bool) -> Vec<Class> {
         match others.iter_mut().find(is_of_family) {
             Some(other) => other.kinds.push(kind),
             None => {
-                let mut other = Class::of_one(kind.request.clone(), class.nature);
+                let mut other = Class::of_one(kind.request.clone(), class.effects);
                 if has_families {
                     other.name = kind.request.family();
                     other.title = other.name.to_owned();
@@ -164,7 +163,7 @@ fn apart_from_other_modes(class: Class, survives: &Survives) -> Vec<Class> {
 /// `kill` and `partition` stand for all the faults of their classes.
 fn is_promised_whole(class: &Class, survives: &Survives) -> bool {
     let is_its_name = |it: &Request| it.to_string() == class.name;
-    class.nature.trace == Trace::Nothing && survives.faults.iter().any(is_its_name)
+    !class.effects.can_harm_data() && survives.faults.iter().any(is_its_name)
 }
 
 /// The promises that name the class, or some of its kinds.
@@ -198,11 +197,10 @@ impl Class {
 
 fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class {
     let is_usual = |kind: &Kind| {
-        let family = FAMILIES
-            .iter()
-            .find(|it| kind.request.is_of(it) && !target.defines(it.name));
+        let family =
+            crate::faults::families().find(|it| kind.request.is_of(it) && !target.defines(it.name));
         // A random mix leaves out requests only because it cannot aim at them.
-        family.is_none_or(|it| it.bearable || it.name == known::REQUEST)
+        family.is_none_or(|it| it.bearable || kind.request.effects().is_request_fault())
             && !target.disclaims(kind.request.family())
     };
     let promises = promises_for(&class, survives);
@@ -213,7 +211,7 @@ fn judged(mut class: Class, target: &Description, survives: &Survives) -> Class 
         known::UPGRADE => true,
         _ if promises.iter().any(|it| !is_for_a_minority(it)) => true,
         _ if !promises.is_empty() => keep_to_a_minority(&mut class),
-        _ => class.nature.trace == Trace::Nothing && class.kinds.iter().all(is_usual),
+        _ => !class.effects.can_harm_data() && class.kinds.iter().all(is_usual),
     };
     class
 }

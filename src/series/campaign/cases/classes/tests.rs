@@ -16,9 +16,10 @@ fn promised(fields: &str, pinned: &[&str]) -> Vec<String> {
         RunSpec::parse(pinned).unwrap(),
         &Survives::default(),
     );
-    let beyond = space.classes.iter().filter(|it| {
-        it.is_promised && it.nature.trace != Trace::Nothing && it.name != known::UPGRADE
-    });
+    let beyond = space
+        .classes
+        .iter()
+        .filter(|it| it.is_promised && it.effects.can_harm_data() && it.name != known::UPGRADE);
     beyond.map(|it| it.title.clone()).collect()
 }
 
@@ -127,10 +128,7 @@ fn every_fault_has_a_class() {
         };
         Some(classes[classes.of_hit(&hit, &BTreeMap::new())?].name)
     };
-    for family in FAMILIES
-        .iter()
-        .filter(|it| it.name != crash_states::FAMILY.name)
-    {
+    for family in families().filter(|it| !Request::of(it).effects().is_after_the_run()) {
         for mode in family.modes {
             let members = crate::faults::in_place::Members {
                 nodes: topology,
@@ -152,11 +150,4 @@ fn every_fault_has_a_class() {
     );
     assert_eq!(name(&"loss=3%", &[]), Some(known::PARTITION));
     assert_eq!(name(&"defragment", &[]), Some(known::MAINTENANCE));
-}
-
-#[test]
-fn the_storage_checker_names_real_faults() {
-    for name in faultbench_checkers::history::events::LOCAL_FAULTS {
-        assert!(FAMILIES.iter().any(|it| it.name == name), "{name}");
-    }
 }

@@ -11,11 +11,12 @@ use serde::Serialize;
 use super::rounds::{AWAY_MS, FIRST_ROUND_MS, RUN_MS, SHORT_RUN_MS};
 use super::sizes;
 use super::timing::RECOVERY_MS_MIN;
+use crate::faults::effects::Effects;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, FileCount, LOAD, Operation, Trigger};
-use crate::faults::{KILL, LOSE_DISK, PARTITION, PAUSE, REPLACE, UPGRADE};
+use crate::faults::{KILL, PARTITION, PAUSE, UPGRADE};
 use crate::plan::script::{Entry, Script};
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
@@ -176,7 +177,7 @@ impl Phases {
         self.behind = self.behind.max(behind);
         let all = &results.file_operations;
         let is_of_copy = |it: &FileCount| {
-            Absence::is_phase(&it.during) || [REPLACE.name, LOSE_DISK.name].contains(&&*it.during)
+            Absence::is_phase(&it.during) || Effects::named(&it.during).restarts_empty()
         };
         let is_new = |it: &FileCount| {
             let mut others = all.iter().chain(&self.seen).filter(|it| !is_of_copy(it));
@@ -216,7 +217,7 @@ impl Phases {
             ),
         ];
         if absentee(space).is_some() {
-            let joins = seen.contains(REPLACE.name) || seen.contains(LOSE_DISK.name);
+            let joins = seen.iter().any(|it| Effects::named(it).restarts_empty());
             let sign = if self.found().is_some() { "" } else { "no sign of it at " };
             let behind =
                 (self.behind > 0).then(|| format!("{sign}about {} writes behind", self.behind));
@@ -238,7 +239,7 @@ impl Phases {
                 .maintenance_of(sizes(space)[0])
                 .map(|it| during(it.family(), it.family())),
         );
-        let upgrades = space.renewals().iter().any(|it| it.is_of(&UPGRADE));
+        let upgrades = space.renewals().iter().any(|it| it.effects().is_upgrade());
         all.extend(upgrades.then(|| during(UPGRADE.name, UPGRADE.name)));
         all.retain(|_| !self.seen.is_empty());
         all
@@ -332,7 +333,7 @@ fn of_files(space: &Space, workload: &str, nodes: usize) -> Draft {
         let kill = at_any_write(placed(Request::of(&KILL)), AWAY_MS);
         add(kill.within_ms(AWAY_MS), AWAY_MS, space.felt_ms());
         let mut renewals = space.renewals();
-        renewals.retain(|it| (has_peers || it.is_of(&UPGRADE)) && it.may_hit(&group, last));
+        renewals.retain(|it| (has_peers || it.effects().is_upgrade()) && it.may_hit(&group, last));
         for request in renewals {
             add(Entry::new(placed(request.opened())), space.felt_ms(), 500);
         }

@@ -7,10 +7,11 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
+use crate::faults::corrupt_file;
+use crate::faults::effects::Effects;
 use crate::faults::request::Request;
 use crate::faults::selector::{NodeSelector, Part};
 use crate::faults::trigger::{Event, Operation};
-use crate::faults::{KILL, LOSE_DISK, REPLACE, REQUEST, corrupt_file};
 use crate::plan::schedule::PlannedFault;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::ClassId;
@@ -122,9 +123,9 @@ impl CrashPoint {
 
     /// After a crash, a node goes through such a phase again, so a round serves several points.
     pub(super) fn shares_rounds(&self) -> bool {
-        let repeating = [KILL.name, REPLACE.name, LOSE_DISK.name];
+        let cause = Effects::named(&self.during);
         self.strategy() == Strategy::CrashPoints
-            && (repeating.contains(&self.during.as_str()) || Absence::is_phase(&self.during))
+            && (cause.is_plain_kill() || cause.restarts_empty() || cause.cuts_off())
     }
 
     fn nodes(&self) -> &str {
@@ -211,7 +212,7 @@ impl CrashPoint {
         };
         let nearest = self.counts.iter().min_by_key(|(at, _)| at.abs_diff(rate));
         let count = nearest.map_or(1, scaled).max(1);
-        let is_request = self.fault.is_of(&REQUEST);
+        let is_request = self.fault.effects().is_request_fault();
         let is_http = self.event.request().is_some_and(|it| it.pattern.is_http());
         let nth = match self.is_new() {
             true if self.misses > 0 => 1,

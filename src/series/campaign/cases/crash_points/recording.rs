@@ -10,11 +10,10 @@ use sha2::{Digest, Sha256};
 use super::{CrashPoint, rounds};
 use crate::faults::corrupt_file::{self, Harm};
 use crate::faults::disk_fault::Failure;
+use crate::faults::effects::Effects;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, FileCount, FileEvent, LOAD, Operation, START_UP, Side};
-use crate::faults::{
-    DELAY, KILL, POWER, POWER_CLEAN, POWER_TORN, STRICT_POWER, UPGRADE, fail_once,
-};
+use crate::faults::{DELAY, KILL, POWER, POWER_CLEAN, POWER_TORN, STRICT_POWER, fail_once};
 use crate::runner::disks::FileClass;
 use crate::series::campaign::cases::classes::{ClassId, Hit};
 use crate::series::campaign::cases::lessons::Absence;
@@ -129,7 +128,7 @@ impl Recording<'_> {
             event,
             to: None,
             workload: None,
-            power: fault.is_of(&POWER) || fault.is_of(&STRICT_POWER),
+            power: fault.effects().is_power_cut(),
             fault,
             on_leader: None,
             crashes: 0,
@@ -164,7 +163,10 @@ impl Recording<'_> {
                 Blow::Kill if is_start_up => Some(self.space.classes.named(START_UP)),
                 _ if is_start_up => None,
                 // Crash states show these. They cannot hold an operation back, nor upgrade.
-                _ if has_states && moment.side == Side::After && seen.during != UPGRADE.name => {
+                _ if has_states
+                    && moment.side == Side::After
+                    && !Effects::named(&seen.during).is_upgrade() =>
+                {
                     None
                 }
                 // A directory has no pages to drop, and for a file that is the harsher failure.

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::point::{Crash, CrashPoint};
 use super::timing::{RECOVERY_MS_MIN, Timing};
 use crate::faults::choice::{ALL, FIRST_FOLLOWERS, FIRST_LEADER, SAME};
+use crate::faults::effects::{Effects, FollowUp, Process};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::{Event, LOAD, START_UP, Trigger};
-use crate::faults::{DISK, KILL, PAUSE, POWER, POWER_CLEAN, REQUEST, STRICT_POWER, UPGRADE};
+use crate::faults::{KILL, PAUSE, POWER, POWER_CLEAN, STRICT_POWER};
 use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
-use crate::series::campaign::cases::classes::known::Sequel;
 use crate::series::campaign::cases::classes::{Hit, NODES_WITH_COPIES};
 use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::{Draft, Space};
@@ -79,7 +79,7 @@ struct Requests {
 
 impl Requests {
     fn of(space: &Space, point: &CrashPoint) -> Option<Requests> {
-        point.fault.is_of(&REQUEST).then(|| Requests {
+        point.fault.effects().is_request_fault().then(|| Requests {
             senders: point.role.clone().map_or(Places::from(&ALL), Places::Named),
             timeout_ms: space.felt_ms(),
         })
@@ -145,12 +145,14 @@ impl Rest {
 
 pub(super) fn cause(space: &Space, during: &str) -> Option<Cause> {
     let is_named = |it: &Request| it.family() == during;
+    let effects = Effects::named(during);
     Some(match during {
         // With several steps, a restart in the middle would run them out of order.
         START_UP if !space.target.has_several_processes_on_a_node() => Cause::StartUp,
         LOAD => Cause::Load,
-        "kill" => Cause::Outage(Request::of(&KILL)),
-        "pause" => Cause::Outage(Request::of(&PAUSE)),
+        _ if effects.is_plain_kill() || effects.process == Process::Paused => {
+            Cause::Outage(during.parse().ok()?)
+        }
         _ if Absence::is_phase(during) => Cause::Absence(0),
         _ => match space.all_maintenance().find(is_named) {
             Some(work) => Cause::Maintenance(work),
@@ -186,9 +188,9 @@ fn cause_for(space: &Space, point: &CrashPoint, absence: Option<Absence>) -> Cau
 /// The harshest crash that the store promises to survive, or the one that the error needs.
 fn after_error(space: &Space, point: &CrashPoint, nodes: usize) -> Option<Request> {
     let clean_cut = Request::of(&POWER).in_mode(&POWER_CLEAN);
-    let mildest = match space.classes[point.class].nature.sequel {
-        Sequel::Restart => Request::of(&KILL),
-        Sequel::PowerCut => clean_cut.clone(),
+    let mildest = match space.classes[point.class].effects.follow_up {
+        Some(FollowUp::Restart) => Request::of(&KILL),
+        Some(FollowUp::PowerCut) => clean_cut.clone(),
         _ => return None,
     };
     let topology = &space.target.topology(nodes);
@@ -209,8 +211,8 @@ fn after_error(space: &Space, point: &CrashPoint, nodes: usize) -> Option<Reques
 
 fn name(point: &CrashPoint, cause: &Cause) -> String {
     let what = match &point.fault {
-        fault if fault.is_of(&DISK) => "errors",
-        fault if fault.is_of(&REQUEST) => "failed requests",
+        fault if fault.effects().is_disk_fault() => "errors",
+        fault if fault.effects().is_request_fault() => "failed requests",
         _ if point.power => "power cuts",
         _ => "crashes",
     };
@@ -329,7 +331,7 @@ impl Rounds {
         match &self.cause {
             // Each node starts once, and is upgraded once.
             Cause::StartUp => self.victims.len(),
-            Cause::Renewal(it) if it.is_of(&UPGRADE) => rounds.min(self.victims.len()),
+            Cause::Renewal(it) if it.effects().is_upgrade() => rounds.min(self.victims.len()),
             Cause::Rest(rest) => rest.rounds_max,
             _ => rounds * self.per_round,
         }

@@ -7,7 +7,7 @@ use crate::faults::choice::ALL;
 use crate::faults::crash_states::{STARTS_PER_REJOIN, Variant};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{Action, KILL, LOSE_DISK, RESTART};
+use crate::faults::{Action, KILL, RESTART};
 use crate::plan::script::Entry;
 use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::known;
@@ -197,8 +197,8 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
     let mut all = Vec::new();
     let group = space.target.topology(nodes);
     for renewal in space.renewals() {
-        if !renewal.is_of(&LOSE_DISK) && renewal.may_hit(&group, NodeId(nodes - 1)) {
-            let name = if renewal.family() == known::ROLLBACK { "an upgrade" } else { JOIN };
+        if !renewal.effects().loses_disk() && renewal.may_hit(&group, NodeId(nodes - 1)) {
+            let name = if renewal.effects().is_upgrade() { "an upgrade" } else { JOIN };
             let mut tour = tour(name);
             // A new member should have something to copy.
             tour.draft.length_ms += FIRST_ROUND_MS;

@@ -8,9 +8,10 @@ use rand_chacha::ChaCha8Rng;
 
 use super::schedule::{Episode, Strike};
 use super::states::{Duty, Situation};
+use crate::faults::effects::FollowUp;
 use crate::faults::request::Request;
 use crate::faults::{KILL, PARTITION, PAUSE, RESTART};
-use crate::series::campaign::cases::classes::known::{self, Sequel, Trace};
+use crate::series::campaign::cases::classes::known;
 use crate::series::campaign::cases::classes::{ClassId, Kind, NODES_WITH_COPIES};
 use crate::series::campaign::cases::lessons::Lessons;
 use crate::series::campaign::cases::space::Space;
@@ -72,7 +73,7 @@ impl Stage<'_> {
     /// Only the serving role has the commands that change members.
     fn groups(&self, class: ClassId, kind: &Kind) -> Vec<Topology> {
         let mut groups = kind.groups(&self.topology);
-        if self.space.classes[class].nature.sequel == Sequel::Reunion {
+        if self.space.classes[class].effects.follow_up == Some(FollowUp::AllNodesUp) {
             groups.truncate(1);
         }
         groups
@@ -122,7 +123,7 @@ impl Stage<'_> {
     fn strike(&self, class: ClassId, kind: &Kind) -> Strike {
         Strike {
             request: kind.request.clone(),
-            nature: self.space.classes[class].nature,
+            effects: self.space.classes[class].effects,
         }
     }
 
@@ -139,15 +140,17 @@ impl Stage<'_> {
 
     /// The case that is most likely to reveal a flaw, with as few other faults as possible.
     pub fn first_case(&self, rng: &mut ChaCha8Rng) -> Option<Episode> {
-        let nature = self.space.classes[self.main].nature;
+        let effects = self.space.classes[self.main].effects;
         let kind = *self.kinds(self.main).first()?;
         let group = self.groups(self.main, kind).choose(rng)?.clone();
         let mut episode = self.episode(self.main, kind, group);
         episode.outages.truncate(1);
-        let is_mild = nature.trace == Trace::Nothing && !nature.is_instant;
+        let is_mild = !effects.can_harm_data() && !effects.is_instant();
         if !is_mild && kind.request.places().is_none() {
-            (episode.situation, episode.duty) = match nature.sequel {
-                Sequel::Reunion | Sequel::Rollout => (Situation::Following, Duty::Quorum),
+            (episode.situation, episode.duty) = match effects.follow_up {
+                Some(FollowUp::AllNodesUp | FollowUp::Rollout) => {
+                    (Situation::Following, Duty::Quorum)
+                }
                 _ => (Situation::Needed, Duty::Source),
             };
         }
@@ -155,9 +158,9 @@ impl Stage<'_> {
     }
 
     fn situations(&self, victim: &Victim, group: &Topology) -> Vec<Situation> {
-        let nature = self.space.classes[self.main].nature;
+        let effects = self.space.classes[self.main].effects;
         let is_possible = |it: &Situation| match it {
-            Situation::Restarting => nature.is_instant && nature.trace != Trace::Wound,
+            Situation::Restarting => effects.is_instant() && !effects.can_destroy_node(),
             _ if victim.leads.is_none() => *it == Situation::Leading,
             Situation::FarBehind => self.lessons.absence.is_some(),
             Situation::Straggling => group.size() >= NODES_WITH_STRAGGLERS,
@@ -226,7 +229,7 @@ impl Stage<'_> {
             episode.overlapping.extend(strike);
         }
         // Members can agree on a change only while a majority is there.
-        if (episode.overlapping.iter()).all(|it| it.nature.trace != Trace::Wound) {
+        if (episode.overlapping.iter()).all(|it| !it.effects.can_destroy_node()) {
             let duties = [Duty::Nothing, Duty::Quorum, Duty::Source];
             episode.duty = duties[rng.random_range(0..duties.len())];
         }

@@ -14,16 +14,16 @@ use crate::faults::choice::{
     BRIDGE, FIRST_FOLLOWERS, FIRST_LEADER, MAJORITY_RING, NodeChoice, ONE_WAY, OTHER_FOLLOWERS,
     SAME,
 };
+use crate::faults::effects::{Effects, FollowUp};
 use crate::faults::in_place::Members;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, Trigger};
-use crate::faults::{GROW, KILL, PARTITION, POWER, POWER_CLEAN, Scope};
+use crate::faults::{KILL, PARTITION, POWER, POWER_CLEAN, Scope};
 use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
 use crate::seed::Seed;
 use crate::series::campaign::cases::classes::NODES_WITH_COPIES;
-use crate::series::campaign::cases::classes::known::{Nature, Sequel, Trace};
 use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::Space;
 use crate::topology::Topology;
@@ -43,7 +43,7 @@ const SELECTORS: [&NodeChoice; 3] = [&FIRST_LEADER, &FIRST_FOLLOWERS, &OTHER_FOL
 #[derive(Debug, Clone)]
 pub struct Strike {
     pub request: Request,
-    pub nature: Nature,
+    pub effects: Effects,
 }
 
 #[derive(Debug, Clone)]
@@ -100,8 +100,8 @@ impl Scene<'_> {
     }
 
     /// The parts that can be a fault's victim. A wound is for a single node.
-    fn victims(&self, nature: Nature) -> Vec<usize> {
-        let wounds = nature.trace != Trace::Nothing;
+    fn victims(&self, effects: Effects) -> Vec<usize> {
+        let wounds = effects.can_harm_data();
         let is_single = self.episode.group.size() <= NODES_WITH_COPIES + 1;
         if wounds && !is_single || !self.has_parts() { vec![0] } else { PARTS.to_vec() }
     }
@@ -134,7 +134,7 @@ impl<'a> Schedule<'a> {
             absences: BTreeMap::new(),
         };
         // A lone node may never serve again, so its data must have been read before.
-        let is_fatal = |it: &Strike| it.nature.is_instant && it.nature.trace == Trace::Wound;
+        let is_fatal = |it: &Strike| it.effects.is_instant() && it.effects.can_destroy_node();
         let strike = &episode.strike;
         if !scene.has_parts() && episode.overlapping.iter().chain([strike]).any(is_fatal) {
             self.at_ms += 2 * FIRST_FAULT_MS;
@@ -193,19 +193,19 @@ impl<'a> Schedule<'a> {
         let strike = &episode.strike;
         let request = strike.request.clone();
         let is_aimed = request.places().is_some()
-            || request.is_of(&GROW)
+            || request.effects().adds_a_member()
             || self.space.target.defines(request.family());
         let request = if is_aimed { request } else { request.on(nodes[2].clone()) };
         self.push(
             request,
-            if strike.nature.is_instant { BRIEF_MS.start } else { felt_ms },
+            if strike.effects.is_instant() { BRIEF_MS.start } else { felt_ms },
         );
         self.at_ms = back_ms + 4 * felt_ms;
     }
 
     /// Chooses the victim that has the shortest way to the situation, and takes that way.
     fn approach(&mut self, scene: &mut Scene<'_>) {
-        let victims = scene.victims(scene.episode.strike.nature).into_iter();
+        let victims = scene.victims(scene.episode.strike.effects).into_iter();
         let ways = victims.map(|victim| {
             let way = scene
                 .states
@@ -224,7 +224,7 @@ impl<'a> Schedule<'a> {
         self.bursts.push(absence.burst(self.at_ms));
         for (&part, &at) in &scene.absences {
             let request = &mut self.entries[at].request;
-            if request.is_of(&PARTITION) {
+            if request.effects().is_partition() {
                 *request = Absence::fault(self.space).on(scene.places(part));
             }
         }
@@ -265,7 +265,7 @@ impl<'a> Schedule<'a> {
     }
 
     fn strike(&mut self, scene: &mut Scene<'_>, strike: &Strike, began_ms: u64) {
-        if strike.nature.is_instant {
+        if strike.effects.is_instant() {
             return self.crash(scene, strike, Some(began_ms));
         }
         let felt_ms = self.space.felt_ms();
@@ -275,17 +275,17 @@ impl<'a> Schedule<'a> {
         self.overlap(scene, began_ms, lasts_ms, None);
         self.at_ms += lasts_ms;
         scene.states = scene.states.after(Step::Wait);
-        let request = match strike.nature.sequel {
-            Sequel::PowerCut => {
+        let request = match strike.effects.follow_up {
+            Some(FollowUp::PowerCut) => {
                 self.at_ms -= (5 * STEP_MS).min(lasts_ms / 2);
                 Request::of(&POWER).in_mode(&POWER_CLEAN)
             }
-            Sequel::Restart | Sequel::Rollout => {
+            Some(FollowUp::Restart | FollowUp::Rollout) => {
                 self.at_ms += MORE_WRITES_MS;
                 Request::of(&KILL)
             }
-            Sequel::Reunion | Sequel::Nothing => {
-                if strike.nature.sequel == Sequel::Reunion {
+            Some(FollowUp::AllNodesUp) | None => {
+                if strike.effects.follow_up == Some(FollowUp::AllNodesUp) {
                     self.reunite(scene);
                 }
                 let way = scene
@@ -294,8 +294,8 @@ impl<'a> Schedule<'a> {
                 return self.serve(scene, &way);
             }
         };
-        let nature = strike.nature;
-        self.crash(scene, &Strike { request, nature }, None);
+        let effects = strike.effects;
+        self.crash(scene, &Strike { request, effects }, None);
     }
 
     /// A brief fault, and then the duty. Whoever must leave for the duty does so first, or the
@@ -314,7 +314,7 @@ impl<'a> Schedule<'a> {
         // All who have taken over may crash, so that only their disks know of it.
         let hits_majority = scene.episode.situation == Situation::Succeeding
             && scene.can_move()
-            && strike.nature.trace == Trace::Nothing
+            && !strike.effects.can_harm_data()
             && strike.request.places().is_none()
             && self.rng.random_bool(0.7);
         for part in scene
@@ -354,9 +354,9 @@ impl<'a> Schedule<'a> {
     fn overlap(&mut self, scene: &Scene<'_>, began_ms: u64, lasts_ms: u64, down: Option<usize>) {
         let felt_ms = self.space.felt_ms();
         for strike in &scene.episode.overlapping {
-            let victims = scene.victims(strike.nature);
+            let victims = scene.victims(strike.effects);
             let is_up = |it: &usize| Some(*it) != down && scene.states.present().any(|p| p == *it);
-            let is_mild = !strike.nature.is_instant && strike.nature.trace == Trace::Nothing;
+            let is_mild = !strike.effects.is_instant() && !strike.effects.can_harm_data();
             let open = victims.iter().copied().filter(|it| is_mild || is_up(it));
             // A store that trusts its clocks needs them most on the leader.
             let is_for_leader = is_mild && self.rng.random_bool(0.4);
@@ -369,14 +369,14 @@ impl<'a> Schedule<'a> {
                 true => began_ms - self.rng.random_range(0..FIRST_FAULT_MS / 2),
                 false => self.at_ms + self.rng.random_range(0..lasts_ms),
             };
-            let rest_ms = match strike.nature.is_instant {
+            let rest_ms = match strike.effects.is_instant() {
                 true => self.rng.random_range(BRIEF_MS),
                 false => self.rng.random_range(felt_ms / 2..felt_ms),
             };
             let has_election = scene.episode.situation == Situation::Succeeding
                 && !self.space.target.is_leaderless()
-                && strike.nature.is_instant
-                && strike.nature.trace != Trace::Wound
+                && strike.effects.is_instant()
+                && !strike.effects.can_destroy_node()
                 && strike.request.places().is_none();
             self.entries
                 .push(match has_election && self.rng.random_bool(0.5) {
@@ -401,7 +401,7 @@ impl<'a> Schedule<'a> {
     fn aimed(&mut self, scene: &Scene<'_>, strike: &Strike, part: usize) -> Request {
         let request = strike.request.clone();
         if request.places().is_some()
-            || request.is_of(&GROW)
+            || request.effects().adds_a_member()
             || self.space.target.defines(request.family())
         {
             return request;
@@ -458,5 +458,5 @@ impl<'a> Schedule<'a> {
 }
 
 fn spreads(strike: &Strike) -> bool {
-    strike.nature.sequel == Sequel::Rollout && strike.request.places().is_none()
+    strike.effects.follow_up == Some(FollowUp::Rollout) && strike.request.places().is_none()
 }

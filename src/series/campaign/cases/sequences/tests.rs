@@ -242,7 +242,7 @@ fn every_pair_of_classes_that_can_overlap_does() {
         }
         let wounding = faults
             .iter()
-            .filter(|(it, _)| classes[*it].nature.trace == Trace::Wound);
+            .filter(|(it, _)| classes[*it].effects.can_destroy_node());
         let wounding = Vec::from_iter(wounding.map(|(it, _)| classes[*it].name));
         assert!(
             wounding.len() <= 1 || wounding.iter().all(|it| *it == known::UPGRADE),
