@@ -25,7 +25,7 @@ pub mod suites;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
@@ -191,6 +191,9 @@ pub struct Options {
     /// Ends a run that shares its process, at once and without a result.
     #[serde(skip)]
     pub abandoned: Option<Stop>,
+    /// The search of crash states ends at this time, and keeps what it has tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub search_until: Option<SystemTime>,
     /// A run whose failed crash states are tried before any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replayed: Option<PathBuf>,
@@ -229,6 +232,7 @@ impl Default for Options {
             twice: Twice::Never,
             forks: None,
             abandoned: None,
+            search_until: None,
             replayed: None,
             original: None,
             traces_files: false,

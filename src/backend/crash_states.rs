@@ -85,6 +85,8 @@ pub struct Recording {
     pub plan: Plan,
     pub dir: RunDir,
     pub limits: Limits,
+    /// See [`Options::search_until`](super::Options::search_until).
+    pub until: Option<std::time::SystemTime>,
     /// See [`Options::replayed`](super::Options::replayed).
     pub replayed: Option<PathBuf>,
     /// The version that the target reports.

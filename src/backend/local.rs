@@ -171,6 +171,7 @@ pub(super) fn record(
         plan: plan.clone(),
         dir: dir.clone(),
         limits: options.limits,
+        until: options.search_until,
         replayed: options.replayed.clone(),
         version: target_version.clone(),
         stop: stop.clone(),

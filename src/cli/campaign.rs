@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use super::matrix::{Files, KnownOption};
 use super::on::OnOptions;
 use super::options::{Offer, RunOptions};
-use super::series::OutputOptions;
+use super::series::{OutputOptions, SeriesOptions};
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
 use crate::backend;
@@ -70,7 +70,8 @@ pub struct CampaignArgs {
     #[command(flatten)]
     run: RunOptions<CampaignArgs>,
 
-    /// Time for the whole campaign, including shrinking
+    /// Time for the whole campaign, including shrinking. Runs in progress and reruns of failures
+    /// can add up to a tenth and one minute
     #[arg(long, default_value = "13m", value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Duration,
 
@@ -297,7 +298,7 @@ impl CampaignArgs {
         let jobs = output.jobs.or(usual_jobs(backend));
         // Runs in real time mostly wait.
         let is_paced = output.jobs.is_none() && jobs.is_some() && !backend.forks();
-        let mut series = output.start_with(&[like], options, jobs)?;
+        let mut series = SeriesOptions::start_workers(&like, options, jobs.unwrap_or(1))?;
         super::unoptimized::warn();
         let folder = &home.folder;
         let broken = |error| matrix::broken(folder, error);
@@ -331,11 +332,12 @@ impl CampaignArgs {
             shrinks: !self.no_shrink,
         };
         let ending = exploration.carry_out(&mut series, start.earlier.unwrap_or_default())?;
-        drop(status);
+        status.give_way("shrinking".to_owned());
         series.options.forks = None;
         if ending != Ending::Interrupted && !self.no_shrink {
             self.shrink(campaign, &series, is_paced);
         }
+        drop(status);
         campaign.conclude(ending);
         present(campaign, selection, home, &self.files, output.json)
     }

@@ -132,13 +132,26 @@ impl SeriesOptions {
         jobs: Option<usize>,
     ) -> Result<Series, Failure> {
         warn_of_compose_files(like);
-        let mut series = Series::start(like, options, jobs)?;
-        series.publish = |dir, results| {
-            crate::report::issue::write(dir, results)?;
-            html::write_run_page(dir, results).map_err(|error| error.to_string())
-        };
-        Ok(series)
+        Ok(publishing(Series::start(like, options, jobs)?))
     }
+
+    /// Each run gets a worker even if they take turns, so that a deadline can end it.
+    pub(super) fn start_workers(
+        like: &Plan,
+        options: Options,
+        jobs: usize,
+    ) -> Result<Series, Failure> {
+        warn_of_compose_files(std::slice::from_ref(like));
+        Ok(publishing(Series::of_workers(like, options, jobs)?))
+    }
+}
+
+fn publishing(mut series: Series) -> Series {
+    series.publish = |dir, results| {
+        crate::report::issue::write(dir, results)?;
+        html::write_run_page(dir, results).map_err(|error| error.to_string())
+    };
+    series
 }
 
 /// Says once what was not taken from each compose file.

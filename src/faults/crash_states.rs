@@ -141,6 +141,9 @@ pub struct StatesTried {
     /// not say, so it may have.
     #[serde(default = "may_have")]
     pub(crate) ended_early: bool,
+    /// Whether the time limit of its gate or campaign has ended the search.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) ran_out_of_time: bool,
     /// Whether each symptom also shows if every write survives every crash, as after kills.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) fails_without_loss: bool,

@@ -71,7 +71,10 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
         out.copyable("page", dir.map(|dir| typed_path(dir.page())));
         if finding.known.is_none() {
             out.copyable("as a test", as_a_test(finding));
-            out.copyable("for --known", finding.as_known());
+            out.copyable(
+                "for --known",
+                finding.as_known().join("\n").lines().map(str::to_owned),
+            );
         }
     }
     if !(campaign.tallies.is_empty() && earlier(campaign).is_empty()) {
@@ -131,6 +134,15 @@ fn title(campaign: &Campaign, finding: &Finding) -> String {
 
 /// The fault that the finding is blamed on, and the evidence for that.
 fn cause(finding: &Finding) -> String {
+    if let Some((fault, odds)) = finding.cause.as_ref().zip(finding.reruns) {
+        let doubt = if finding.is_confirmed { "" } else { ", not confirmed" };
+        return format!(
+            "{fault}{doubt}; the plan failed in {} of {} with it, and in 0 of {} without it",
+            odds.failed_with_fault,
+            counted(odds.failed_with_fault + odds.passed_with_fault, "rerun"),
+            odds.passed_without_fault
+        );
+    }
     match &finding.cause {
         None => "it showed before any fault, or in a run without one".to_owned(),
         Some(fault) if finding.is_open => format!(

@@ -160,6 +160,12 @@ pub struct Campaign {
     /// The classes of each promise that the user has named. One of them must be tested.
     #[serde(skip)]
     named_promises: Vec<Vec<usize>>,
+    /// The faults that it tries first, and without which it is no pass.
+    #[serde(skip)]
+    required: Vec<&'static str>,
+    /// The runs that were still in progress when the time limit ended them.
+    #[serde(skip)]
+    unfinished: usize,
     /// The earlier findings that it does not replay, and passes on as they are.
     #[serde(skip)]
     carried: Vec<memory::Remembered>,

@@ -2,7 +2,6 @@
 
 use super::judge::Removal;
 use super::unplanned::Unplanned;
-use crate::faults::Action;
 use crate::faults::trigger::{Event, Trigger};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
@@ -30,13 +29,7 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
     let mut edited = edit::with_faults(&plan, &faults);
     edited.setting.time_limit_ms = plan.setting.time_limit_ms;
     edited.setting.asked.clear();
-    // Without its kill, a run must not be restarted either.
-    let ends_restarts = |removal: &Removal| {
-        let removed = plan.faults.iter().find(|it| it.id == removal.fault);
-        let stops = removed.is_none_or(|it| !it.fault.action.fails_file_operations());
-        removal.leaves.is_none() && stops
-    };
-    edited.setting.sequel |= plan.setting.sequel && !removals.iter().any(ends_restarts);
+    edited.setting.sequel = plan.setting.sequel;
     edited.setting.sequel &= removals
         .iter()
         .all(|it| it.fault != Unplanned::SequelRestart.id());

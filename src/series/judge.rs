@@ -8,6 +8,7 @@ mod minimum;
 mod passes;
 mod policy;
 mod replays;
+mod reruns;
 mod ruling;
 mod run;
 mod table;
@@ -19,6 +20,8 @@ pub(crate) use policy::{Class, EarlierFinding, Guard, Policy};
 pub(crate) use replays::Recall;
 pub use replays::Status;
 pub(crate) use replays::Tally;
+pub(crate) use reruns::Odds;
+use reruns::Reruns;
 pub(crate) use ruling::{Gap, Need, Sighting, Standing};
 pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
 pub use table::Answer;
@@ -41,11 +44,15 @@ pub(crate) struct Judgement {
     pub gaps: Vec<Gap>,
     /// The most urgent first.
     pub needs: Vec<Need>,
+    /// The reruns that would confirm the causes of expected failures. A time limit may leave some out.
+    pub confirmations: Vec<Need>,
 }
 
 pub(crate) fn judge(runs: &[Run], policy: &Policy<'_>) -> Judgement {
-    let sightings = excuses::weigh(runs, policy);
-    let findings = findings::group(runs, &sightings);
+    let reruns = Reruns::among(runs, policy);
+    let sightings = excuses::weigh(runs, &reruns, policy);
+    let mut findings = findings::group(runs, &sightings);
+    let confirmations = reruns.confirm(&mut findings);
     let earlier = replays::recall(runs, &findings, policy);
     let mut judgement = Judgement {
         rows: table::rows(runs, &findings, policy),
@@ -53,10 +60,11 @@ pub(crate) fn judge(runs: &[Run], policy: &Policy<'_>) -> Judgement {
         earlier,
         needs: findings::contrasts(&sightings, &findings),
         gaps: Vec::new(),
+        confirmations,
         sightings,
         findings,
     };
-    passes::demand(runs, policy, &mut judgement);
+    passes::demand(runs, &reruns, policy, &mut judgement);
     judgement
 }
 
@@ -64,6 +72,12 @@ impl Judgement {
     pub fn exit(&self) -> Exit {
         let of_failures = self.sightings.iter().map(Sighting::exit);
         overall(of_failures.chain(self.gaps.iter().map(Gap::exit)), true)
+    }
+
+    /// The expected failures whose reruns have not confirmed their cause.
+    pub fn unconfirmed(&self) -> impl Iterator<Item = &Finding> {
+        let distinct = self.findings.iter().filter(|it| it.implied_by.is_none());
+        distinct.filter(|it| it.odds.is_some_and(|it| !it.confirm_the_cause()))
     }
 
     /// That of the run's worst failure.

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
+use crate::faults::crash_states::Flaw;
 use crate::faults::effects::{self, Data, Process};
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
@@ -22,6 +23,9 @@ pub struct Entry {
     pub symptoms: Named,
     /// A run must have had each of these.
     pub faults: Vec<Request>,
+    /// A crash state that fails by another flaw is another finding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<Flaw>,
     pub target: Option<String>,
     pub why: String,
 }
@@ -51,6 +55,7 @@ struct File {
 struct Written {
     symptoms: Vec<String>,
     faults: Vec<Request>,
+    flaw: Option<Flaw>,
     target: Option<String>,
     why: String,
 }
@@ -78,7 +83,7 @@ pub fn names_of(planned: &PlannedFault) -> Vec<String> {
 
 /// The lines of an entry for the user's file, which still needs its reason.
 pub fn proposal(symptoms: &[Symptom], faults: &[&str]) -> [String; 4] {
-    let symptoms = Vec::from_iter(symptoms.iter().map(Symptom::to_string));
+    let symptoms = Vec::from_iter(symptoms.iter().map(Named::exactly));
     [
         "[[known]]".to_owned(),
         format!("symptoms = {}", Value::from(symptoms)),
@@ -104,6 +109,7 @@ impl Entry {
         Ok(Entry {
             symptoms: Named::parse(&written.symptoms)?,
             faults: written.faults,
+            flaw: written.flaw,
             target: written.target,
             why: written.why,
         })
@@ -127,7 +133,12 @@ impl Entry {
     fn text(&self) -> String {
         let faults = Vec::from_iter(self.faults.iter().map(Request::to_string));
         let under = if faults.is_empty() { "" } else { " under " };
-        format!("{}{under}{}", self.symptoms.text(), faults.join(" and "))
+        let flaw = self.flaw.as_ref().map(Flaw::in_words).unwrap_or_default();
+        format!(
+            "{}{under}{}{flaw}",
+            self.symptoms.text(),
+            faults.join(" and ")
+        )
     }
 }
 
@@ -220,6 +231,31 @@ pub mod tests {
             let known = Known::parse(&format!("{LOSS}\ntarget = '{target}'")).unwrap();
             assert_eq!(known.of_target("a").is_empty(), !applies, "{target}");
             assert_eq!(known.unmatched(&["c", "a"]).is_empty(), applies, "{target}");
+        }
+    }
+
+    #[test]
+    fn a_proposal_matches_only_its_own_symptom() {
+        let crash = |reason: Option<&str>| Symptom::Crash {
+            reason: reason.map(str::to_owned),
+        };
+        let all = [
+            crash(None),
+            crash(Some("KeyError")),
+            crash(Some("KeyError page")),
+            crash(Some("AssertionError @ log.py:load")),
+            crash(Some("AssertionError @ log.py:save")),
+            Symptom::NoStart { reason: None },
+            Symptom::NoRecovery,
+            Symptom::anomaly("lost", None),
+        ];
+        for own in &all {
+            let lines = proposal(std::slice::from_ref(own), &[]);
+            let known = Known::parse(&(lines[..3].join("\n") + "\nwhy = 'x'")).unwrap();
+            assert_eq!(
+                Vec::from_iter(all.iter().filter(|it| known.0[0].symptoms.has(it))),
+                [own]
+            );
         }
     }
 

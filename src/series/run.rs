@@ -27,6 +27,9 @@ pub const JOBS_MAX: usize = 1024;
 const WAITING_PER_WORKER_MAX: usize = 4;
 /// How often to look for an interrupt or the deadline while runs are in progress.
 const POLL_EVERY: Duration = Duration::from_millis(20);
+/// A run that a deadline has interrupted gets this long to end and to check its history.
+const ENDING_MAX: Duration = Duration::from_secs(8);
+
 /// The stack of a run's thread, as large as that of a main thread.
 const STACK_BYTES: usize = 8 << 20;
 
@@ -196,7 +199,17 @@ impl Series {
                 Deadline::ToEnd(_) if ending == Ending::Interrupted => return Ok(ending),
                 Deadline::ToEnd(end) if Instant::now() >= end => return Ok(Ending::TimeIsUp),
                 Deadline::ToStart(end) => Instant::now() >= end,
-                Deadline::ToEnd(_) | Deadline::None => false,
+                Deadline::ToFinish { runs, .. } if Instant::now() >= runs => {
+                    window.stop();
+                    if ending == Ending::Finished {
+                        ending = Ending::TimeIsUp;
+                    }
+                    if runs.elapsed() >= ENDING_MAX {
+                        return Ok(ending);
+                    }
+                    true
+                }
+                Deadline::ToEnd(_) | Deadline::ToFinish { .. } | Deadline::None => false,
             };
             let has_room =
                 window.running() < workers && window.runs.len() < workers * WAITING_PER_WORKER_MAX;
@@ -214,7 +227,7 @@ impl Series {
             {
                 Some(ran) => window.push(stop_pair().0, Some(Ok(ran))),
                 None if is_late => ending = Ending::TimeIsUp,
-                None => self.begin(job, window)?,
+                None => self.begin(job, source.deadline(), window)?,
             }
         }
     }
@@ -227,21 +240,25 @@ impl Series {
         })
     }
 
-    fn begin(&self, job: Job, window: &mut Window) -> Result<(), RunError> {
+    fn begin(&self, job: Job, deadline: Deadline, window: &mut Window) -> Result<(), RunError> {
+        let given = self.options.clone();
+        let options = move || Options {
+            search_until: deadline.for_search(),
+            ..given.clone()
+        };
         let (stopper, stop) = stop_pair();
         if self.workers.is_none() {
-            let execute =
-                |plan| Running::new(plan, None, &self.options, &self.interrupts).execute();
+            let execute = |plan| Running::new(plan, None, &options(), &self.interrupts).execute();
             window.push(
                 stopper,
                 Some(Ok(carry_out(job, &self.options.store, &execute))),
             );
             return Ok(());
         }
-        let (options, abandoned) = (self.options.clone(), window.abandon.1.clone());
+        let abandoned = window.abandon.1.clone();
         let execute = move |plan: Plan| match backend::of(&plan.setting).parallelism() {
-            Parallelism::Threads => Running::new(plan, None, &options, &stop).execute(),
-            _ => worker::execute(plan, &options, &stop, &abandoned),
+            Parallelism::Threads => Running::new(plan, None, &options(), &stop).execute(),
+            _ => worker::execute(plan, &options(), &stop, &abandoned),
         };
         let (number, sender) = (window.started, window.sender.clone());
         let store = self.options.store.clone();

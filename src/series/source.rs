@@ -1,7 +1,7 @@
 //! What a [`Series`](super::Series) needs from its caller: plans, and decisions about results.
 
 use std::ops::ControlFlow;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime};
 
 use super::journal::RunId;
 use super::judge;
@@ -38,16 +38,40 @@ pub trait Source {
     }
 }
 
+/// The time for the crash states of a rerun that a verdict needs after the time limit.
+const LATE_SEARCH_MAX: Duration = Duration::from_secs(30);
+
 /// Whether a series goes on.
 pub type Next = Result<ControlFlow<()>, RunError>;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Deadline {
     None,
-    /// No run starts after this time.
+    /// No run starts after this time, and the searches of crash states in progress end.
     ToStart(Instant),
     /// The runs in progress are abandoned at this time, or at an interrupt.
     ToEnd(Instant),
+    /// The source itself decides which runs still start.
+    ToFinish {
+        /// The searches of crash states in progress end, and keep what they have tried.
+        searches: Instant,
+        /// The runs in progress are interrupted, and soon abandoned.
+        runs: Instant,
+    },
+}
+
+impl Deadline {
+    /// When the search of crash states must end, in a run that begins now.
+    pub(super) fn for_search(self) -> Option<SystemTime> {
+        let now = Instant::now();
+        let end = match self {
+            Deadline::None | Deadline::ToEnd(_) => return None,
+            Deadline::ToStart(end) | Deadline::ToFinish { searches: end, .. } if now < end => end,
+            Deadline::ToStart(_) => now + LATE_SEARCH_MAX,
+            Deadline::ToFinish { runs, .. } => runs.min(now + LATE_SEARCH_MAX),
+        };
+        SystemTime::now().checked_add(end.saturating_duration_since(now))
+    }
 }
 
 /// Why a series ended.

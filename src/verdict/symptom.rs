@@ -110,6 +110,11 @@ impl Symptom {
         !matches!(self, Symptom::Anomaly { .. } | Symptom::Other)
     }
 
+    /// Whether the store has only failed to answer, and has answered nothing wrong.
+    pub(crate) fn is_outage(&self) -> bool {
+        self.harm() >= Harm::Crash
+    }
+
     /// Whether a store can show it just by undoing writes, or by answering from an older state.
     pub(crate) fn may_come_from_lost_writes(&self) -> bool {
         matches!(self, Symptom::Anomaly { .. }) && !BEYOND_LOST_WRITES.contains(&self.name())

@@ -5,7 +5,7 @@ mod members;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime};
 
 use rand_chacha::ChaCha8Rng;
 
@@ -37,6 +37,8 @@ const STATES_OF_RECOVERY: usize = 12;
 const SLOW_STATES_OF_RECOVERY: usize = 4;
 /// The commonest numbers of writes in a commit that are reported.
 const COMMIT_SIZES_MAX: usize = 3;
+/// A search gets this long even if its time limit has passed during the load.
+const TIME_MIN: Duration = Duration::from_secs(5);
 /// The phase after the load of a lone node.
 const SEQUEL: &str = "sequel";
 
@@ -66,6 +68,7 @@ pub struct Search<'a> {
     control: Option<Control>,
     hangs: u32,
     attempts: u32,
+    until: Option<SystemTime>,
     rng: ChaCha8Rng,
 }
 
@@ -126,6 +129,7 @@ impl<'a> Search<'a> {
             control: None,
             hangs: 0,
             attempts: 0,
+            until: of.until.map(|it| it.max(SystemTime::now() + TIME_MIN)),
             rng: Seed(of.plan.setting.seed).stream("crash-states", 0),
         }
     }
@@ -192,13 +196,25 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Ask this only if there is more to try.
+    fn is_time_up(&mut self) -> bool {
+        if !self.tally.ran_out_of_time && self.until.is_some_and(|it| SystemTime::now() >= it) {
+            self.tally.ran_out_of_time = true;
+            self.tally
+                .warnings
+                .push("--time-limit has ended the search of crash states".to_owned());
+        }
+        self.tally.ran_out_of_time
+    }
+
     /// Shrinking asks only whether the run still fails.
-    fn is_over(&self) -> bool {
+    fn is_over(&mut self) -> bool {
         let is_violation = |it: &Found| matches!(it.failure.problem, Problem::Violation);
         self.trials.doubt.is_some()
             || self.tally.failed >= FAILURES_MAX
             || self.hangs >= HANGS_MAX
             || self.of.limits.examples == Examples::Unseen && self.found.iter().any(is_violation)
+            || self.is_time_up()
     }
 
     /// All states, one of each kind before the second of any.
@@ -275,7 +291,7 @@ impl<'a> Search<'a> {
                     rest.split_off(..size.min(budget.max(STATES_PER_REPLAY_MIN)).min(rest.len()));
                 size = STATES_PER_REPLAY_MAX.min(2 * size);
                 for (recipe, state) in states.make(some.unwrap_or_default()) {
-                    if self.is_over() || self.attempts >= self.of.asked.states_max {
+                    if self.attempts >= self.of.asked.states_max || self.is_over() {
                         self.tally.ended_early |= self.attempts < self.of.asked.states_max;
                         return Ok(());
                     }

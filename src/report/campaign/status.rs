@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressState};
@@ -11,14 +13,16 @@ use crate::report::reading::spinner;
 use crate::series::campaign::Campaign;
 use crate::series::record::Record;
 
-/// Without a terminal, the least time between two status lines.
-const PLAIN_EVERY: Duration = Duration::from_secs(30);
+/// Without a terminal, the time between two status lines.
+const PLAIN_EVERY: Duration = Duration::from_secs(25);
 
 pub struct StatusLine {
     bar: ProgressBar,
     until: Option<Instant>,
     is_quiet: bool,
-    printed: Option<Instant>,
+    has_printed: bool,
+    /// Dropping it ends the thread that repeats the status.
+    _lasts: Sender<()>,
     /// The signatures of the findings so far, with their labels.
     announced: BTreeSet<String>,
 }
@@ -46,20 +50,39 @@ impl StatusLine {
         };
         bar.set_style(bar.style().with_key("left", write));
         bar.set_message("0 runs");
+        let (lasts, ended) = mpsc::channel();
+        let shown = bar.clone();
+        let repeat = move || {
+            while ended.recv_timeout(PLAIN_EVERY) == Err(RecvTimeoutError::Timeout) {
+                if shown.is_hidden() || shown.is_finished() {
+                    errln!("{}{}", left(until), shown.message());
+                }
+            }
+        };
+        if !is_quiet && let Err(error) = thread::Builder::new().spawn(repeat) {
+            errln!("warning: cannot show the campaign's status: {error}");
+        }
         StatusLine {
             bar,
             until,
             is_quiet,
-            printed: None,
+            has_printed: false,
+            _lasts: lasts,
             announced: BTreeSet::new(),
         }
     }
 
     pub fn set(&mut self, text: String) {
-        if self.bar.is_hidden() && self.printed.is_none_or(|at| at.elapsed() >= PLAIN_EVERY) {
-            self.printed = Some(Instant::now());
+        if self.bar.is_hidden() && !self.has_printed {
+            self.has_printed = true;
             self.say(&format!("{}{text}", left(self.until)));
         }
+        self.bar.set_message(text);
+    }
+
+    /// Leaves the terminal to other progress, and only repeats this text from time to time.
+    pub(crate) fn give_way(&self, text: String) {
+        self.bar.finish_and_clear();
         self.bar.set_message(text);
     }
 

@@ -94,7 +94,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             it if is_under_caveat && !it.is_promised && !it.is_open => {
                 format!("finding {number} (documented)")
             }
-            it if it.counts() && !it.is_confirmed => {
+            it if !it.is_open && !it.is_confirmed => {
                 format!("finding {number} (cause not confirmed)")
             }
             _ => format!("finding {number}"),

@@ -10,6 +10,7 @@ use super::cases::matrix::SingleFault;
 use super::{Campaign, Combination, Space, Strategy, Tolerance, cores};
 use crate::backend::{self, Backend, Parallelism, RunError};
 use crate::faults::trigger::START_UP;
+use crate::faults::{KILL, PARTITION};
 use crate::faults::{POWER, REQUEST};
 use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
@@ -260,6 +261,7 @@ impl Selection {
         campaign.skips_single_faults = !strategies.contains(&Strategy::Single);
         let tries_each = strategies.contains(&Strategy::Swarm);
         campaign.named_promises = self.named_promises(space, &campaign.tolerance, tries_each);
+        campaign.required = required(space, campaign, &strategies);
         Ok(strategies)
     }
 
@@ -326,6 +328,25 @@ impl Selection {
 pub fn usual_jobs(backend: &dyn Backend) -> Option<usize> {
     let per_core = if backend.forks() { 1 } else { RUNS_PER_CORE_MAX };
     (backend.parallelism() != Parallelism::Never).then(|| JOBS_MAX.min(per_core * cores()))
+}
+
+/// A kill and a partition, unless the user's strategies or target file leave them out.
+fn required(space: &Space, campaign: &Campaign, strategies: &[Strategy]) -> Vec<&'static str> {
+    let is_due = |family: &&str| {
+        let class = &space.classes[space.classes.of_family(family)];
+        let is_possible = class
+            .kinds
+            .iter()
+            .any(|it| it.is_possible && it.request.family() == *family);
+        let is_tried = strategies.contains(&Strategy::Swarm)
+            || strategies.contains(&Strategy::Single)
+                && campaign.tests().any(|it| it.has_family(family));
+        class.is_promised && is_possible && is_tried
+    };
+    [KILL.name, PARTITION.name]
+        .into_iter()
+        .filter(is_due)
+        .collect()
 }
 
 fn refused(problem: &str) -> RunError {

@@ -28,7 +28,7 @@ use crate::seed::Seed;
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Need, Removal};
 use crate::series::record::{Record, record_of};
-use crate::series::{Ending, Job, Next, Ran, Series, Source, contrast};
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source, contrast};
 use learning::Seen;
 use picking::Single;
 use pruning::Pruning;
@@ -140,6 +140,13 @@ impl<'a> Exploration<'a> {
         let shard = self.campaign.shard;
         let mut order = Vec::from_iter(0..all.len());
         order.sort_by_key(|at| self.campaign.memory.tries_of(&all[*at].case.name));
+        for fault in self.campaign.required.iter().rev() {
+            let has_it =
+                |at: &usize| all[*at].strategy == Strategy::Single && all[*at].has_family(fault);
+            if let Some(first) = order.iter().position(has_it) {
+                order[..=first].rotate_right(1);
+            }
+        }
         let singles = self
             .seeds
             .iter()
@@ -168,15 +175,29 @@ impl<'a> Exploration<'a> {
 impl Search<'_> {
     /// A shard that was not interrupted says so by repeating its last line, with a mark.
     pub(super) fn last_line(&mut self, ending: Ending) -> Option<Record> {
-        let is_due = self.of.campaign.shard.count() > 1 && ending != Ending::Interrupted;
+        let is_due = self.of.campaign.shard.count() > 1
+            && ending != Ending::Interrupted
+            && self.unfinished() == 0;
         self.last
             .take()
             .filter(|_| is_due)
             .and_then(Worker::mark_end)
     }
 
-    /// Takes the ending of the series, which does not know of the time limit.
+    /// The runs that the time limit has ended, apart from reruns and controls. One may have hung.
+    fn unfinished(&self) -> usize {
+        let abandoned = self.running.iter().filter(|it| self.is_cut_off(it));
+        self.of.campaign.unfinished + abandoned.count()
+    }
+
+    fn is_cut_off(&self, attempt: &Attempt) -> bool {
+        let strategy = self.of.campaign.combinations[attempt.at].strategy;
+        ![Strategy::Contrast, Strategy::Control].contains(&strategy) && self.is_overtime_over()
+    }
+
+    /// Takes the ending of the series, which knows only the end of the overtime.
     pub(super) fn end(self, ending: Ending) -> Ending {
+        self.of.campaign.unfinished = self.unfinished();
         let is_late = self.is_time_up
             || self.of.passes.is_none()
                 && self.time_left() < TimeLeft::Enough
@@ -312,6 +333,7 @@ impl Search<'_> {
             )
         };
         let urgent = self.needed(|it| is_urgent(it) && left > TimeLeft::None);
+        let urgent = urgent.or_else(|| self.confirmation(self.is_time_up));
         if urgent.is_some() || self.is_time_up {
             return urgent;
         }
@@ -363,7 +385,9 @@ impl Source for Search<'_> {
         if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
             return None;
         }
-        let mut attempt = self.next_attempt()?;
+        let mut attempt = self
+            .next_attempt()
+            .or_else(|| self.confirmation(self.running.is_empty()))?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let path = &self.of.campaign.combinations[attempt.at].picked;
         self.ledger.begin(attempt.at, path);
@@ -391,6 +415,7 @@ impl Source for Search<'_> {
         let at = self.position(&ran.record);
         let attempt = self.running.remove(at);
         if ran.is_void() {
+            self.of.campaign.unfinished += usize::from(self.is_cut_off(&attempt));
             self.ledger.end(attempt.at, 0.0, false);
             self.prune(&ran.record);
             return Ok(ControlFlow::Continue(()));
@@ -419,6 +444,10 @@ impl Source for Search<'_> {
             Some(_) => ControlFlow::Break(()),
             None => ControlFlow::Continue(()),
         })
+    }
+
+    fn deadline(&self) -> Deadline {
+        self.ends()
     }
 
     fn needs_order(&self) -> bool {

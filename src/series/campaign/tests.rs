@@ -93,6 +93,7 @@ fn the_title_the_row_and_the_entry_name_one_cause() {
         "Finding 1: lost, under power",
         "faults = [\"power\"]",
         "Cannot apply: partition, ",
+        "power; the plan failed in 2 of 2 reruns with it, and in 0 of 2 without it",
     ];
     expect(&campaign, Exit::Valid, &texts);
     let campaign = search(
@@ -153,21 +154,54 @@ fn a_promise_in_the_file_holds_unless_the_caveat_names_its_fault() {
 }
 
 #[test]
-fn a_promise_is_tested_first_or_is_not_covered() {
+fn kills_and_partitions_come_first_and_a_pass_needs_both() {
     let store = Store::new(Vec::new(), 0.0, 1);
-    let hurried = Process {
-        time_limit_s: 1,
-        ..runs(9)
-    };
+    for strategies in [vec![], vec![Strategy::Single], vec![Strategy::Swarm]] {
+        let mut night = Night::new(3, &[]);
+        night.selection.strategies = strategies;
+        night.search(&store, runs(2));
+        expect(&night.merge(), Exit::Valid, &[]);
+        night.journal.retain(|it| !it.faults.contains("kill"));
+        expect(&night.merge(), Exit::Coverage, &["Not tested: kill"]);
+    }
+}
+
+#[test]
+fn a_slow_disk_explains_a_loss_only_with_a_caveat() {
+    for (fault, caveat, exit) in [
+        ("disk:slow", "", Exit::Safety),
+        ("memory", "", Exit::Safety),
+        (
+            "disk:slow",
+            "{ faults = ['disk'], text = 'x' }",
+            Exit::Valid,
+        ),
+        (
+            "memory",
+            "{ faults = ['kill'], recovers = true, text = 'x' }",
+            Exit::Valid,
+        ),
+    ] {
+        let mut night = Night::new(1, &[]);
+        night.add_to_target(&format!("caveat = [{caveat}]"));
+        night.selection.strategies = vec![Strategy::Swarm];
+        expect(
+            &search(&mut night, &[loss(&[fault])]),
+            exit,
+            &[&format!("lost, under {fault}")],
+        );
+    }
+}
+
+#[test]
+fn a_promise_is_tested_next_or_is_not_covered() {
+    let mut night = Night::new(1, &["power"]);
+    night.search(&Store::new(Vec::new(), 0.0, 1), runs(2));
     let texts = [
         "all nodes promised barely tested (1 fault in 1 run)",
-        "valid. Not tested: kills",
+        "valid. Not tested: slow CPU",
     ];
-    expect(
-        &Night::new(1, &["power"]).search(&store, hurried),
-        Exit::Valid,
-        &texts,
-    );
+    expect(&night.merge(), Exit::Valid, &texts);
     let mut night = Night::new(1, &["power"]);
     night.excluded = vec!["power"];
     let texts = [
@@ -184,7 +218,7 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
     let mut night = Night::new(1, &["power"]);
     night.selection.known = known(&[loss(&["power"])]);
     let store = Store::new(vec![loss(&["power"])], 0.0, 1);
-    night.search(&store, runs(1));
+    night.search(&store, runs(2));
     expect(
         &night.merge(),
         Exit::Coverage,
@@ -197,11 +231,18 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
             ..runs(9)
         },
     );
-    expect(&resumed, Exit::Valid, &["1 finding (1 known) in 2 runs"]);
+    expect(
+        &resumed,
+        Exit::Valid,
+        &[
+            "1 finding (1 known) in 3 runs",
+            "The cause is not confirmed for 1 expected finding",
+        ],
+    );
 }
 
 #[test]
-fn a_merge_names_an_interrupted_shard() {
+fn a_merge_with_an_interrupted_shard_is_no_pass() {
     let mut night = Night::new(1, &[]);
     let store = Store::new(Vec::new(), 0.0, 1);
     for (shard, runs_max) in Shard::all(2).zip([99, 1]) {
@@ -213,7 +254,11 @@ fn a_merge_names_an_interrupted_shard() {
             },
         );
     }
-    expect(&night.merge(), Exit::Valid, &["was interrupted: shard 2/2"]);
+    expect(
+        &night.merge(),
+        Exit::Coverage,
+        &["was interrupted: shard 2/2"],
+    );
 }
 
 #[test]
@@ -253,7 +298,7 @@ fn a_merge_does_not_pass_if_its_shards_lacked_the_memory() {
 fn a_narrower_resume_keeps_the_finding() {
     let mut night = Night::new(1, &["power"]);
     let store = Store::new(vec![loss(&["power"])], 0.0, 1);
-    night.search(&store, runs(1));
+    night.search(&store, runs(2));
     night.selection.strategies = vec![Strategy::Single];
     expect(
         &night.search(&store, runs(99)),

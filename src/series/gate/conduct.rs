@@ -126,6 +126,7 @@ impl Source for Conducted<'_, '_> {
             (self.gate.job)(case, seed),
             case.clone(),
             self.gate.records.get(case, seed),
+            self.gate.until,
         ))
     }
 

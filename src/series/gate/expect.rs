@@ -175,8 +175,17 @@ impl Expectation {
             }
             Some(Gap::Unchecked) => {
                 let problem = "a known failure has kept the store from serving after the fault, so \
-                               this regression case cannot tell whether its bug is there";
+                               its data was never checked; to keep this case, name the failure \
+                               in its `expect`";
                 Surprise::new(exit, "preempted", problem)
+            }
+            Some(Gap::Unrepeated(at)) => {
+                let problem = format!(
+                    "the cause of `{}` is not confirmed: it looks like a known finding, but no \
+                     rerun with the same faults has shown it again; examine this run",
+                    judgement.findings[*at].symptom
+                );
+                Surprise::new(exit, "open", problem)
             }
             Some(Gap::Unaimed) => {
                 let problem = "the trigger of this regression case no longer fires, and no other \

@@ -25,6 +25,9 @@ pub struct RunOutcome {
     /// The run has failed, but only with known findings.
     #[serde(rename = "known", skip_serializing_if = "std::ops::Not::not")]
     pub is_known: bool,
+    /// Reruns have not confirmed that one of them needs its faults.
+    #[serde(rename = "unconfirmed", skip_serializing_if = "std::ops::Not::not")]
+    pub is_unconfirmed: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -55,12 +58,11 @@ impl RunOutcome {
         let mut record = record.clone();
         // The directory is missing if the run went as expected or stayed on another machine.
         record.dir = record.dir.filter(|dir| Path::new(dir).exists());
+        let judgement = case.expectation.judge(&record);
         RunOutcome {
             surprise: case.expectation.surprise(&record),
-            is_known: matches!(
-                case.expectation.judge(&record).standing_of(0),
-                Some(Standing::Known(_))
-            ),
+            is_unconfirmed: judgement.unconfirmed().next().is_some(),
+            is_known: matches!(judgement.standing_of(0), Some(Standing::Known(_))),
             record,
         }
     }
@@ -201,6 +203,10 @@ impl Summary {
             all().filter(|it| it.is_known).count(),
             "with known findings",
         );
+        let unconfirmed = part(
+            all().filter(|it| it.is_unconfirmed).count(),
+            "whose cause is not confirmed",
+        );
         let retried = part(
             all().filter(|it| it.record.retries() > 0).count(),
             "tried again",
@@ -212,7 +218,7 @@ impl Summary {
             all().filter(has_ended_early).count(),
             "whose search of crash states ended early",
         );
-        format!("gate: {runs}, {surprises}{known}{retried}{early}{stopped}")
+        format!("gate: {runs}, {surprises}{known}{unconfirmed}{retried}{early}{stopped}")
     }
 
     /// The exit code of the worst unexpected result. An incomplete gate never passes.

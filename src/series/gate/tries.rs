@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Instant;
 
 use super::aims::Aiming;
 use crate::backend;
@@ -12,11 +13,17 @@ use crate::series::record::{Record, Retried};
 use crate::series::source::Tries;
 use crate::series::spec::RunSpec;
 use crate::series::{Job, Ran, contrast};
-use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Cause, Exit};
 
 /// `earlier` is the journal's record of the run. It is continued if an excuse lacks evidence.
-pub(super) fn followed_up(mut job: Job, case: Case, earlier: Option<&Record>) -> Job {
+/// After `until`, only the runs that the verdict cannot do without are made.
+pub(super) fn followed_up(
+    mut job: Job,
+    case: Case,
+    earlier: Option<&Record>,
+    until: Option<Instant>,
+) -> Job {
     let is_open = |it: &&Record| {
         let judgement = case.expectation.judge(it);
         judgement.exit() == Exit::Coverage && !judgement.sightings.is_empty()
@@ -24,7 +31,7 @@ pub(super) fn followed_up(mut job: Job, case: Case, earlier: Option<&Record>) ->
     job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {
         let mut seed = Seed::new(&case, first, tries);
-        while seed.next().and_then(|need| seed.meet(need)).is_some() {}
+        while seed.next(until).and_then(|need| seed.meet(need)).is_some() {}
         seed.ran
     }));
     job
@@ -63,17 +70,50 @@ impl<'a> Seed<'a> {
     }
 
     /// `None` once a failure counts, since no run could change that.
-    fn next(&mut self) -> Option<Need> {
+    fn next(&mut self, until: Option<Instant>) -> Option<Need> {
+        self.void_if_unfinished();
         let judgement = self.case.expectation.judge(&self.ran.record);
         let counts = judgement
             .sightings
             .iter()
             .any(|it| it.standing == Standing::Counts);
+        let has_time = until.is_none_or(|it| Instant::now() < it);
+        let confirmations = if has_time { judgement.confirmations } else { Vec::new() };
         let mut needs = judgement
             .needs
             .into_iter()
+            .chain(confirmations)
             .filter(|_| !counts && !self.ran.is_interrupted());
         needs.find(|it| self.met.insert(it.clone()))
+    }
+
+    /// A case has asked for all its crash states, so fewer are no pass. `--resume` repeats the run.
+    fn void_if_unfinished(&mut self) {
+        if let Some(Ok(judged)) = &mut self.ran.judged
+            && !self.ran.record.is_finding()
+        {
+            let mut states = judged.results.crash_states.iter();
+            judged.results.interrupted |= states.any(|it| it.ran_out_of_time);
+        }
+    }
+
+    /// Whether the store has served nothing, although a fault left it the time to fail over. That
+    /// is no bad luck, and a second try would only hide it.
+    fn has_missed_a_failover(&self) -> Option<bool> {
+        let faults = self.ran.fresh()?.results.faults.iter();
+        let outages = faults.filter(|it| !it.stopped.is_empty() || !it.minority_side.is_empty());
+        let plan = &self.ran.fresh()?.plan;
+        let lengths = outages.filter_map(|record| {
+            let planned = plan.faults.iter().find(|it| it.id == record.id)?;
+            Some(
+                planned
+                    .when
+                    .as_ref()
+                    .map_or(planned.end_ms - planned.start_ms, |it| it.for_ms),
+            )
+        });
+        let enough_ms = self.spec.ample_fault_ms(&self.spec.description().ok()?);
+        Some(self.ran.record.cause == Some(Cause::NoFailover) && lengths.max()? >= enough_ms)
     }
 
     /// Returns `None` if no further run is to be made.
@@ -84,6 +124,7 @@ impl<'a> Seed<'a> {
                 self.follow_with(plan, Some(contrast), |_| ())
             }
             Need::Aims { .. } => self.aim(),
+            Need::Retry { .. } if self.has_missed_a_failover() == Some(true) => None,
             Need::Retry { .. } => self.retry(),
             Need::Replay { .. } => None,
         }
@@ -149,13 +190,17 @@ impl<'a> Seed<'a> {
         contrast: Option<Contrast>,
         look: impl Fn(&Ran) -> T,
     ) -> Option<T> {
-        let reason = match contrast {
+        let reason = match &contrast {
+            Some(it) if it.without.is_empty() => {
+                "it had a known finding, but its rerun fails in another way"
+            }
             Some(_) => "it had a known finding, but also fails without that finding's faults",
             None => "it fails with its trigger aimed at other events",
         };
         let other = (self.tries.run)(Ok(plan.clone()));
         // A failure stays in the journal as open, but a pass must not without all its runs.
         if other.is_void() && self.ran.record.is_finding() {
+            self.ran.record.follow_ups.clear();
             (self.tries.discard)(other);
             return None;
         }

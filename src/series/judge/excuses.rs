@@ -3,29 +3,25 @@
 //! The evidence is a contrast run: the same plan without the fault that might be the excuse. If
 //! that run fails in the same way, it is weighed in its turn, and decides for both.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::policy::Policy;
-use super::ruling::{Need, Sighting, Standing};
-use super::run::{Contrast, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
+use super::reruns::{PASSES_MIN, Reruns, TRIES_MAX};
+use super::ruling::{Sighting, Standing};
+use super::run::{Failure, Fault, Lack, Reach, Removal, Run};
 use crate::faults::effects::Milder;
 use crate::verdict::{Exit, Symptom};
 
-/// The most tries of one contrast run.
-const CONTRASTS_MAX: usize = 5;
 /// If this many tries lack a fault that should have stayed, it depends on one that was removed.
 const PARTIAL_CONTRASTS_MIN: usize = 3;
 /// A power cut that is not promised often loses data by chance. So this many runs with the cut
 /// must pass before the promised fault in front of it gets the blame.
 const PASSES_WITH_CUT_MIN: usize = 2;
 
-/// A search makes many other runs with the milder faults, and a gate makes none.
-const PASSES_IN_GATE_MIN: usize = 2;
-
 struct Scales<'a> {
     runs: &'a [Run],
     policy: &'a Policy<'a>,
-    tries: BTreeMap<&'a Contrast, Vec<usize>>,
+    reruns: &'a Reruns<'a>,
 }
 
 /// What a failure is taken for, if its contrast runs do not show it.
@@ -39,19 +35,14 @@ struct Claim<'a> {
 }
 
 /// Every failure, in the order of the runs' keys.
-pub(super) fn weigh(runs: &[Run], policy: &Policy<'_>) -> Vec<Sighting> {
+pub(super) fn weigh(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>) -> Vec<Sighting> {
     let mut order = Vec::from_iter(0..runs.len());
     order.sort_by_key(|at| &runs[*at].key);
-    let mut scales = Scales {
+    let scales = Scales {
         runs,
         policy,
-        tries: BTreeMap::new(),
+        reruns,
     };
-    for &at in &order {
-        if let Purpose::Contrast(contrast) = &runs[at].purpose {
-            scales.tries.entry(contrast).or_default().push(at);
-        }
-    }
     let served = runs.iter().filter(|it| it.has_served());
     let accepted = BTreeSet::from_iter(served.flat_map(|it| &it.choices));
     let mut sightings = Vec::new();
@@ -136,14 +127,15 @@ impl<'a> Scales<'a> {
             standing,
             cause,
             contrasts,
-            passes_min: if policy.is_search { 1 } else { PASSES_IN_GATE_MIN },
+            // A search makes many other runs with the milder faults, and a gate makes none.
+            passes_min: if policy.is_search { 1 } else { PASSES_MIN },
             is_certain: false,
         };
         let symptom = failure.symptom.as_ref();
         if symptom.is_some_and(|it| policy.expects(it, run)) {
             return claim(Standing::Expected, None, Vec::new());
         }
-        if let Some(at) = symptom.and_then(|it| policy.entry_for(it, &suspects)) {
+        if let Some(at) = policy.entry_for(failure, &suspects) {
             let named = policy.known[at].faults.iter();
             let is_named = |name: &String| named.clone().any(|it| it.covers(name));
             let cause = harshest(&suspects, |it| it.names.iter().any(is_named));
@@ -214,16 +206,13 @@ impl<'a> Scales<'a> {
             cause: claim.cause.cloned(),
             is_confirmed: true,
             is_explained: false,
+            removals: claim.contrasts.clone(),
             needs: Vec::new(),
         };
         let parents = [parents, &[at]].concat();
         let mut repeats = Vec::new();
         for without in claim.contrasts {
-            let contrast = Contrast {
-                of: run.key.clone(),
-                without,
-            };
-            let mut tries = self.tries.get(&contrast).cloned().unwrap_or_default();
+            let mut tries = self.reruns.of(at, &without).to_vec();
             // Only a damaged journal has a run that is its own contrast.
             tries.retain(|it| !parents.contains(it));
             for other in &tries {
@@ -231,16 +220,12 @@ impl<'a> Scales<'a> {
                 let alike = failures.filter(|it| it.is_like(failure));
                 repeats.extend(alike.map(|it| self.weigh(*other, it, &parents)));
             }
-            if !self.has_answer(&sighting, &contrast, &tries, claim.passes_min) {
+            if !self.has_answer(&sighting, &without, &tries, claim.passes_min) {
                 sighting.is_confirmed = false;
+                let count = usize::from(tries.len() < TRIES_MAX);
                 sighting
                     .needs
-                    .extend((tries.len() < CONTRASTS_MAX).then_some(Need::Contrast {
-                        is_optional: claim.is_certain,
-                        run: at,
-                        contrast,
-                        tries_before: tries.len(),
-                    }));
+                    .extend(self.reruns.more(at, &without, count, claim.is_certain));
             }
         }
         sighting.is_confirmed &= repeats.is_empty();
@@ -264,13 +249,13 @@ impl<'a> Scales<'a> {
     fn has_answer(
         &self,
         of: &Sighting,
-        contrast: &Contrast,
+        without: &[Removal],
         tries: &[usize],
         passes_min: usize,
     ) -> bool {
         let failed = &self.runs[of.run];
         let is_gone = |fault: u32| {
-            contrast.without.contains(&Removal {
+            without.contains(&Removal {
                 fault,
                 leaves: None,
             })
@@ -278,10 +263,7 @@ impl<'a> Scales<'a> {
         let mut kept = failed.suspects(&of.failure);
         kept.retain(|it| !is_gone(it.id));
         let mut tries = tries.iter().map(|at| &self.runs[*at]);
-        // The plan may be too short for a verdict, and yet it was long enough for the failure.
-        let checked = tries
-            .clone()
-            .filter(|it| it.has_verdict() || it.is_thin() && 2 * it.counts.ok >= failed.counts.ok);
+        let checked = tries.clone().filter(|it| self.reruns.could_show(it, of));
         let is_whole = |run: &&Run| kept.iter().all(|it| run.has_had(it, Reach::Injected));
         checked.clone().filter(is_whole).count() >= passes_min
             || checked.count() >= PARTIAL_CONTRASTS_MIN

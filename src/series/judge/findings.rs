@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::reruns::Odds;
 use super::ruling::{Need, Sighting, Standing};
 use super::run::Run;
 use crate::faults::crash_states::Flaw;
@@ -14,6 +15,8 @@ pub(crate) struct Finding {
     pub sightings: Vec<Sighting>,
     /// It has only ever come with the finding at this position. Such findings are the last.
     pub implied_by: Option<usize>,
+    /// Set if it is expected because of a fault.
+    pub odds: Option<Odds>,
 }
 
 impl Finding {
@@ -78,6 +81,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
                 symptom,
                 sightings: vec![sighting],
                 implied_by: None,
+                odds: None,
             }),
         }
     }

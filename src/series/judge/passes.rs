@@ -5,22 +5,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Judgement;
 use super::policy::Policy;
 use super::replays::Status;
+use super::reruns::Reruns;
 use super::ruling::{Gap, Need, Sighting, Standing};
 use super::run::{Fault, Lack, Purpose, Reach, Run};
 use super::table::Answer;
 use crate::verdict::Exit;
 
-pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement) {
+/// How often a plan runs again to get past a known failure that keeps its data from being read.
+const UNREAD_RERUNS_MAX: usize = 8;
+
+pub(super) fn demand(
+    runs: &[Run],
+    reruns: &Reruns<'_>,
+    policy: &Policy<'_>,
+    judgement: &mut Judgement,
+) {
     demand_verdicts(runs, policy, judgement);
-    let is_preempted = |it: &Sighting| {
-        let run = &runs[it.run];
-        matches!(it.standing, Standing::Known(_))
-            && !matches!(run.purpose, Purpose::Contrast(_))
-            && run.exit == Exit::Liveness
-            && !run.facts.was_checked
-    };
-    if policy.guard.is_some() && judgement.sightings.iter().any(is_preempted) {
-        judgement.gaps.push(Gap::Unchecked);
+    demand_reads(runs, reruns, policy, judgement);
+    for (at, finding) in judgement.findings.iter().enumerate() {
+        if finding.odds.is_some_and(|it| it.never_repeats()) {
+            judgement.gaps.push(Gap::Unrepeated(at));
+        }
+    }
+    for word in &policy.required {
+        if !runs.iter().any(|it| has_tested(it, word, policy)) {
+            judgement.gaps.push(Gap::NeverInjected(word));
+        }
     }
     let tests = runs
         .iter()
@@ -56,6 +66,58 @@ pub(super) fn demand(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgemen
     judgement
         .gaps
         .extend(policy.is_incomplete.then_some(Gap::Incomplete));
+}
+
+/// A harsher fault tests the one that it includes only if the store has promised and passed it.
+fn has_tested(run: &Run, word: &str, policy: &Policy<'_>) -> bool {
+    let stands_in = |it: &Fault| {
+        it.milder.iter().any(|it| it.word() == word)
+            && it.includes(word)
+            && run.exit == Exit::Valid
+            && policy.promises(it)
+    };
+    let mut faults = run.facts.faults.iter();
+    run.has_verdict()
+        && run.purpose != Purpose::Recording
+        && faults.any(|it| it.tests > 0 && (it.word == word || stands_in(it)))
+}
+
+/// A known crash at every restart would hide all that the store loses in it. So the data must have
+/// been read after the same faults: in a gate in a run of the same plan, in a search in any run.
+fn demand_reads(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>, judgement: &mut Judgement) {
+    let is_unread = |it: &&Sighting| {
+        let run = &runs[it.run];
+        let is_like = |other: &Run| match policy.is_search {
+            true => {
+                let tested = |fault: &Fault| {
+                    other
+                        .facts
+                        .faults
+                        .iter()
+                        .any(|it| it.reach > Reach::Skipped && it.includes(&fault.word))
+                };
+                run.suspects(&it.failure).into_iter().all(tested)
+            }
+            false => other.plan() == run.plan(),
+        };
+        let has_read =
+            |it: &Run| (it.has_verdict() || policy.is_passed_by(it)) && !it.was_left_unread();
+        matches!(it.standing, Standing::Known(_))
+            && !matches!(run.purpose, Purpose::Contrast(_))
+            && run.was_left_unread()
+            && run
+                .suspects(&it.failure)
+                .iter()
+                .all(|it| policy.promises(it))
+            && !runs.iter().any(|it| has_read(it) && is_like(it))
+    };
+    if let Some(unread) = judgement.sightings.iter().find(is_unread) {
+        let count = usize::from(reruns.of(unread.run, &[]).len() < UNREAD_RERUNS_MAX);
+        judgement
+            .needs
+            .extend(reruns.more(unread.run, &[], count, false));
+        judgement.gaps.push(Gap::Unchecked);
+    }
 }
 
 /// A run that a crash of another cause has ended says nothing of the class.

@@ -13,6 +13,8 @@ pub(crate) struct Policy<'a> {
     pub classes: Vec<Class>,
     /// The promises that the user has named. Each needs a test of one of its classes.
     pub named: Vec<Vec<usize>>,
+    /// The words of the faults without which a search is no pass.
+    pub required: Vec<&'static str>,
     pub known: &'a [Entry],
     pub expected: Named,
     pub minimum: Minimum,
@@ -32,6 +34,9 @@ pub(crate) struct Class {
     pub is_promised: bool,
     /// The promise does not cover lost writes and stale reads.
     pub allows_lost_writes: bool,
+    /// Its faults cannot harm data, and no caveat says that they do. So even without a promise,
+    /// they explain only an outage.
+    pub spares_data: bool,
     /// Its harm shows only after a power cut, so its promise includes that cut.
     pub needs_power_cut: bool,
 }
@@ -61,18 +66,32 @@ pub(crate) struct EarlierFinding {
     pub is_own: bool,
 }
 
+impl Entry {
+    /// Whether it names this failure, whatever its faults.
+    pub(super) fn describes(&self, failure: &Failure) -> bool {
+        failure.symptom.iter().any(|it| self.symptoms.has(it))
+            && failure.may_have(self.flaw.as_ref())
+    }
+}
+
 impl Class {
     pub fn rules_out(self, symptom: Option<&Symptom>) -> bool {
         let is_loss = symptom.is_some_and(Symptom::may_come_from_lost_writes);
-        self.is_promised && !(self.allows_lost_writes && is_loss)
+        let is_beyond_it = self.spares_data && symptom.is_some_and(|it| !it.is_outage());
+        (self.is_promised || is_beyond_it) && !(self.allows_lost_writes && is_loss)
     }
 }
 
 impl Policy<'_> {
-    /// Whether the store has promised not to fail so under this fault.
+    /// Whether this fault cannot explain the failure, or the store has promised that it does not.
     pub(super) fn rules_out(&self, fault: &Fault, failure: &Failure) -> bool {
-        let class = self.classes.get(fault.class);
-        class.is_none_or(|it| it.rules_out(failure.symptom.as_ref()))
+        // A node without memory may have died, and then has the known findings of a kill.
+        let milder = Vec::from_iter(fault.milder.iter().map(|it| it.word().to_owned()));
+        let is_known = |it: &Entry| it.describes(failure) && it.has_faults_among(milder.iter());
+        self.classes.get(fault.class).is_none_or(|class| {
+            class.rules_out(failure.symptom.as_ref())
+                && (class.is_promised || !self.known.iter().any(is_known))
+        })
     }
 
     pub(super) fn promises(&self, fault: &Fault) -> bool {
@@ -105,14 +124,15 @@ impl Policy<'_> {
 
     /// The position of the entry for a symptom that came after these faults. The one with the
     /// fewest faults needs the least evidence.
-    pub(super) fn entry_for(&self, symptom: &Symptom, suspects: &[&Fault]) -> Option<usize> {
+    pub(super) fn entry_for(&self, failure: &Failure, suspects: &[&Fault]) -> Option<usize> {
+        let symptom = failure.symptom.as_ref()?;
         let is_guarded = match &self.guard {
             None => false,
             Some(Guard::Any) => true,
             Some(Guard::Only(named)) => named.has(symptom),
         };
         let names = suspects.iter().flat_map(|it| &it.names);
-        let fits = |it: &Entry| it.symptoms.has(symptom) && it.has_faults_among(names.clone());
+        let fits = |it: &Entry| it.describes(failure) && it.has_faults_among(names.clone());
         let fitting = (0..self.known.len()).filter(|at| !is_guarded && fits(&self.known[*at]));
         fitting.min_by_key(|at| self.known[*at].faults.len())
     }

@@ -98,10 +98,9 @@ pub(super) fn tallies(
             let injected = faults.iter().filter(|it| it.reach > Reach::Skipped);
             entry.has_faults_among(injected.flat_map(|it| &it.names))
         };
-        let shown = sightings.iter().filter(|it| {
-            it.failure.symptom.iter().any(|it| entry.symptoms.has(it))
-                && has_faults(&runs[it.run].facts.faults)
-        });
+        let shown = sightings
+            .iter()
+            .filter(|it| entry.describes(&it.failure) && has_faults(&runs[it.run].facts.faults));
         let shown = BTreeSet::from_iter(shown.map(|it| it.run));
         let is_tested = |at: &usize| runs[*at].has_verdict() && has_faults(&runs[*at].facts.faults);
         let own = policy.earlier.iter().zip(recalls).filter(|(it, _)| {

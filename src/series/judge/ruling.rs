@@ -1,7 +1,7 @@
 //! What the judge says of single failures, and of missing evidence.
 
 use super::minimum::Shortfall;
-use super::run::{Contrast, Failure, Fault, Lack};
+use super::run::{Contrast, Failure, Fault, Lack, Removal};
 use crate::verdict::Exit;
 
 /// One failure of one run.
@@ -18,6 +18,8 @@ pub(crate) struct Sighting {
     pub is_confirmed: bool,
     /// It has its standing and its cause from a run with fewer faults.
     pub is_explained: bool,
+    /// What its reruns leave out: a list for each fault that may be its cause.
+    pub removals: Vec<Vec<Removal>>,
     /// The contrast runs that would say more.
     pub needs: Vec<Need>,
 }
@@ -43,8 +45,12 @@ pub(crate) enum Gap {
     TooLittle(Shortfall),
     /// A gate's run had a known finding, and no run had this fault, or served at all.
     Preempted(Option<String>),
-    /// A known failure has ended a run of a regression case before its data was read.
+    /// A known failure has ended each run with some faults before its data was read.
     Unchecked,
+    /// In a gate, the finding at this position has not shown again with its known cause.
+    Unrepeated(usize),
+    /// No run with a verdict has had this fault, which every search needs.
+    NeverInjected(&'static str),
     /// No run of a regression case had its faults.
     Unaimed,
     /// The user has named the promise of this class.

@@ -39,7 +39,7 @@ pub(crate) enum Purpose {
     Aim,
 }
 
-/// A failed run, repeated without some of its faults.
+/// A failed run, repeated without some of its faults, or with all of them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Contrast {
     /// The key of the failed run.
@@ -65,7 +65,10 @@ pub(crate) struct Facts {
     pub lack: Option<Lack>,
     /// Its search of crash states has left out some that were asked for.
     pub ended_early: bool,
-    /// Although the store was not live, enough was read after its faults to find the data right.
+    /// The reason for that is the time limit of its gate or campaign.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ran_out_of_time: bool,
+    /// Although the store was not live, enough was read after its faults to check the data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_checked: bool,
 }
@@ -164,6 +167,11 @@ impl Failure {
         is_alike && other.may_have(self.flaw.as_ref())
     }
 
+    /// Whether only a read of the data can show it.
+    pub(super) fn is_in_the_data(&self) -> bool {
+        self.symptom.as_ref().is_some_and(|it| !it.is_of_liveness())
+    }
+
     /// Two flaws are two bugs, whatever their symptoms.
     pub(super) fn may_have(&self, flaw: Option<&Flaw>) -> bool {
         self.flaw
@@ -179,6 +187,25 @@ impl Failure {
 }
 
 impl Run {
+    /// The key of the first run that had its plan.
+    pub(super) fn plan(&self) -> &str {
+        match &self.purpose {
+            Purpose::Contrast(it) if it.without.is_empty() => &it.of,
+            _ => &self.key,
+        }
+    }
+
+    /// How often its faults put acknowledged writes at risk.
+    pub(super) fn tests(&self) -> u64 {
+        self.facts.faults.iter().map(|it| it.tests).sum()
+    }
+
+    /// Whether a crash or an outage has kept its data from being read.
+    pub(super) fn was_left_unread(&self) -> bool {
+        let mut symptoms = self.facts.failures.iter().flat_map(|it| &it.symptom);
+        symptoms.any(Symptom::is_of_liveness) && !self.facts.was_checked
+    }
+
     /// The faults that may have caused one of its failures.
     pub fn suspects(&self, failure: &Failure) -> Vec<&Fault> {
         let faults = self.facts.faults.iter();

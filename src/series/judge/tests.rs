@@ -4,6 +4,7 @@
 mod excuses;
 mod findings;
 mod passes;
+mod reruns;
 
 use super::*;
 use crate::faults::crash_states::Flaw;
@@ -36,6 +37,7 @@ fn promising(more: &[&str]) -> Policy<'static> {
     let classes = CLASSES.map(|it| Class {
         is_promised: class(it) < 4 || more.contains(&it),
         allows_lost_writes: false,
+        spares_data: false,
         needs_power_cut: it == FAILED_SYNC,
     });
     Policy {

@@ -62,14 +62,14 @@ fn has_refused(results: &Results) -> bool {
         .any(|it| results.disk_reactions.contains(it))
 }
 
-/// Whether the store has served after its faults, or on some crash states, with the right data.
+/// Whether the store has served after its faults, or on some crash states, and its data was checked.
 fn was_checked(results: &Results) -> bool {
     let verdict = &results.verdict;
     match &results.crash_states {
         Some(states) => states.tried > states.failed,
         None => {
             let has_recovered = results.times_ms.recovery.is_some();
-            has_recovered && verdict.safety == Validity::Valid && verdict.coverage.ok()
+            has_recovered && verdict.safety != Validity::Unknown && verdict.coverage.ok()
         }
     }
 }
@@ -273,7 +273,10 @@ impl Record {
             // Older results say that of every search.
             ended_early: states
                 .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),
-            was_checked: self.exit() == Exit::Liveness && results.is_some_and(was_checked),
+            ran_out_of_time: states.is_some_and(|it| it.ran_out_of_time),
+            was_checked: results.is_some_and(|it| {
+                it.symptoms.iter().any(Symptom::is_of_liveness) && was_checked(it)
+            }),
             faults,
         }
     }

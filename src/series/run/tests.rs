@@ -143,3 +143,48 @@ fn edited_plans_of_one_seed_are_journalled_and_resumed() {
     assert_eq!(run(&[10, 20]), [10, 20]);
     assert_eq!(run(&[10, 15, 20, 25]), [15, 25]);
 }
+
+/// One simulation that lasts much longer than a test's patience.
+struct Endless {
+    job: Option<Job>,
+    verdicts: Vec<Exit>,
+    end: Option<Instant>,
+}
+
+impl Source for Endless {
+    fn next(&mut self) -> Option<Job> {
+        self.end.get_or_insert_with(Instant::now);
+        self.job.take()
+    }
+
+    fn take(&mut self, ran: Ran) -> Next {
+        self.verdicts.push(ran.record.exit());
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn deadline(&self) -> Deadline {
+        self.end.map_or(Deadline::None, |end| Deadline::ToFinish {
+            searches: end,
+            runs: end,
+        })
+    }
+}
+
+#[test]
+fn a_deadline_ends_a_run_in_progress_without_a_pass() {
+    let store = tempfile::tempdir().unwrap();
+    let spec = RunSpec {
+        time_limit: Some(Duration::from_secs(3600)),
+        rate: Some(1),
+        simulated: true,
+        ..RunSpec::default()
+    };
+    let mut source = Endless {
+        job: Some(spec.plan(1).unwrap().into()),
+        verdicts: Vec::new(),
+        end: None,
+    };
+    let ending = series(store.path(), 1).0.run(&mut source).unwrap();
+    assert_eq!(ending, Ending::TimeIsUp);
+    assert!(!source.verdicts.contains(&Exit::Valid));
+}

@@ -19,6 +19,9 @@ const USUAL: Times = Times {
     load: Duration::from_secs(30),
 };
 
+const USUAL_DETECTION_MS: u64 = 1_000;
+const RANDOM_FAULT_MARGIN: u64 = 3;
+
 impl RunSpec {
     /// The time that the target needs to detect a failure. Zero, the default, stands for a store
     /// that is quick enough for the usual durations.
@@ -32,6 +35,14 @@ impl RunSpec {
             0 => USUAL.calm.as_millis() as u64,
             notices_ms => notices_ms * 6 / 5 + 300,
         }
+    }
+
+    /// In a fault of this length, the store should fail over. Random faults get a wide margin, since
+    /// a gate can try them again at a greater length.
+    pub(crate) fn ample_fault_ms(&self, target: &Description) -> u64 {
+        let is_declared = !self.notices_of(target).is_zero();
+        let failover_ms = if is_declared { self.failover_ms(target) } else { USUAL_DETECTION_MS };
+        failover_ms * if self.nemesis.is_empty() { 1 } else { RANDOM_FAULT_MARGIN }
     }
 
     /// The options with `factor` times the load of `setting`, and random faults that much longer.

@@ -52,6 +52,13 @@ impl Description {
             .any(|it| names::same(it, family))
     }
 
+    /// Whether a caveat that promises nothing applies to this fault, by its name or to any.
+    pub(crate) fn may_fail_under(&self, family: &str) -> bool {
+        self.caveat
+            .iter()
+            .any(|it| !it.recovers && self.covers(it, family))
+    }
+
     pub(crate) fn may_lose_writes(&self) -> bool {
         self.caveat.iter().any(|it| it.recovers)
     }

@@ -12,7 +12,7 @@ use super::{Argv, ClientKind, Description};
 use crate::faults::request::Request;
 use crate::faults::testbed::FaultStep;
 use crate::faults::trigger::{LOAD, START_UP};
-use crate::faults::{FAMILIES, is_reserved};
+use crate::faults::{families, is_reserved};
 use crate::runner::checks::{CheckNodes, CheckRules};
 use crate::text::{duration, names, typed};
 
@@ -253,7 +253,7 @@ impl Description {
 
     /// The names of the built-in and custom fault families.
     pub fn families(&self) -> impl Iterator<Item = &str> {
-        let built_in = FAMILIES.iter().map(|family| family.name);
+        let built_in = families().map(|family| family.name);
         let own = self.fault.keys().chain(self.maintenance.keys());
         built_in.chain(own.map(String::as_str))
     }
@@ -472,9 +472,9 @@ mod tests {
 
     #[test]
     fn every_later_fault_yields_its_name() {
-        let later = Vec::from_iter(FAMILIES.iter().filter(|it| !is_reserved(it.name)));
+        let later = Vec::from_iter(families().filter(|it| !is_reserved(it.name)));
         assert_eq!(
-            FAMILIES.len() - later.len(),
+            families().count() - later.len(),
             28,
             "no further name may be reserved"
         );

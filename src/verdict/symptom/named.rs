@@ -53,11 +53,33 @@ impl Named {
         Ok(named)
     }
 
-    /// A reason needs only some consecutive words of the store's line.
+    /// The text that names this symptom and no other.
+    pub(crate) fn exactly(symptom: &Symptom) -> String {
+        match symptom {
+            Symptom::Crash { reason } | Symptom::NoStart { reason } | Symptom::Error { reason } => {
+                format!(
+                    "{}: ^{}$",
+                    symptom.name(),
+                    reason.as_deref().unwrap_or_default()
+                )
+            }
+            _ => symptom.to_string(),
+        }
+    }
+
+    /// A reason needs only some consecutive words of the store's line, unless it stands between
+    /// `^` and `$`.
     pub fn has(&self, symptom: &Symptom) -> bool {
-        let fits = |own: &Symptom| match own.reason().zip(symptom.reason()) {
-            Some((part, all)) => Reason::parse(part).covers(&Reason::parse(all)),
-            None => own == symptom,
+        let fits = |own: &Symptom| match (own.reason(), symptom.reason()) {
+            (Some(given), Some(said)) => {
+                let said = Reason::parse(said);
+                match anchored(given).map(Reason::parse) {
+                    Some(whole) => whole.words == said.words && whole.covers(&said),
+                    None => Reason::parse(given).covers(&said),
+                }
+            }
+            (Some(given), None) => anchored(given) == Some("") && symptom.is_named(own.name()),
+            (None, _) => own == symptom,
         };
         let is_whole = |name: &String| symptom.is_named(Symptom::anomaly(name, None).name());
         self.whole().any(is_whole) || self.narrowed.iter().any(fits)
@@ -78,6 +100,10 @@ impl Named {
         let narrowed = self.narrowed.iter().map(Symptom::to_string);
         Vec::from_iter(self.whole().cloned().chain(narrowed)).join(" or ")
     }
+}
+
+fn anchored(reason: &str) -> Option<&str> {
+    reason.strip_prefix('^')?.strip_suffix('$')
 }
 
 fn meant(typed: &str) -> Result<Vec<String>, String> {
@@ -103,7 +129,9 @@ fn meant(typed: &str) -> Result<Vec<String>, String> {
 
 fn narrowed(name: &str, detail: &str) -> Result<Symptom, String> {
     let reason = || match pattern::message(detail) {
-        _ if Reason::parse(detail).site.is_some() => Ok(Some(detail.to_owned())),
+        _ if anchored(detail).is_some() || Reason::parse(detail).site.is_some() => {
+            Ok(Some(detail.to_owned()))
+        }
         words if words.is_empty() => Err(format!(
             "the reason {detail:?} has only numbers or paths, which vary; quote words of the \
              store's error"

@@ -58,6 +58,9 @@ impl Search<'_> {
         let of_real_states = self.trials.stray_failure.take();
         for class in run.trace.synced(&run.time) {
             let is_caught = self.is_caught(run, &class).await?;
+            if self.tally.ran_out_of_time {
+                break;
+            }
             self.tally.controls.insert(class, is_caught);
         }
         self.trials.retire();
@@ -82,7 +85,7 @@ impl Search<'_> {
             .chunks(STATES_PER_REPLAY_MAX)
             .flat_map(|it| states.make(it))
         {
-            if budget == 0 {
+            if budget == 0 || self.is_time_up() {
                 break;
             } else if !state.losses.has_ignored_sync() {
                 continue;

@@ -41,6 +41,8 @@ pub struct Class {
     pub is_promised: bool,
     /// Why the promise does not cover lost writes and stale reads.
     pub caveat: Option<String>,
+    /// Its faults cannot harm data, and no caveat lets the store fail under them in any way.
+    pub spares_data: bool,
     /// The setting that this class is for. It has another promise than the usual settings.
     pub setting: Option<OptionValue>,
     /// The promise for certain nodes that this class is for.
@@ -130,6 +132,7 @@ impl Class {
             kinds,
             is_promised: false,
             caveat: None,
+            spares_data: false,
             setting: None,
             only: None,
             obstacle: None,

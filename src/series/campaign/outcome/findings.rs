@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use crate::faults::crash_states::Flaw;
 use crate::series::campaign::Campaign;
 use crate::series::judge::{self, Standing, Status};
 use crate::series::known;
@@ -47,9 +48,14 @@ pub struct Finding {
     pub is_promised: bool,
     /// The fault that it is blamed on, as known findings name it; `None` if it needs none.
     pub(crate) cause: Option<String>,
-    /// Whether a run without that fault has lacked it.
+    /// Whether enough runs without that fault have lacked it.
     #[serde(rename = "confirmed")]
     pub(crate) is_confirmed: bool,
+    /// For a failure that is expected because of a fault, the reruns that this rests on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reruns: Option<judge::Odds>,
+    #[serde(skip)]
+    flaw: Option<Flaw>,
     /// Whether it still awaits the run that could excuse it.
     #[serde(rename = "open")]
     pub(crate) is_open: bool,
@@ -101,10 +107,15 @@ impl Finding {
 
     /// The lines that would make it a known finding.
     pub fn as_known(&self) -> [String; 4] {
-        known::proposal(
+        let mut lines = known::proposal(
             &Vec::from_iter(self.symptoms.clone()),
             self.cause.as_deref().as_slice(),
-        )
+        );
+        let flaw = self.flaw.as_ref().filter(|it| **it != Flaw::Kill);
+        if let Some(flaw) = flaw.and_then(|it| toml::Value::try_from(it).ok()) {
+            lines[2] += &format!("\nflaw = {flaw}");
+        }
+        lines
     }
 
     /// The symptoms that its title leaves out.
@@ -132,12 +143,14 @@ impl Finding {
                 Standing::Known(entry) => Some(campaign.known.0[entry].why.clone()),
                 _ => None,
             },
-            is_promised: best.standing != Standing::Open
+            is_promised: ![Standing::Open, Standing::Unpromised].contains(&best.standing)
                 && campaign.tolerance.0[best.class()]
                     .class()
                     .rules_out(Some(&judged.symptom)),
             cause: best.word().map(str::to_owned),
-            is_confirmed: best.is_confirmed,
+            is_confirmed: best.is_confirmed && judged.odds.is_none_or(|it| it.confirm_the_cause()),
+            reruns: judged.odds,
+            flaw: judged.flaw().cloned(),
             is_open: best.standing == Standing::Open,
             is_implied: judged.implied_by.is_some(),
             symptoms: sightings

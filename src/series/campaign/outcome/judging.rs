@@ -14,6 +14,14 @@ use crate::verdict::Exit;
 /// How often a run with bad luck is tried again.
 const RETRIES_MAX: usize = 1;
 
+fn listed(lead: &str, all: Vec<&str>) -> Option<String> {
+    (!all.is_empty()).then(|| format!("{lead}: {}", all.join("; ")))
+}
+
+fn some(lead: &str, count: usize, noun: &str) -> Option<String> {
+    (count > 0).then(|| format!("{lead} {}", counted(count, noun)))
+}
+
 impl Campaign {
     pub fn exit(&self) -> Exit {
         self.judgement.exit()
@@ -25,11 +33,16 @@ impl Campaign {
         let policy = Policy {
             classes: self.tolerance.0.iter().map(Row::class).collect(),
             named: self.named_promises.iter().filter(is_own).cloned().collect(),
+            // Any shard may have had them, so this is left to the merge.
+            required: if self.shard.count() == 1 { self.required.clone() } else { Vec::new() },
             known: &self.known.0,
             earlier: self.earlier_findings(),
             retries_max: RETRIES_MAX,
             is_search: true,
-            is_incomplete: self.is_interrupted || !self.undone().is_empty(),
+            is_incomplete: self.is_interrupted
+                || self.unfinished > 0
+                || !self.interrupted_shards.is_empty()
+                || !self.undone().is_empty(),
             ..Policy::default()
         };
         self.judgement = judge(&self.evidence, &policy);
@@ -110,6 +123,8 @@ impl Campaign {
             let what = match gap {
                 Gap::Untested(class) => &self.tolerance.0[*class].title,
                 Gap::NoFault => "faults",
+                Gap::NeverInjected(fault) => fault,
+                Gap::Unchecked => "the data after a known crash or outage",
                 Gap::NotReplayed(_) => "some earlier findings",
                 _ => continue,
             };
@@ -139,19 +154,16 @@ impl Campaign {
             .iter()
             .filter(|it| it.status == Status::NotReplayed);
         let early = self.evidence.iter().enumerate().filter(|(at, it)| {
-            it.facts.ended_early && self.judgement.standing_of(*at) != Some(Standing::Counts)
+            it.facts.ended_early
+                && !it.facts.ran_out_of_time
+                && self.judgement.standing_of(*at) != Some(Standing::Counts)
         });
         let undecided = self
             .judgement
             .gaps
             .iter()
             .filter(|it| matches!(it, Gap::NoVerdict { .. }));
-        let listed = |lead: &str, all: Vec<&str>| {
-            (!all.is_empty()).then(|| format!("{lead}: {}", all.join("; ")))
-        };
-        let some = |lead: &str, count, noun| {
-            (count > 0).then(|| format!("{lead} {}", counted(count, noun)))
-        };
+
         let shards = Vec::from_iter(
             self.interrupted_shards
                 .iter()
@@ -172,6 +184,12 @@ impl Campaign {
                 "run",
             ),
             (undecided.count() > 0).then(|| "Too few runs had a verdict".to_owned()),
+            some("The time limit has cut off", self.unfinished, "run"),
+            some(
+                "The cause is not confirmed for",
+                self.judgement.unconfirmed().count(),
+                "expected finding",
+            ),
             listed("Not tested", untested),
             listed(
                 "Hidden by other findings",

@@ -50,6 +50,8 @@ pub struct Row {
     #[serde(skip)]
     needs_power_cut: bool,
     #[serde(skip)]
+    spares_data: bool,
+    #[serde(skip)]
     is_refused_here: bool,
     #[serde(skip)]
     pub(crate) setting: Option<OptionValue>,
@@ -68,6 +70,7 @@ impl Row {
             is_promised: self.is_promised,
             allows_lost_writes: self.caveat.is_some(),
             needs_power_cut: self.needs_power_cut,
+            spares_data: self.spares_data,
         }
     }
 
@@ -103,6 +106,7 @@ impl Tolerance {
             points_tried: 0,
             needs_power_cut: class.effects.follow_up == Some(FollowUp::PowerCut),
             is_refused_here: class.is_refused_here,
+            spares_data: class.spares_data,
             findings: Vec::new(),
             reactions: BTreeSet::new(),
             silent_controls: BTreeSet::new(),

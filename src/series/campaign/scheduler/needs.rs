@@ -66,6 +66,21 @@ impl Search<'_> {
         }
     }
 
+    /// A rerun that helps to confirm the cause of an expected failure. `is_idle` says that the search
+    /// has nothing else to do.
+    pub(super) fn confirmation(&mut self, is_idle: bool) -> Option<Attempt> {
+        let needs = self.of.campaign.judgement.confirmations.clone();
+        if needs.is_empty() || !self.has_time_to_confirm(is_idle) {
+            return None;
+        }
+        needs
+            .into_iter()
+            .find_map(|need| match (self.met.insert(need.clone()), need) {
+                (true, Need::Contrast { run, contrast, .. }) => self.contrast(run, contrast),
+                _ => None,
+            })
+    }
+
     /// Another run of the plan that a run has had.
     fn again(&self, run: usize) -> Option<Attempt> {
         let campaign = &*self.of.campaign;
@@ -94,7 +109,10 @@ impl Search<'_> {
         words.sort_unstable();
         words.dedup();
         let failed = &campaign.combinations[attempt.at];
-        let fault = format!("{} without {}", failed.fault, joined(&words)?);
+        let fault = match joined(&words) {
+            Some(words) => format!("{} without {words}", failed.fault),
+            None => format!("{} again", failed.fault),
+        };
         attempt.case.name = format!("#{number} {}, {fault}", failed.workload);
         campaign.combinations.push(Combination {
             setting: failed.setting.clone(),

@@ -14,6 +14,7 @@ use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
 use crate::series::campaign::cases::space::Draft;
 use crate::series::campaign::ledger::{Choice, Ledger, Offer};
 use crate::series::campaign::{Answer, Strategy, cores};
+use crate::series::judge::Gap;
 
 /// The most sequences that are written for one run, to find one whose faults fit together.
 const DRAWS_MAX: u64 = 8;
@@ -89,11 +90,28 @@ impl<'s> Search<'s> {
         Lessons {
             settings: campaign.settings_to_avoid(),
             closed: classes.ids().filter(is_closed).collect(),
-            untested: campaign.tolerance.untested(classes),
+            untested: self.untested(),
             avoided: broken.iter().filter(is_wasteful).copied().collect(),
             broken,
             absence: campaign.crash_points.phases.absence(measures),
         }
+    }
+
+    /// The classes without an answer. Those of the required faults come first, and stay until that
+    /// very fault has had its test.
+    fn untested(&self) -> Vec<ClassId> {
+        let campaign = &*self.of.campaign;
+        let classes = &self.of.space.classes;
+        let mut all = campaign.tolerance.untested(classes);
+        for fault in campaign.required.iter().rev() {
+            let class = classes.of_family(fault);
+            if all.contains(&class) || campaign.judgement.gaps.contains(&Gap::NeverInjected(fault))
+            {
+                all.retain(|it| *it != class);
+                all.insert(0, class);
+            }
+        }
+        all
     }
 
     fn single(&mut self, choice: &Choice<'_>) -> Option<Attempt> {

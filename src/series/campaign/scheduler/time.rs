@@ -1,13 +1,20 @@
 //! Divides the time limit among the search, its contrast runs and shrinking.
 
+use std::time::Duration;
+
 use super::Search;
+use crate::series::Deadline;
 use crate::verdict::Exit;
 
 /// After the first finding, this share of the time limit is reserved for shrinking.
 pub const SHRINKING_SHARE: f64 = 0.2;
-/// A run that fails may take much longer than planned. Its contrast run can begin this many
-/// seconds after the time limit, since the campaign could not pass without it.
-const OVERTIME_S_MAX: f64 = 60.0;
+/// A run that fails may take much longer than planned, and the verdict needs its reruns. They can
+/// go on for this long after the time limit and a tenth of it. The rest of a minute is for ending
+/// the runs in progress, and for the report.
+const OVERTIME: Duration = Duration::from_secs(45);
+/// While the search has other work, it confirms causes only until reruns have this share of its
+/// runs' time.
+const RERUNS_SHARE_MAX: f64 = 1.0 / 3.0;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimeLeft {
@@ -28,10 +35,42 @@ impl Search<'_> {
         self.earlier_s + (self.elapsed)().as_secs_f64()
     }
 
+    fn time_to_search(&self) -> Duration {
+        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
+        self.of.time_limit.mul_f64(share)
+    }
+
+    fn time_with_overtime(&self) -> Duration {
+        self.of.time_limit + self.of.time_limit / 10 + OVERTIME
+    }
+
+    pub(super) fn is_overtime_over(&self) -> bool {
+        (self.elapsed)() >= self.time_with_overtime()
+    }
+
+    pub(super) fn ends(&self) -> Deadline {
+        Deadline::ToFinish {
+            searches: self.of.started + self.time_to_search(),
+            runs: self.of.started + self.time_with_overtime(),
+        }
+    }
+
     /// Negative after the time limit.
     pub(super) fn left_s(&self) -> f64 {
-        let share = if self.will_shrink() { 1.0 - SHRINKING_SHARE } else { 1.0 };
-        share * self.of.time_limit.as_secs_f64() - (self.elapsed)().as_secs_f64()
+        self.time_to_search().as_secs_f64() - (self.elapsed)().as_secs_f64()
+    }
+
+    /// A verdict can do without these reruns, so they never more than double a short time limit.
+    pub(super) fn has_time_to_confirm(&self, is_idle: bool) -> bool {
+        let runs = self.of.campaign.runs();
+        let all_s: f64 = runs.clone().map(|it| it.seconds).sum();
+        let reruns_s: f64 = runs
+            .filter(|it| it.contrast.is_some())
+            .map(|it| it.seconds)
+            .sum();
+        (is_idle || reruns_s < RERUNS_SHARE_MAX * all_s)
+            && self.time_left() > TimeLeft::None
+            && (self.elapsed)() < 2 * self.of.time_limit
     }
 
     /// Assumes that the next run takes no longer than nine in ten of those that passed.
@@ -41,11 +80,11 @@ impl Search<'_> {
         let mut times = Vec::from_iter(passed.map(|run| run.seconds));
         times.sort_by(f64::total_cmp);
         let run_s = times.get(times.len() * 9 / 10).copied().unwrap_or_default();
-        let overtime_s = if campaign.findings.has_promised() { 0.0 } else { OVERTIME_S_MAX };
+        let has_overtime = !campaign.findings.has_promised() && !self.is_overtime_over();
         match self.left_s() {
             left_s if left_s > 2.0 * run_s => TimeLeft::Enough,
             left_s if left_s > run_s => TimeLeft::OneRun,
-            left_s if left_s > -overtime_s => TimeLeft::Overtime,
+            left_s if left_s > 0.0 || has_overtime => TimeLeft::Overtime,
             _ => TimeLeft::None,
         }
     }

@@ -9,7 +9,6 @@ use serde_json::json;
 use super::night::{Night, Process};
 use crate::series::campaign::{Answer, Campaign, Status};
 use crate::series::gate::shard::Shard;
-use crate::series::judge::Standing;
 use crate::series::known::Known;
 use crate::series::tests::model::{self, Bug, HARSH_FAULTS, Store, USUAL_FAULTS, bug};
 use crate::verdict::{Exit, Symptom};
@@ -211,17 +210,21 @@ fn spend_nights(team: &Team, conducts: &[Conduct]) {
         let mut campaign = spend(&mut night, &store, conduct);
         check(team, &store, &night, &campaign);
 
+        let is_whole = !campaign.is_interrupted && campaign.interrupted_shards.is_empty();
+        assert!(is_whole || campaign.exit() != Exit::Valid);
+
         // Other machines would have made the same runs at other times.
         for (at, run) in night.journal.iter_mut().rev().enumerate() {
             let note = run.campaign.as_mut().unwrap();
             note["worker"]["shard"] = format!("{}/3", at % 3 + 1).into();
+            note["worker"]["has_ended"] = true.into();
             note["after_s"] = (at % 3).into();
         }
         let saved = night.saved.clone();
         let merged = night.merge();
         night.saved = saved;
         assert_eq!(ruling(&merged), ruling(&campaign));
-        assert!(campaign.is_interrupted || merged.exit() == campaign.exit());
+        assert!(!is_whole || merged.exit() == campaign.exit());
 
         let findings = campaign.findings.distinct().into_iter();
         let entries =
@@ -274,22 +277,28 @@ fn printed_entries_fit_two_bugs_with_one_symptom() {
     spend_nights(&team, &[conduct(2, 57), conduct(3, 11)]);
 }
 
-/// Prints the table of `docs/results/judging.md`.
+/// Prints the manual's table of rare failures.
 #[test]
 #[ignore = "slow: run with `-- --ignored`"]
-fn a_rare_bug_is_excused_only_if_its_contrast_run_misses_it() {
-    for odds in [1.0, 0.5, 0.2, 0.05] {
-        let mut excused = 0;
-        let mut shown = 0;
-        for seed in 0..model::config(4).cases {
-            let symptom = Symptom::anomaly("lost", None);
-            let bug = Bug {
-                needs: vec!["kill"],
-                symptom,
-                odds,
-                is_prompt: false,
-            };
-            let store = Store::new(vec![bug], 0.1, seed.into());
+fn a_rare_bug_seldom_passes_and_a_rare_expected_failure_does() {
+    /// With fewer campaigns, the shares depend on luck.
+    const CASES_MIN: u32 = 100;
+    let cases = model::config(1).cases;
+    for (fault, odds) in ["kill", "power"]
+        .into_iter()
+        .flat_map(|it| [0.05, 0.2, 0.5, 1.0].map(|odds| (it, odds)))
+    {
+        let (mut shown, mut passed, mut unconfirmed) = (0, 0, 0);
+        // The rarest failure does not show in every campaign.
+        for seed in 0..cases * if odds < 0.1 { 2 } else { 1 } {
+            let store = Store::new(
+                vec![Bug {
+                    odds,
+                    ..super::loss(&[fault])
+                }],
+                0.1,
+                seed.into(),
+            );
             let mut night = Night::new(1, &[]);
             night.selection.memory.campaigns = seed;
             let campaign = night.search(
@@ -299,17 +308,20 @@ fn a_rare_bug_is_excused_only_if_its_contrast_run_misses_it() {
                     ..Process::default()
                 },
             );
-            let has_shown = !store.shown(Some(&night.journal)).is_empty();
-            shown += u32::from(has_shown);
-            if has_shown && campaign.exit() == Exit::Valid {
-                excused += 1;
-                let mut all = campaign.judgement.sightings.iter();
-                assert!(
-                    odds < 1.0
-                        && all.all(|it| it.standing == Standing::Unpromised && it.is_confirmed)
-                );
+            if !store.shown(Some(&night.journal)).is_empty() {
+                let is_valid = campaign.exit() == Exit::Valid;
+                let report = crate::report::campaign::text(&campaign, "".as_ref());
+                shown += 1;
+                passed += u32::from(is_valid);
+                unconfirmed +=
+                    u32::from(is_valid && report.lines().next().unwrap().contains("not confirmed"));
             }
         }
-        errln!("odds {odds}: showed in {shown} campaigns, of which {excused} exited with 0");
+        errln!(
+            "{fault}, odds {odds}: showed in {shown}, exit 0 in {passed}, not confirmed in {unconfirmed}"
+        );
+        if cases >= CASES_MIN || odds == 1.0 {
+            assert!(if fault == "kill" { 5 * passed < shown } else { 20 * passed >= 19 * shown });
+        }
     }
 }

@@ -127,6 +127,7 @@ impl Night {
                 while running.len() < process.jobs
                     && let Some(job) = search.next()
                 {
+                    assert!(now_s.get() < 1.1 * process.time_limit_s as f64 + 60.0);
                     let ran = store.run(job);
                     running.push(InProgress {
                         ends_s: now_s.get() + ran.record.seconds + 0.5,

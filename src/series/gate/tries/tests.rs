@@ -20,7 +20,7 @@ fn conduct(store: &Store, cases: &[Case], journal: &mut Records, runs_max: usize
         .flat_map(|case| case.seeds.iter().map(move |seed| (case, seed)));
     for (case, seed) in runs.take(runs_max) {
         let earlier = journal.get(case, seed);
-        let job = followed_up(case.job(seed), case.clone(), earlier);
+        let job = followed_up(case.job(seed), case.clone(), earlier, None);
         if earlier.is_none() || job.continues.is_some() {
             journal.add(model::journalled(&store.run(job).record));
         }

@@ -102,7 +102,7 @@ fn a_fault_excuses_only_what_came_after_it_and_not_without_it() {
 
 #[test]
 fn each_symptom_needs_its_own_excuse() {
-    let both = "crash: a Counts kill; lost Unpromised power";
+    let both = "crash: a Counts kill; lost Open power";
     expect(
         &promising(&[]),
         &["power !lost !crash:a", "kill !crash:a"],

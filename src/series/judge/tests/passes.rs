@@ -100,6 +100,23 @@ fn an_excused_violation_leaves_a_starved_run_without_a_verdict() {
 }
 
 #[test]
+fn a_search_needs_its_required_faults() {
+    let policy = Policy {
+        required: vec!["kill", "partition"],
+        ..promising(&["power"])
+    };
+    for (events, exit) in [
+        ("kill partition", Exit::Valid),
+        ("power partition", Exit::Valid),
+        ("pause partition", Exit::Coverage),
+        ("kill partition?", Exit::Coverage),
+        ("kill- partition", Exit::Coverage),
+    ] {
+        assert_eq!(judge(&[run(events)], &policy).exit(), exit, "{events}");
+    }
+}
+
+#[test]
 fn a_named_promise_needs_a_test() {
     let named = vec![vec![class("power"), class("clock")]];
     let policy = Policy {
@@ -254,14 +271,14 @@ fn a_known_finding_does_not_stand_in_for_the_fault_of_a_case() {
 }
 
 #[test]
-fn a_known_crash_leaves_a_regression_case_unchecked() {
+fn a_known_crash_leaves_a_case_unchecked() {
     let known = "[[known]]\nsymptoms = ['crash', 'stale']\nfaults = []\nwhy = 'x'";
     let known = Known::parse(known).unwrap();
     for (guard, events, was_checked, expected) in [
         (Some("lost"), "kill !crash:x", false, Exit::Coverage),
         (Some("lost"), "kill !crash:x", true, Exit::Valid),
         (Some("lost"), "kill !stale", false, Exit::Valid),
-        (None, "kill !crash:x", false, Exit::Valid),
+        (None, "kill !crash:x", false, Exit::Coverage),
     ] {
         let policy = Policy {
             known: &known.0,

@@ -3,6 +3,7 @@
 
 use super::known;
 use super::{Class, Kind, NODES_WITH_COPIES, is_for_many};
+use crate::faults::effects::Milder;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
@@ -69,6 +70,12 @@ pub fn apply(
     }
     for class in &mut classes {
         class.caveat = caveat_on_answers(class, target, &whole_under(class.setting.as_ref()));
+        let faults = with_included(class);
+        class.spares_data =
+            !class.effects.can_harm_data() && !faults.iter().any(|it| target.may_fail_under(it));
+        if class.spares_data && !class.is_promised {
+            class.caveat = faults.iter().find_map(|it| target.caveat_on_answers(it));
+        }
     }
     classes
 }
@@ -136,6 +143,15 @@ fn families(class: &Class) -> Vec<&'static str> {
         }
     }
     families
+}
+
+/// Its families, and the milder faults that are part of them.
+fn with_included(class: &Class) -> Vec<&'static str> {
+    let included = if class.name == START_UP { &[Milder::Kill] } else { class.effects.includes };
+    families(class)
+        .into_iter()
+        .chain(included.iter().map(|it| it.word()))
+        .collect()
 }
 
 /// Sets apart the faults whose caveat the user has lifted, such as `pause` among the kills.

@@ -9,7 +9,7 @@ use crate::faults::effects::{Effects, FollowUp, Process};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault;
-use crate::faults::trigger::{Event, LOAD, START_UP, Trigger};
+use crate::faults::trigger::{Event, LOAD, START_UP, Side, Trigger};
 use crate::faults::{KILL, PAUSE, POWER, POWER_CLEAN, STRICT_POWER};
 use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
@@ -42,6 +42,8 @@ const SHARED_ROUND_MAX: usize = 4;
 const OVERLAP_MS_MAX: u64 = 8_000;
 /// The time between faults on requests, for the sender to try again.
 const RETRY_MS: u64 = 600;
+/// A sender that has lost an answer tries again after its own timeout, which is often five seconds.
+const LOST_ANSWER_MS_MIN: u64 = 6_000;
 const MAINTENANCE_GAP_MS: u64 = 400;
 
 /// A run that repeats one phase, with crashes in each round.
@@ -304,6 +306,9 @@ impl Rounds {
     /// How long the fault keeps its request, if it does.
     fn held_ms(&self, crash: &Crash) -> Option<u64> {
         match crash.fault.only_action()?.on_request()? {
+            RequestFault::Drop if crash.event.request()?.side == Side::After => {
+                Some(LOST_ANSWER_MS_MIN.max(crash.stretch * self.requests.as_ref()?.timeout_ms))
+            }
             RequestFault::Drop | RequestFault::Late => {
                 Some(crash.stretch * self.requests.as_ref()?.timeout_ms)
             }
