@@ -8,6 +8,7 @@ pub(crate) mod control;
 pub mod crash_states;
 mod crashes;
 pub mod drive;
+mod echoes;
 pub mod guest;
 mod hosts;
 pub mod images;
@@ -293,6 +294,7 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
 
 /// Returns the plan's backend, or fails if the plan cannot run on this machine.
 pub fn check(plan: &Plan) -> Result<&'static dyn Backend, RunError> {
+    plan.setting.check_secrets().map_err(RunError::Refused)?;
     let backend = of(&plan.setting);
     check_faults(plan)?;
     backend.check(plan).map(|()| backend)

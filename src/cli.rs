@@ -81,6 +81,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 #[cfg(can_run)]
 use serde::Serialize;
 
+use crate::text::secret;
 use crate::verdict::Exit;
 #[cfg(can_run)]
 use crate::{
@@ -207,14 +208,21 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     #[cfg(can_run)]
     let args = gate::with_file_named_add(&command, args);
     let args = typed::tidied(&command, args);
-    let matches = command.try_get_matches_from(args);
+    let matches = command.try_get_matches_from(&args);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => {
-            let wrong = error.use_stderr();
+        Err(error) if error.use_stderr() => {
+            // The message may quote an argument, whose secret is then known and masked.
+            secret::hide_arguments(&Vec::from_iter(
+                args.iter().map(|it| it.display().to_string()),
+            ));
+            errln!("{}", error.render().ansi().to_string().trim_end());
+            return Exit::Usage;
+        }
+        Err(help) => {
             // If the stream is closed, there is nowhere to report the error.
-            let _ = error.print();
-            return if wrong { Exit::Usage } else { Exit::Valid };
+            let _ = help.print();
+            return Exit::Valid;
         }
     };
     dispatch(cli.command).unwrap_or_else(|failure| {
@@ -340,7 +348,7 @@ type CommandResult = Result<Exit, Failure>;
 #[cfg(can_run)]
 fn print_json(data: &impl Serialize) {
     let text = serde_json::to_string(data).expect("plain data always serializes");
-    print(format!("{text}\n").as_bytes());
+    print(format!("{}\n", secret::echoes::masked(&text)).as_bytes());
 }
 
 /// Prints a command's result as JSON or as text.

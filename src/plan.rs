@@ -18,6 +18,7 @@ pub mod portable;
 pub mod program;
 pub mod schedule;
 pub mod script;
+mod secrets;
 pub mod steps;
 pub mod swarm;
 pub mod virtual_time;

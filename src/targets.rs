@@ -24,10 +24,11 @@ mod nats;
 mod optimistic;
 mod outcomes;
 pub mod place;
-mod programs;
+pub(crate) mod programs;
 mod rabbitmq;
 pub mod ready;
 mod redis;
+pub(crate) mod secrets;
 pub mod sql;
 pub(crate) mod start_modes;
 mod status;
@@ -55,6 +56,7 @@ pub use crate::compat::targets::*;
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use crate::text::names;
+use crate::text::secret;
 use crate::topology::node::NodeId;
 use description::{ClientKind, ClientPlacement, Description};
 pub use driver::Driver;
@@ -310,7 +312,7 @@ fn choose(description: &Description, asked: &Options) -> Result<Options, String>
             let missing = names::missing("value", value, choices);
             return Err(format!("option {name}: {missing}"));
         }
-        options.insert(name.clone(), value.clone());
+        options.insert(name.clone(), secret::exposed(value));
     }
     Ok(options)
 }

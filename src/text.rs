@@ -9,6 +9,7 @@ pub(crate) mod file;
 pub mod log;
 pub(crate) mod names;
 pub mod pattern;
+pub(crate) mod secret;
 pub mod shell;
 pub(crate) mod typed;
 pub mod version;

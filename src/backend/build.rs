@@ -1,30 +1,233 @@
 //! Tells one build of a store from another, so that a result counts only for the build that it had.
+//!
+//! [`Build`] is the one list of a build's files. Resuming, merging, replays and a run's manifest
+//! all read it.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+pub(super) mod named;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
 use super::{RunError, images};
 use crate::plan::Setting;
 pub(crate) use crate::plan::manifest::digest;
-use crate::targets;
+use crate::targets::{self, Target};
+use crate::text::secret;
+use named::Named;
+
+/// Beyond this many bytes of a build's other files than programs, a file is known by its size and
+/// by [`SAMPLE_BYTES`] at each end.
+const HASHED_BYTES_MAX: u64 = 512 << 20;
+const SAMPLE_BYTES: u64 = 64 << 10;
+const HASHED_ENTRIES_MAX: usize = 10_000;
+/// The hexadecimal digits that are kept of a secret's digest. They show a change, but far too many
+/// passwords share them to tell which one it was.
+pub(super) const SECRET_DIGEST_CHARS: usize = 4;
+
+pub(super) struct Build {
+    /// The user's own files, which a run's directory may copy.
+    pub named: Named,
+    /// The programs that the target or the user names.
+    pub programs: BTreeSet<PathBuf>,
+    /// What commands and scripts name besides, wherever it is.
+    others: BTreeSet<PathBuf>,
+}
+
+/// The digests of files that were already read.
+#[derive(Default)]
+pub(crate) struct Digests(BTreeMap<PathBuf, String>);
+
+impl Build {
+    pub fn of(setting: &Setting, target: Option<&Target>) -> Build {
+        let named = Named::of(setting, target);
+        let found = target
+            .into_iter()
+            .flat_map(|it| it.found_programs().into_values());
+        let given = setting.binaries.values().chain(setting.upgrades.values());
+        let programs = BTreeSet::from_iter(found.chain(given.cloned()));
+        let mut others = target.map(Target::files).unwrap_or_default();
+        let scripts = programs
+            .iter()
+            .chain(&others)
+            .filter(|it| !named.files.contains_key(*it));
+        let outside = Named::of_scripts(scripts);
+        others.extend(named.programs(setting).chain(outside.programs(setting)));
+        others.extend(outside.files.into_keys());
+        Build {
+            named,
+            programs,
+            others,
+        }
+    }
+
+    /// A manifest knows faultbench itself by its version.
+    pub fn without_faultbench(mut self) -> Build {
+        let own = std::env::current_exe().ok();
+        for paths in [&mut self.programs, &mut self.others] {
+            paths.retain(|it| it.canonicalize().ok() != own && !it.starts_with("/proc"));
+        }
+        self
+    }
+
+    /// The digest of each file. A directory with too many files to list has one for them all.
+    pub fn digests(&self, known: &mut Digests) -> BTreeMap<PathBuf, String> {
+        let mut bytes_left = HASHED_BYTES_MAX;
+        let mut all = BTreeMap::new();
+        for path in self
+            .programs
+            .iter()
+            .chain(self.named.files.keys())
+            .chain(&self.others)
+        {
+            all.entry(path.components().collect()).or_insert_with(|| {
+                if self.programs.contains(path) {
+                    known.whole(path)
+                } else if path.is_dir() {
+                    let (files, _) = named::below(path, HASHED_ENTRIES_MAX);
+                    combined(files.iter().map(|it| known.within(it, &mut bytes_left)))
+                } else {
+                    known.within(path, &mut bytes_left)
+                }
+            });
+        }
+        all
+    }
+}
+
+fn combined(parts: impl Iterator<Item = String>) -> String {
+    format!(
+        "{:x}",
+        Sha256::digest(String::from_iter(BTreeSet::from_iter(parts)))
+    )
+}
+
+impl Digests {
+    fn whole(&mut self, path: &Path) -> String {
+        self.0
+            .entry(path.to_owned())
+            .or_insert_with(|| digest(path))
+            .clone()
+    }
+
+    fn within(&mut self, path: &Path, bytes_left: &mut u64) -> String {
+        let bytes = path.metadata().map_or(0, |it| it.len());
+        if bytes <= SAMPLE_BYTES.max(*bytes_left) {
+            *bytes_left = bytes_left.saturating_sub(bytes);
+            return self.whole(path);
+        }
+        let mut hasher = Sha256::new_with_prefix(bytes.to_le_bytes());
+        for start in [0, bytes - SAMPLE_BYTES] {
+            let mut sample = vec![0; SAMPLE_BYTES as usize];
+            if File::open(path)
+                .and_then(|it| it.read_exact_at(&mut sample, start))
+                .is_ok()
+            {
+                hasher.update(sample);
+            }
+        }
+        format!("{:x}", hasher.finalize())
+    }
+
+    /// A digest of the files, the pinned images and the secrets of a setting. Options name a
+    /// secret only by its placeholder, so nothing else would show that it has changed.
+    pub(crate) fn of_build(&mut self, setting: &Setting, target: &Target) -> String {
+        let files = Build::of(setting, Some(target)).digests(self).into_values();
+        let images = setting.images.values().filter_map(|it| it.digest.clone());
+        let text = setting.given_text();
+        let secrets = secret::all_in(&text)
+            .map(|it| format!("{it}{:.SECRET_DIGEST_CHARS$x}", Sha256::digest(it.expose())));
+        combined(files.chain(images).chain(secrets))
+    }
+
+    /// Like [`build_of`], without what a run's options and its workload add to the target.
+    pub(crate) fn of_target(&mut self, setting: &Setting) -> Result<String, RunError> {
+        let (setting, target) = pinned(Setting {
+            options: BTreeMap::new(),
+            ..setting.clone()
+        })?;
+        let bare = Setting {
+            program: None,
+            model: None,
+            custom_workload: None,
+            suite: None,
+            ..setting
+        };
+        Ok(self.of_build(&bare, &target))
+    }
+}
+
+fn pinned(mut setting: Setting) -> Result<(Setting, Target), RunError> {
+    images::pin(&mut setting).map_err(RunError::Refused)?;
+    let target = targets::build(&setting).map_err(RunError::Refused)?;
+    Ok((setting, target))
+}
 
 /// A digest of the target file, its programs, their scripts and its images, wherever they are.
 pub fn build_of(setting: &Setting) -> Result<String, RunError> {
-    let mut setting = setting.clone();
-    images::pin(&mut setting).map_err(RunError::Refused)?;
-    let target = targets::build(&setting).map_err(RunError::Refused)?;
-    let mut files = target.files();
-    files.extend(
-        setting
-            .binaries
-            .into_values()
-            .chain(setting.upgrades.into_values()),
-    );
-    files.extend(target.description.composed.iter().map(|it| it.file.clone()));
-    files.extend((!target.is_built_in).then(|| PathBuf::from(setting.target)));
-    let mut parts = BTreeSet::from_iter(files.iter().map(|it| digest(it)));
-    parts.extend(setting.images.into_values().filter_map(|it| it.digest));
-    Ok(format!("{:x}", Sha256::digest(String::from_iter(parts))))
+    let (setting, target) = pinned(setting.clone())?;
+    Ok(Digests::default().of_build(&setting, &target))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::time::SystemTime;
+
+    use super::*;
+    use crate::backend::bundle;
+    use crate::series::spec::RunSpec;
+    use crate::verdict::run_dir::RunDir;
+
+    #[test]
+    fn a_change_to_any_file_shows_in_both_the_digest_and_the_manifest() {
+        let home = tempfile::tempdir().unwrap();
+        let at = |name: &str| home.path().canonicalize().unwrap().join(name);
+        let start = format!(
+            "#!/bin/sh\n. \"$d/.hidden.sh\"\n\"$d\"/bin/server $d/big {}",
+            at("far/away.py").display()
+        );
+        let target = "client = 'stdio'\nworkloads = ['set']\noptions.extra.default = ''\n\
+                      [[process]]\ncommand = ['./start.sh', '{dir}/many']";
+        let large = "x".repeat(2 << 20);
+        let files = [
+            ("t/t.toml", target),
+            ("t/start.sh", &start),
+            ("t/.hidden.sh", "cd $d/src; python3 main.py"),
+            ("t/src/main.py", "import part"),
+            ("t/src/part.py", "part"),
+            ("t/bin/server", "\0"),
+            ("t/big", &large),
+            ("t/many/first", "first"),
+            ("far/away.py", "away"),
+            ("far/extra.conf", "extra"),
+        ];
+        for (name, text) in files {
+            fs::create_dir_all(at(name).parent().unwrap()).unwrap();
+            fs::write(at(name), text).unwrap();
+        }
+        (0..201).for_each(|it| fs::write(at(&format!("t/many/{it}")), "").unwrap());
+        let args = [
+            format!("--target={}", at("t/t.toml").display()),
+            format!("--with=extra={}", at("far/extra.conf").display()),
+        ];
+        let setting = RunSpec::parse(&args).unwrap().setting(1).unwrap();
+        let run = RunDir::create(&at("store"), &setting, SystemTime::now()).unwrap();
+        let manifest = bundle::copy_build(&run, &setting).unwrap();
+        let before = build_of(&setting).unwrap();
+        for (name, text) in files {
+            fs::write(at(name), format!("{text}\n")).unwrap();
+            assert_ne!(build_of(&setting).unwrap(), before, "{name}");
+            assert_eq!(
+                bundle::changed_files(&manifest, &setting).len(),
+                1,
+                "{name}"
+            );
+            fs::write(at(name), text).unwrap();
+        }
+        assert_eq!(build_of(&setting).unwrap(), before);
+    }
 }

@@ -2,50 +2,38 @@
 //! in a replay.
 
 mod driver;
-mod named;
 mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use super::build::named::Named;
+use super::build::{Build, Digests, SECRET_DIGEST_CHARS};
+use super::echoes::{self, Reach};
 use crate::plan::Setting;
-use crate::plan::manifest::{COPIES, LeftOut, MANIFEST, Manifest, digest};
-use crate::targets::{self, Target};
+use crate::plan::manifest::{COPIES, LeftOut, MANIFEST, Manifest, Omission, digest};
+use crate::targets;
 use crate::text::file::replace;
+use crate::text::secret::syntax::Syntax;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 pub(crate) use driver::SCRIPT;
-use named::Named;
-use secrets::Known;
-pub(crate) use secrets::is_secret_name;
 
-/// Writes the manifest and the copies of a run that has ended.
-pub(crate) fn save(dir: &RunDir, results: &Results) -> Result<(), String> {
-    let setting = &results.setting;
-    let target = targets::build(setting).ok();
-    let named = Named::of(setting, target.as_ref());
-    let mut manifest = Manifest {
-        faultbench: crate::text::version::LONG.to_owned(),
-        target_version: results.target_version.clone(),
-        run: dir.path().canonicalize().unwrap_or_default(),
-        root: named.root(),
-        programs: programs(setting, target.as_ref()),
-        ..Manifest::default()
-    };
-    let copies = dir.path().join(COPIES);
-    let texts = named
-        .files
-        .iter()
-        .filter_map(|(path, bytes)| Some((&**path, str::from_utf8(bytes).ok()?)));
-    let known = Known::of(texts);
-    let copied = copy(named, &known, &copies, setting, &mut manifest);
-    copied.map_err(|error| cannot_write(&copies, &error))?;
-    if let Some(target) = &target {
-        driver::save(dir, target, setting, &known, &manifest)?;
-    }
+/// Writes the manifest and the copies of a run that has ended. The data of a cluster that
+/// `is_running` keeps its secrets until the cluster stops.
+pub(crate) fn save(dir: &RunDir, results: &Results, is_running: bool) -> Result<(), String> {
+    let mut manifest = copy_build(dir, &results.setting)?;
+    manifest.target_version.clone_from(&results.target_version);
+    let done = echoes::overwrite(
+        dir,
+        if is_running { Reach::Records } else { Reach::RecordsAndData },
+    );
+    let shown =
+        |paths: Vec<PathBuf>| Vec::from_iter(paths.iter().map(|it| it.display().to_string()));
+    (manifest.overwritten, manifest.unsearched) = (shown(done.changed), shown(done.unsearched));
     let path = dir.path().join(MANIFEST);
     let text = serde_json::to_vec_pretty(&manifest).map_err(io::Error::from);
     // A path that is not UTF-8 has no JSON, and such a run cannot have moved its plan either.
@@ -53,42 +41,93 @@ pub(crate) fn save(dir: &RunDir, results: &Results) -> Result<(), String> {
     written.map_err(|error| cannot_write(&path, &error))
 }
 
+/// Copies what may be copied of a build, and returns the manifest.
+pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, String> {
+    echoes::learn(setting);
+    let target = targets::build(setting).ok();
+    let build = Build::of(setting, target.as_ref()).without_faultbench();
+    let mut manifest = Manifest {
+        faultbench: crate::text::version::LONG.to_owned(),
+        run: dir.path().canonicalize().unwrap_or_default(),
+        root: build.named.root(),
+        ..Manifest::default()
+    };
+    let copies = dir.path().join(COPIES);
+    let copied = copy(&build.named, &copies, setting, &mut manifest);
+    copied.map_err(|error| cannot_write(&copies, &error))?;
+    let mut others = BTreeMap::new();
+    for (path, mut hash) in build.digests(&mut Digests::default()) {
+        let below = path.strip_prefix(&manifest.root).unwrap_or(&path);
+        if build.programs.contains(&path) {
+            manifest.programs.insert(path, hash);
+        } else if !manifest.files.contains_key(below) {
+            // It was read and yet not copied, so it may be no more than a password.
+            if build.named.files.get(&path).is_some_and(Result::is_ok) {
+                hash.truncate(SECRET_DIGEST_CHARS);
+            }
+            others.insert(path.display().to_string(), hash);
+        }
+    }
+    manifest.other_files = Some(others);
+    if let Some(target) = &target {
+        driver::save(dir, target, setting, &manifest)?;
+    }
+    Ok(manifest)
+}
+
+/// What the copy of a file has, or why there is none.
+fn cleaned(named: &Named, path: &Path) -> Result<secrets::Cleaned, String> {
+    if named.secrets.contains(path) {
+        return Err(secrets::NAMED_AS_SECRET.to_owned());
+    }
+    let bytes = named.files[path].as_ref()?;
+    secrets::check_place(path, &named.bases)?;
+    secrets::clean(path, bytes)
+}
+
 fn copy(
-    named: Named,
-    known: &Known,
+    named: &Named,
     copies: &Path,
     setting: &Setting,
     manifest: &mut Manifest,
 ) -> io::Result<()> {
     let root = manifest.root.clone();
     let shown = |path: &Path| path.strip_prefix(&root).unwrap_or(path).to_owned();
-    for (path, bytes) in &named.files {
-        let below = shown(path);
-        let copy = copies.join(&below);
+    for (path, contents) in &named.files {
+        let (below, is_target) = (shown(path), path == Path::new(&setting.target));
+        let (copy, what) = (copies.join(&below), below.display().to_string());
         fs::create_dir_all(copy.parent().unwrap_or(copies))?;
-        if let Ok(text) = str::from_utf8(bytes) {
-            let mut cleaned = known.clean(path, text);
-            manifest
-                .left_out
-                .extend(cleaned.lines.iter().map(|line| LeftOut {
-                    what: format!("{}, line {line}", below.display()),
-                    why: format!(
-                        "it had a password or token, which is now `{}`",
-                        secrets::STAND_IN
-                    ),
-                }));
-            if path == Path::new(&setting.target) {
-                cleaned.text = without_own_dir(path, &cleaned.text);
+        let mut cleaned = match cleaned(named, path) {
+            Ok(cleaned) => cleaned,
+            Err(why) => {
+                let text = String::from_utf8_lossy(contents.as_deref().unwrap_or_default());
+                let is_code = is_target || Syntax::of(path, &text).is_program();
+                let kind = if is_code { Omission::Code } else { Omission::File };
+                manifest.left_out.push(LeftOut { what, why, kind });
+                continue;
             }
-            fs::write(&copy, cleaned.text)?;
-        } else {
-            fs::write(&copy, bytes)?;
+        };
+        manifest
+            .left_out
+            .extend(cleaned.lines.iter().map(|line| LeftOut {
+                what: format!("{what}, line {line}"),
+                why: format!(
+                    "it had a password or token, which is now `{}`",
+                    secrets::STAND_IN
+                ),
+                kind: Omission::Other,
+            }));
+        if is_target {
+            cleaned.bytes = without_own_dir(path, &String::from_utf8_lossy(&cleaned.bytes)).into();
         }
-        let is_program = path
-            .metadata()
-            .is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
-        let mode = if is_program { 0o755 } else { 0o644 };
-        fs::set_permissions(&copy, fs::Permissions::from_mode(mode))?;
+        let mode = path.metadata()?.permissions().mode() & 0o755;
+        let mut file = fs::File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(mode)
+            .open(&copy)?;
+        file.write_all(&cleaned.bytes)?;
         let [original, own] = [path, &copy].map(|it| digest(it));
         manifest
             .changed_copies
@@ -104,11 +143,13 @@ fn copy(
     if let Some(below) = setting.program.as_ref().map(|it| shown(Path::new(&it.dir))) {
         fs::create_dir_all(copies.join(below))?;
     }
-    let left_out = named.left_out.into_iter().map(|(path, why)| LeftOut {
-        what: shown(&path).display().to_string(),
-        why,
-    });
-    manifest.left_out.extend(left_out);
+    manifest
+        .left_out
+        .extend(named.unknown_tests.iter().map(|dir| LeftOut {
+            what: shown(&dir.join("*")).display().to_string(),
+            why: "the test program's command names none of its files".to_owned(),
+            kind: Omission::Other,
+        }));
     Ok(())
 }
 
@@ -134,26 +175,6 @@ fn without_own_dir(file: &Path, text: &str) -> String {
                 &format!("{before}{own}/"),
             )
         })
-}
-
-/// Leaves out faultbench itself, which is known by its version.
-fn programs(setting: &Setting, target: Option<&Target>) -> BTreeMap<PathBuf, String> {
-    let mut paths = BTreeSet::from_iter(
-        target
-            .into_iter()
-            .flat_map(|it| it.found_programs().into_values()),
-    );
-    paths.extend(
-        setting
-            .binaries
-            .values()
-            .chain(setting.upgrades.values())
-            .cloned(),
-    );
-    let own = std::env::current_exe().ok();
-    paths.retain(|it| it.canonicalize().ok() != own && !it.starts_with("/proc"));
-    let hashed = |path: PathBuf| (path.components().collect(), digest(&path));
-    paths.into_iter().map(hashed).collect()
 }
 
 /// How the store of a replay differs from that of the `original` run.
@@ -186,12 +207,33 @@ pub(crate) fn differences(original: &RunDir, results: &Results) -> Vec<String> {
 /// The programs and files of a run that the manifest does not know.
 pub(super) fn changed_files(then: &Manifest, setting: &Setting) -> Vec<String> {
     let target = targets::build(setting).ok();
-    let mut now = programs(setting, target.as_ref());
-    let files = Named::of(setting, target.as_ref()).files.into_keys();
-    now.extend(files.map(|it| (it.clone(), digest(&it))));
+    let build = Build::of(setting, target.as_ref()).without_faultbench();
     let known = [&then.programs, &then.files, &then.changed_copies].into_iter();
     let known = BTreeSet::from_iter(known.flat_map(BTreeMap::values));
-    let changed = now.iter().filter(|(_, hash)| !known.contains(hash));
+    let is_other = |path: &Path, hash: &str| match &then.other_files {
+        Some(others) => {
+            // The reader of a finding has to supply secrets of their own.
+            let mut supplied = then.left_out.iter().filter(|it| it.kind == Omission::File);
+            others
+                .values()
+                .any(|it| hash.starts_with(it) && (hash == it || it.len() == SECRET_DIGEST_CHARS))
+                || !build.programs.contains(path)
+                    && supplied.any(|it| path.ends_with(Path::new(COPIES).join(&it.what)))
+        }
+        // An earlier version has listed only the programs and the copies.
+        None => {
+            !build.programs.contains(path)
+                && !then
+                    .files
+                    .keys()
+                    .any(|it| it.file_name() == path.file_name())
+                && path != Path::new(&setting.target)
+        }
+    };
+    let now = build.digests(&mut Digests::default());
+    let changed = now
+        .iter()
+        .filter(|(path, hash)| !known.contains(hash) && !is_other(path, hash));
     changed
         .map(|(path, _)| path.display().to_string())
         .collect()
@@ -209,4 +251,79 @@ fn unused_binaries(then: &Manifest, setting: &Setting) -> Vec<String> {
             format!("the target names no program `{name}`, so check --binary for a typo")
         })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_followed_and_secrets_stay_behind() {
+        let home = tempfile::tempdir().unwrap();
+        let large = "x".repeat(2 << 20);
+        let target = "command = ['sh', '{dir}/start.sh', '{dir}/big', '{dir}/conf', '{dir}']\n\
+                      # See notes.py.\nenv_file:\n- settings.list\ntls.key = 'mine.der'";
+        for (name, text) in [
+            ("t/t.toml", target),
+            (
+                "t/start.sh",
+                "exec python3 \"$(dirname $0)/main.py\" --cert ./a.pem /etc/passwd",
+            ),
+            (
+                "t/main.py",
+                "import os, log\nfrom pkg import inner\nopen('../shared/schema.sql')",
+            ),
+            (
+                "t/log.py",
+                "import main\nread('.rc', 'own.conf', 'link.conf', 'own/a.conf')",
+            ),
+            ("t/.rc", ""),
+            ("t/own.conf", ""),
+            ("t/own/a.conf", ""),
+            ("t/pkg/inner.py", ""),
+            ("t/conf/a/b", ""),
+            ("t/conf/id_rsa", ""),
+            ("t/a.pem", "-----BEGIN EC PRIVATE KEY-----"),
+            ("t/big", &large),
+            ("t/settings.list", "A=1"),
+            ("t/mine.der", ""),
+            ("t/notes.py", ""),
+            ("t/passwd", ""),
+            ("shared/schema.sql", ""),
+        ] {
+            let path = home.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let modes = "chmod -R a+rX *; cd t; chmod 640 own.conf; chmod 700 own; chmod 504 start.sh; \
+                     ln -s .rc link.conf";
+        let mut shell = std::process::Command::new("sh");
+        assert!(
+            shell
+                .args(["-ec", modes])
+                .current_dir(&home)
+                .status()
+                .unwrap()
+                .success()
+        );
+        let mut setting = crate::plan::tests::setting();
+        setting.target = home.path().join("t/t.toml").display().to_string();
+        let run = RunDir::open(&home.path().join("run"));
+        let manifest = copy_build(&run, &setting).unwrap();
+        assert_eq!(manifest.root, home.path());
+        assert_eq!(
+            Vec::from_iter(manifest.files.keys().map(|it| it.to_str().unwrap())).join(" "),
+            "shared/schema.sql t/conf/a/b t/log.py t/main.py t/pkg/inner.py t/start.sh t/t.toml"
+        );
+        assert_eq!(
+            Vec::from_iter(manifest.missing(run.path()).map(|it| &*it.what)).join(" "),
+            "t/.rc t/a.pem t/big t/conf/id_rsa t/link.conf t/mine.der t/own/a.conf t/own.conf \
+             t/settings.list"
+        );
+        let script = run.path().join(COPIES).join("t/start.sh");
+        assert_eq!(
+            script.metadata().unwrap().permissions().mode() & 0o773,
+            0o500
+        );
+    }
 }

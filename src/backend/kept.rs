@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use super::cluster::Cluster;
 use super::control;
 pub use super::control::{Asked, Reply, Socket};
+use super::echoes::{self, Reach};
 use crate::faults::testbed::Testbed;
 use crate::plan::Plan;
 use crate::runner::demands::Open;
@@ -50,6 +51,7 @@ impl Keeper {
 impl Drop for Kept {
     fn drop(&mut self) {
         self.cluster.stop();
+        echoes::overwrite(&self.dir, Reach::RecordsAndData);
     }
 }
 

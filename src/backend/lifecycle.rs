@@ -8,11 +8,13 @@ use std::time::SystemTime;
 
 use faultbench_checkers::formats::{self, OpReader, ReadOptions};
 
+use super::echoes::{self, Reach};
 use super::outcome::{self, FinishedRun, Recording};
 use super::{Options, RunError};
 use crate::host::machine::cpu_time;
 use crate::plan::Plan;
 use crate::runner::stop::Stop;
+use crate::text::secret::echoes::masked;
 use crate::verdict::analysis::Examples;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
@@ -103,10 +105,20 @@ impl<'a> Running<'a> {
     pub fn execute(mut self) -> Result<Judged, RunError> {
         let backend = super::check(&self.plan)?;
         super::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
+        echoes::learn(&self.plan.setting);
         // Such a run has its process to itself.
         let is_measured = !self.plan.setting.simulated && self.plan.setting.virtual_time.is_none();
         let before = cpu_time();
-        let mut recorded = backend.record(&mut self)?;
+        let mut recorded = backend.record(&mut self).map_err(|mut error| {
+            self.overwrite_secrets(Reach::RecordsAndData);
+            let (RunError::Refused(text) | RunError::Harness(text)) = &mut error;
+            *text = masked(text).into_owned();
+            error
+        })?;
+        // A symptom has the words of these lines in another form.
+        for line in &mut recorded.run.failure_output.lines {
+            *line = masked(line).into_owned();
+        }
         let used = cpu_time().saturating_sub(before);
         let amend = recorded.amend;
         recorded.amend = Box::new(move |results| {
@@ -114,6 +126,12 @@ impl<'a> Running<'a> {
             amend(results)
         });
         self.judge(recorded)
+    }
+
+    fn overwrite_secrets(&self, reach: Reach) {
+        if let Some(dir) = &self.dir {
+            echoes::overwrite(dir, reach);
+        }
     }
 
     fn history(&self, in_memory: &[u8]) -> Result<Recording, RunError> {
@@ -154,6 +172,10 @@ impl<'a> Running<'a> {
         {
             drop(keeper.take());
         }
+        self.overwrite_secrets(Reach::Records);
+        results
+            .mask_secrets()
+            .map_err(RunError::harness("cannot mask the secrets in the results"))?;
         if let Some(dir) = &self.dir {
             if results.verdict.exit_code == 0 && !self.options.keep_data {
                 let removed = dir.remove_data();

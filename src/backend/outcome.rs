@@ -18,6 +18,7 @@ use crate::host::machine;
 use crate::plan::{Plan, Setting};
 use crate::runner::RunFacts;
 use crate::targets;
+use crate::text::secret::stored;
 use crate::verdict::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Context;
 use crate::verdict::logs::cluster::ClusterFile;
@@ -225,6 +226,7 @@ pub fn begin(store: &Path, plan: &Plan, started: SystemTime) -> Result<RunDir, S
             store.display()
         )
     })?;
+    stored::keep(store, dir.path(), &plan.setting.given_text())?;
     plan.save(&dir.plan())?;
     Ok(dir)
 }

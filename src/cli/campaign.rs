@@ -27,9 +27,9 @@ use crate::series::gate::file::Case;
 use crate::series::gate::seeds::SeedList;
 use crate::series::gate::shard::Shard;
 use crate::series::journal::Records;
-use crate::series::spec::RunSpec;
 use crate::series::{Ending, Series, judge};
 use crate::text::names;
+use crate::text::secret::stored;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 use files::Home;
@@ -350,9 +350,13 @@ impl CampaignArgs {
                     file.display()
                 ))
             };
-            return files::read(file)?.ok_or_else(missing);
+            let selection: Selection = files::read(file)?.ok_or_else(missing)?;
+            stored::recalled(file, &selection.given.args().join(" "));
+            return Ok(selection);
         }
-        let more = RunSpec::parse(&self.more)
+        let given = self.run.spec()?;
+        let more = given
+            .parse_more(&self.more)
             .map_err(|error| Failure::usage(format!("after `--`: {error}")))?;
         let strategy = |only: &Only| match only {
             Only::Single => Strategy::Single,
@@ -362,7 +366,7 @@ impl CampaignArgs {
             Only::Requests => Strategy::Requests,
         };
         Ok(Selection {
-            given: more.over(self.run.spec()?),
+            given: more.over(given),
             workloads: self.workload.clone(),
             faults: self.nemesis.clone(),
             survives: self.survives.clone(),

@@ -19,6 +19,7 @@ use crate::report::gate as text;
 use crate::series::gate::file::{self, Gate};
 use crate::series::gate::journal::Folder;
 use crate::series::known::Known;
+use crate::text::secret::echoes::masked_error;
 
 /// Run a test matrix and fail on any unexpected result
 ///
@@ -132,8 +133,10 @@ pub fn main(args: &GateArgs) -> CommandResult {
 fn read(path: &Path, known: &Known) -> Result<(Gate, String), Failure> {
     let wrong = |problem: String| Failure::usage(format!("{}: {problem}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let text = file::located(&text, dir_of(path)).map_err(|error| wrong(error.to_string()))?;
-    let mut gate = file::parse(&text).map_err(|error| wrong(error.to_string()))?;
+    let text = file::located(&text, dir_of(path))
+        .map_err(|error| wrong(masked_error(&error.to_string(), &text)))?;
+    let mut gate =
+        file::parse(&text).map_err(|error| wrong(masked_error(&error.to_string(), &text)))?;
     let mut targets = BTreeSet::new();
     for case in &mut gate.cases {
         let plan = case

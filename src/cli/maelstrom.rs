@@ -138,6 +138,7 @@ impl TestOptions {
     fn plan(&self, seed: u64) -> Result<Plan, String> {
         let mut options = self.options.clone();
         options.bin = options.program()?;
+        options.args = crate::text::secret::hide_arguments(&options.args);
         let kind = Kind::named(&self.workload);
         let mut consistency = self.consistency_models.clone();
         if consistency.is_empty() && kind.is_some_and(Kind::has_transactions) {

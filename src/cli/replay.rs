@@ -11,11 +11,14 @@ use super::runs::{Runs, Shown, Until};
 use super::series::OutputOptions;
 use super::{CommandResult, Failure};
 use crate::plan::Plan;
-use crate::plan::manifest::{COPIES, Manifest};
+use crate::plan::manifest::{COPIES, LeftOut, Manifest, Omission};
+use crate::plan::portable::dir_of;
 use crate::report::progress;
 use crate::series::Job;
 use crate::series::journal::RunId;
 use crate::text::clip::escaped;
+use crate::verdict::Exit;
+use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 
 /// Repeat an earlier run with the same schedule of operations and faults
@@ -24,7 +27,7 @@ use crate::verdict::run_dir::RunDir;
 /// see how often a result reproduces. A run in virtual or simulated time repeats exactly.
 ///
 /// A run from another place uses its copies of the target's files, and executes their commands.
-/// --target, --binary and --image try another build.
+/// --target, --binary and --image try another build. --with supplies a secret that was left out.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -69,6 +72,7 @@ impl Offer for ReplayArgs {
             "virtual",
             "kernel-seed",
             "target",
+            "with",
             "binary",
             "upgrade-to",
             "image",
@@ -85,9 +89,20 @@ pub fn main(args: ReplayArgs) -> CommandResult {
     let path = run.as_ref().map_or(args.run, RunDir::plan);
     let backend = args.backend.spec()?;
     let plan = backend.moved(Plan::load(&path).map_err(Failure::usage)?);
-    if let Some(run) = run.as_ref().filter(|_| backend.target.is_none()) {
-        say_what_is_used(run, &plan);
+    let home = RunDir::open(dir_of(&path));
+    let missing = if backend.target.is_none() {
+        say_what_is_used(&home, &plan)
+    } else {
+        Vec::new()
+    };
+    if missing.iter().any(|it| it.kind == Omission::Code) {
+        return Err(ask_for(
+            &missing,
+            &home,
+            "the replay needs files that were left out",
+        ));
     }
+    let expected = Results::read(&home.results()).map(|it| it.verdict.exit());
     let plan = backend
         .rebuilt(plan)
         .map_err(|error| Failure::usage(error.to_string()))?;
@@ -111,11 +126,27 @@ pub fn main(args: ReplayArgs) -> CommandResult {
         shown: Shown::All,
         original: counted.as_deref().map(RunDir::open),
     };
-    runs.carry_out(&Until::default(), options, &args.output.series)
+    let exit = runs.carry_out(&Until::default(), options, &args.output.series)?;
+    if exit == Exit::Liveness && expected.is_ok_and(|it| it != exit) && !missing.is_empty() {
+        let problem =
+            "this failure is not the original one, and may come from files that were left out";
+        return Err(ask_for(&missing, &home, problem));
+    }
+    Ok(exit)
 }
 
-/// Explains a replay that uses the copies, since it may fail for lack of a file.
-fn say_what_is_used(run: &RunDir, plan: &Plan) {
+fn ask_for(missing: &[LeftOut], run: &RunDir, problem: &str) -> Failure {
+    let names = Vec::from_iter(missing.iter().map(|it| escaped(&it.what))).join(", ");
+    let copies = run.path().join(COPIES);
+    Failure::usage(format!(
+        "{problem}; put your own {names} into {}, or pass --target",
+        copies.display()
+    ))
+}
+
+/// Explains a replay that uses the copies, since it may fail for lack of a file. Returns the
+/// files that it lacks.
+fn say_what_is_used(run: &RunDir, plan: &Plan) -> Vec<LeftOut> {
     let copies = run.path().canonicalize().unwrap_or_default().join(COPIES);
     let setting = &plan.setting;
     let mut used = [&setting.target]
@@ -124,13 +155,14 @@ fn say_what_is_used(run: &RunDir, plan: &Plan) {
     let manifest = Manifest::read(run.path()).ok().flatten();
     let Some(manifest) = manifest.filter(|_| used.any(|it| Path::new(it).starts_with(&copies)))
     else {
-        return;
+        return Vec::new();
     };
     errln!("using the run's own files in {}", copies.display());
-    for it in manifest.left_out {
+    for it in &manifest.left_out {
         errln!(
             "  left out: {}",
             escaped(&format!("{}: {}", it.what, it.why))
         );
     }
+    manifest.missing(run.path()).cloned().collect()
 }

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
-use crate::text::file::Replacement;
+use crate::text::file::{Replacement, editable};
 
 const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
@@ -96,12 +96,22 @@ impl Plan {
         written.map_err(|error| format!("cannot write {}: {error}", path.display()))
     }
 
+    /// Like [`Plan::save`], but takes another name if the file was edited. Returns its path.
+    pub(crate) fn save_beside_edits(&self, path: &Path) -> Result<PathBuf, String> {
+        let mut bytes = Vec::new();
+        let written = self
+            .write(&mut bytes)
+            .and_then(|()| editable::write(path, &bytes));
+        written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+    }
+
     /// Reads a plan file. Errors include the path.
     pub fn load(path: &Path) -> Result<Plan, String> {
         let named = |error: &dyn Display| format!("{}: {error}", path.display());
         let file = File::open(path).map_err(|error| named(&format!("cannot open it: {error}")))?;
         let mut plan = Plan::read(BufReader::new(file)).map_err(|error| named(&error))?;
         let dir = super::portable::dir_of(path);
+        plan.setting.recall_secrets(path);
         plan.setting.locate(dir);
         if let Some(manifest) = super::manifest::Manifest::read(dir)? {
             manifest.relocate(dir, &mut plan.setting);

@@ -29,13 +29,33 @@ pub(crate) struct Manifest {
     pub changed_copies: BTreeMap<PathBuf, String>,
     /// The SHA-256 of each program, by its path.
     pub programs: BTreeMap<PathBuf, String>,
+    /// That of each other file of the build, or its start if the file may be a secret. Earlier
+    /// versions have no such list.
+    pub other_files: Option<BTreeMap<String, String>>,
     pub left_out: Vec<LeftOut>,
+    /// The nodes' data files in which a secret was overwritten, by their paths in the run.
+    pub overwritten: Vec<String>,
+    /// The run's files and directories that could not be searched for secrets.
+    pub unsearched: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeftOut {
     pub what: String,
     pub why: String,
+    #[serde(default)]
+    pub kind: Omission,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Omission {
+    /// The target file or source code, without which a replay makes no sense.
+    Code,
+    /// Another whole file or directory.
+    File,
+    #[default]
+    Other,
 }
 
 /// A program that only its owner can read is known by its size.
@@ -67,6 +87,16 @@ impl Manifest {
         serde_json::from_slice(&text).map(Some).map_err(unreadable)
     }
 
+    fn whole_files_left_out(&self) -> impl Iterator<Item = &LeftOut> {
+        self.left_out.iter().filter(|it| it.kind != Omission::Other)
+    }
+
+    /// The files that were left out, and that nobody has put among the copies since.
+    pub fn missing(&self, run: &Path) -> impl Iterator<Item = &LeftOut> {
+        self.whole_files_left_out()
+            .filter(move |it| !run.join(COPIES).join(&it.what).exists())
+    }
+
     fn has_moved_to(&self, run: &Path) -> bool {
         run.canonicalize().is_ok_and(|it| it != self.run)
     }
@@ -78,7 +108,10 @@ impl Manifest {
             return self
                 .files
                 .iter()
-                .any(|(file, hash)| digest(&original(file)) != *hash);
+                .any(|(file, hash)| digest(&original(file)) != *hash)
+                || self
+                    .whole_files_left_out()
+                    .any(|it| !self.root.join(&it.what).exists());
         }
         let target = Path::new(&setting.target);
         self.files.keys().any(|it| original(it) == target) && !target.exists()
@@ -97,7 +130,12 @@ impl Manifest {
                     .filter(|it| it.is_absolute())?
                     .strip_prefix(&self.root)
                     .ok()?;
-                Some(copies.join(below).components().collect()).filter(|it: &PathBuf| it.exists())
+                let is_asked_for = self
+                    .left_out
+                    .iter()
+                    .any(|it| it.kind == Omission::Code && Path::new(&it.what) == below);
+                Some(copies.join(below).components().collect())
+                    .filter(|it: &PathBuf| it.exists() || is_asked_for && !path.exists())
             });
         }
         if self.has_moved_to(run) {

@@ -3,22 +3,23 @@
 mod repeats;
 mod storage;
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use faultbench_checkers::OpType;
 use faultbench_checkers::check::times::with_digits;
 
 use super::explanation;
-use crate::backend::bundle::is_secret_name;
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::series::gate::markdown::{code, text};
 use crate::text::clip::{clipped, escaped};
-use crate::text::file::replace;
+use crate::text::file::editable;
 use crate::text::names::counted;
+use crate::text::secret;
 use crate::text::shell::quote;
 use crate::verdict::explanation::operations::Operation;
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::{RunDir, SMALLEST, cannot_write};
+use crate::verdict::run_dir::{RunDir, cannot_write};
 use crate::verdict::{Exit, sentence};
 use repeats::Repeats;
 pub(crate) use repeats::{note_replay, note_smallest};
@@ -52,7 +53,9 @@ pub(crate) fn write(dir: &RunDir, results: &Results) -> Result<(), String> {
     let all = all
         .replace(&text(&format!("{}/", results.dir)), "")
         .replace(&format!("{}/", results.dir), "");
-    replace(&dir.issue(), all).map_err(|error| cannot_write(&dir.issue(), &error))
+    editable::write(&dir.issue(), all.as_bytes())
+        .map(drop)
+        .map_err(|error| cannot_write(&dir.issue(), &error))
 }
 
 struct Issue<'a> {
@@ -155,7 +158,8 @@ impl Issue<'_> {
             );
             let _ = write!(
                 out,
-                "\nThe plan in `{SMALLEST}` needs only {size}:\n{}",
+                "\nThe plan in `{}` needs only {size}:\n{}",
+                it.file(),
                 calls(&it.operations)
             );
         }
@@ -187,7 +191,13 @@ impl Issue<'_> {
             self.repeats
                 .smallest
                 .as_ref()
-                .map(|_| format!("{}/{SMALLEST}", commands[0])),
+                .map(|it| format!("{}/{}", commands[0], it.file())),
+        );
+        let given = self.results.setting.given_text();
+        let secrets = BTreeSet::from_iter(secret::names_in(&given)).into_iter();
+        commands.splice(
+            ..0,
+            secrets.map(|it| format!("export {}=YOUR-OWN", secret::variable(it))),
         );
         let often = self.repeats.in_words(self.results);
         format!(
@@ -220,12 +230,10 @@ impl Issue<'_> {
                 code(image.digest.as_deref().unwrap_or("no digest"))
             )
         }));
-        let options = setting.options.iter().map(|(name, value)| {
-            code(&format!(
-                "{name}={}",
-                if is_secret_name(name) { "…" } else { value }
-            ))
-        });
+        let options = setting
+            .options
+            .iter()
+            .map(|(name, value)| code(&format!("{name}={value}")));
         let options = options.chain(setting.bug.iter().map(|it| code(&format!("--bug {it}"))));
         let options = Vec::from_iter(options.chain([format!("seed {}", setting.seed)]));
         let mut lines = few(lines);
@@ -241,6 +249,12 @@ impl Issue<'_> {
             .iter()
             .map(|it| format!("left out: {}, since {}", code(&it.what), prose(&it.why)));
         lines.extend(few(left_out));
+        for (what, files) in [
+            ("a secret was overwritten in", &self.manifest.overwritten),
+            ("not searched for secrets:", &self.manifest.unsearched),
+        ] {
+            lines.extend(few(files.iter().map(|it| format!("{what} {}", code(it)))));
+        }
         format!("## Versions and settings\n\n- {}\n", lines.join("\n- "))
     }
 }

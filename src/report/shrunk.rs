@@ -14,7 +14,6 @@ use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
 use crate::series::shrink::reruns::Reproduction;
 use crate::text::shell::typed_path;
-use crate::verdict::run_dir::SMALLEST;
 
 /// The result for the terminal.
 pub fn text(shrunk: &Shrunk) -> Text {
@@ -32,7 +31,7 @@ pub fn text(shrunk: &Shrunk) -> Text {
 pub fn section(shrunk: &Shrunk) -> String {
     let section = html! {
         h2 { "The smallest failing plan" }
-        p { (sizes(shrunk)) " (" a href=(SMALLEST) { "the plan" } ")" }
+        p { (sizes(shrunk)) " (" a href=(shrunk.file_name()) { "the plan" } ")" }
         (words::explained(&shrunk.example))
         details {
             summary { "How to run this plan again" }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::gate::file::Case;
-use crate::backend::build::{build_of, digest};
+use crate::backend::build::{Digests, digest};
 use crate::plan::Plan;
+use crate::targets;
 
 /// Gives each case what it tests. A target that cannot be built has no digest; its runs say why.
 pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
-    let mut of_targets = BTreeMap::new();
+    let (mut known, mut files) = (BTreeMap::new(), Digests::default());
     for (case, Plan { setting, .. }) in cases.iter_mut().zip(outlines) {
         let target = serde_json::json!([
             setting.target,
@@ -16,11 +17,30 @@ pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
             setting.upgrades,
             setting.images
         ]);
-        let build = of_targets
-            .entry(target.to_string())
-            .or_insert_with(|| build_of(setting).ok());
+        // Cases of one target can differ in the files that these name.
+        let own = serde_json::json!([
+            target,
+            setting.options,
+            setting.program,
+            setting.model,
+            setting
+                .custom_workload
+                .as_ref()
+                .map(|it| [&it.model, &it.generator]),
+            setting.suite.as_ref().map(|it| &it.dir)
+        ]);
+        let keys = [target, own].map(|it| it.to_string());
+        known
+            .entry(keys[0].clone())
+            .or_insert_with(|| files.of_target(setting).ok());
+        known
+            .entry(keys[1].clone())
+            .or_insert_with(|| Some(files.of_build(setting, &targets::build(setting).ok()?)));
         let digests = &mut case.builds.0;
-        digests.extend(build.clone().map(|it| (target.to_string(), it)));
+        digests.extend(
+            keys.iter()
+                .filter_map(|it| Some((it.clone(), known[it].clone()?))),
+        );
         if let Some(plan) = &case.spec.file {
             digests.insert(plan.display().to_string(), digest(plan));
         }

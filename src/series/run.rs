@@ -283,7 +283,8 @@ impl Series {
                 let dir = judged
                     .save(&self.options.store)
                     .map_err(RunError::Harness)?;
-                backend::bundle::save(&dir, &judged.results).map_err(RunError::Harness)?;
+                backend::bundle::save(&dir, &judged.results, self.options.keeper.is_some())
+                    .map_err(RunError::Harness)?;
                 (self.publish)(&dir, &judged.results).map_err(RunError::Harness)?;
                 ran.record.dir = Some(judged.results.dir.clone());
                 ran.record.sentence.clone_from(&judged.results.sentence);

@@ -44,6 +44,7 @@ use super::template::Template;
 pub use crate::compat::description::*;
 use crate::faults::testbed::Moment;
 use crate::text::names;
+use crate::text::secret::echoes::masked_error;
 use crate::text::typed;
 pub use caveat::Caveat;
 pub use client::{ClientKind, ClientPlacement, Database};
@@ -263,7 +264,7 @@ impl Description {
         let dir = path.parent().unwrap_or(Path::new("."));
         let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
         let dir = dir.canonicalize().map_err(|error| named(&error))?;
-        Description::parse(&text, &stem, dir).map_err(|error| named(&error))
+        Description::parse(&text, &stem, dir).map_err(|error| named(&masked_error(&error, &text)))
     }
 
     /// Parses and validates a target file. `name` is used if the file sets no name.

@@ -11,6 +11,7 @@ use std::sync::OnceLock;
 
 use super::description::{ClientKind, Description};
 use super::{NodeCommand, Target};
+use crate::text::secret;
 use crate::topology::node::NodeId;
 
 /// Directories that contain server programs but are often missing from PATH, even for root.
@@ -178,7 +179,7 @@ impl Target {
         dirs.extend(self.faultbench.parent().map(Path::to_owned));
         let command = |program| NodeCommand {
             program,
-            args: args.iter().map(OsString::from).collect(),
+            args: args.iter().map(|it| secret::exposed(it).into()).collect(),
             env: vec![("PATH".into(), env::join_paths(dirs).unwrap_or(path))],
         };
         let missing =

@@ -2,17 +2,36 @@
 
 use std::fmt::{self, Display, Write};
 
+use super::secret::echoes;
+
 /// Formats at most `chars` characters and appends `…` if there are more. Escapes control and
-/// bidirectional characters, which could disguise one string as another.
+/// bidirectional characters, which could disguise one string as another. Masks secrets first,
+/// because a part of one could no longer be recognized.
 pub fn clipped(shown: &dyn Display, chars: usize) -> String {
     let mut clip = Clip {
         out: String::new(),
-        left: chars,
+        left: chars.saturating_add(echoes::longest_bytes()),
     };
-    if write!(clip, "{shown}").is_err() {
-        clip.out.push('…');
+    let is_cut = write!(clip, "{shown}").is_err();
+    let mut end = clip
+        .out
+        .char_indices()
+        .nth(chars)
+        .map_or(clip.out.len(), |it| it.0);
+    let cut = echoes::find(clip.out.as_bytes())
+        .into_iter()
+        .find(|it| it.range.contains(&end));
+    end = cut.map_or(end, |it| it.range.start);
+    let mut out = String::new();
+    for c in echoes::masked(&clip.out[..end]).chars() {
+        if c.is_control() || is_direction(c) {
+            out.extend(c.escape_unicode());
+        } else {
+            out.push(c);
+        }
     }
-    clip.out
+    out.extend((is_cut || end < clip.out.len()).then_some('…'));
+    out
 }
 
 /// Escapes control and bidirectional characters, without shortening the text.
@@ -30,11 +49,7 @@ impl Write for Clip {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         for c in text.chars() {
             self.left = self.left.checked_sub(1).ok_or(fmt::Error)?;
-            if c.is_control() || is_direction(c) {
-                self.out.extend(c.escape_unicode());
-            } else {
-                self.out.push(c);
-            }
+            self.out.push(c);
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! Replaces a file in one step, so that a full disk or a kill never leaves half of it.
 
+pub(crate) mod editable;
+
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};

@@ -13,6 +13,8 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+use super::secret::echoes::Masking;
+
 /// The current run's log file. Output is discarded until the first run starts.
 #[derive(Clone, Default)]
 pub struct RunLog(Arc<Mutex<Option<File>>>);
@@ -29,7 +31,7 @@ impl RunLog {
 impl Write for RunLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &mut *self.0.lock() {
-            Some(file) => file.write(bytes),
+            Some(file) => Masking::new(file).write(bytes),
             None => Ok(bytes.len()),
         }
     }
@@ -76,7 +78,7 @@ fn start(verbose: u8, more_levels: &str) -> RunLog {
     };
     let log = RunLog::default();
     let terminal = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
+        .with_writer(|| Masking::new(io::stderr()))
         .with_ansi(colours())
         .with_filter(env_filter_or(&format!("{level}{more_levels}")));
     let file = tracing_subscriber::fmt::layer()

@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use super::secret::echoes::masked;
+
 /// Formats a `faultbench run` command line.
 pub fn command(args: &[String]) -> String {
     let quoted = args.iter().map(|arg| quote(arg));
@@ -64,7 +66,10 @@ impl Output {
 
 /// Quotes a command's output on one line. Keeps the start and the end of long output.
 pub fn excerpt(output: &str) -> String {
-    let line = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = masked(output)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     let mut chars: Vec<char> = line.chars().filter(|c| !c.is_control()).collect();
     if chars.len() > EXCERPT_CHARS_MAX {
         chars.splice(

@@ -1,4 +1,5 @@
-//! Printing macros that ignore write errors. They strip colors unless writing to a terminal.
+//! Printing macros that ignore write errors. They mask secrets, and strip colors unless writing to
+//! a terminal.
 //!
 //! `println!` and `eprintln!` panic on a closed pipe, as in `faultbench run | head`. A run should
 //! continue in that case, because its results are saved to disk.
@@ -6,20 +7,29 @@
 macro_rules! errln {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(anstream::stderr(), $($text)*);
+        let mut text = String::new();
+        let _ = writeln!(&mut text as &mut dyn std::fmt::Write, $($text)*);
+        let text = $crate::text::secret::echoes::masked(&text);
+        let _ = anstream::stderr().write_all(text.as_bytes());
     }};
 }
 
 macro_rules! out {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = write!(anstream::stdout(), $($text)*);
+        let mut text = String::new();
+        let _ = write!(&mut text as &mut dyn std::fmt::Write, $($text)*);
+        let text = $crate::text::secret::echoes::masked(&text);
+        let _ = anstream::stdout().write_all(text.as_bytes());
     }};
 }
 
 macro_rules! outln {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(anstream::stdout(), $($text)*);
+        let mut text = String::new();
+        let _ = writeln!(&mut text as &mut dyn std::fmt::Write, $($text)*);
+        let text = $crate::text::secret::echoes::masked(&text);
+        let _ = anstream::stdout().write_all(text.as_bytes());
     }};
 }

@@ -21,6 +21,7 @@ use crate::runner::failures::FailedState;
 use crate::runner::faults::FaultRecord;
 use crate::text::file::replace;
 use crate::text::names::Name;
+use crate::text::secret::echoes;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::logs::line::UnusualLine;
 use crate::verdict::symptom::{Shown, stored};
@@ -264,11 +265,32 @@ impl Results {
             results.symptoms =
                 stored::of_results(&results.setting, &results.verdict, results.report.as_ref());
         }
+        // Earlier versions stored the values of secrets.
+        let stored = results.setting.given_text();
+        crate::targets::secrets::hide(&mut results.setting);
+        if results.setting.given_text() != stored {
+            results.mask_secrets().map_err(malformed)?;
+        }
         let code = results.verdict.exit_code;
         let unknown = || serde_json::Error::custom(format!("there is no exit code {code}"));
         Exit::from_code(code)
             .map(|_| results)
             .ok_or_else(|| malformed(unknown()))
+    }
+
+    /// Masks the known secrets in all that the store and its clients have said.
+    pub(crate) fn mask_secrets(&mut self) -> serde_json::Result<()> {
+        if echoes::longest_bytes() == 0 {
+            return Ok(());
+        }
+        let mut all = serde_json::to_value(&*self)?;
+        let fields = all.as_object_mut().into_iter().flatten();
+        // These have paths, which must stay usable.
+        let said = fields.filter(|(name, _)| !["setting", "dir"].contains(&name.as_str()));
+        if said.map(|(_, it)| echoes::mask_json(it)).max() == Some(true) {
+            *self = serde_json::from_slice(&serde_json::to_vec(&all)?)?;
+        }
+        Ok(())
     }
 
     /// A time on the history's clock by which the run had certainly shown the symptom. A fault

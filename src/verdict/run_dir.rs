@@ -16,6 +16,7 @@ use faultbench_checkers::Op;
 use faultbench_checkers::formats::{self, Format, OpReader, ReadOptions};
 
 use crate::plan::Setting;
+use crate::text::secret::stored;
 
 #[derive(Debug, Clone)]
 pub struct RunDir {
@@ -241,6 +242,7 @@ impl RunDir {
                 removed => removed?,
             }
         }
+        stored::forget(store, &self.path);
         fs::remove_dir_all(&self.path)?;
         // Remove the parent directory too, if it is empty.
         let _ = self.path.parent().map(fs::remove_dir);

@@ -21,7 +21,7 @@ pub const TESTS: &[Test] = tests![
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-fn shell(lab: &Lab, script: &str) -> String {
+pub fn shell(lab: &Lab, script: &str) -> String {
     let done = Command::new("sh")
         .args(["-ec", script])
         .current_dir(lab.path(""))
@@ -39,7 +39,7 @@ fn with_files(dir: &str) -> Result<Lab, Skipped> {
 }
 
 /// Unpacks the latest run as `finding` in a new lab, and deletes the old one.
-fn moved(from: Lab) -> Result<Lab, Skipped> {
+pub fn moved(from: Lab) -> Result<Lab, Skipped> {
     let to = if Uid::effective().is_root() {
         Lab::new()?.into_nobodys()?
     } else {
@@ -55,7 +55,7 @@ fn moved(from: Lab) -> Result<Lab, Skipped> {
 }
 
 /// Another user may not reach the Python of this one.
-const SYSTEM: &str = "/usr/bin:/bin";
+pub const SYSTEM: &str = "/usr/bin:/bin";
 
 fn issue(lab: &Lab) -> String {
     fs::read_to_string(lab.path("finding/issue.md")).unwrap()

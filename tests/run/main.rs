@@ -67,6 +67,7 @@ mod saboteurs;
 #[cfg(target_os = "linux")]
 mod schema;
 #[cfg(target_os = "linux")]
+mod secrets;
 mod selftest;
 #[cfg(target_os = "linux")]
 mod shrink;
@@ -117,6 +118,7 @@ fn main() -> std::process::ExitCode {
         requests::TESTS,
         triggers::TESTS,
         bug_reports::TESTS,
+        secrets::TESTS,
         cluster_states::TESTS,
         on_demand::TESTS,
         saboteurs::TESTS,

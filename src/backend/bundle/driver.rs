@@ -5,10 +5,11 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::secrets::{Known, STAND_IN, is_secret_name};
+use super::secrets::STAND_IN;
 use crate::plan::Setting;
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::targets::Target;
+use crate::text::secret;
 use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 use crate::verdict::run_dir::{REQUESTS, RunDir, cannot_write};
@@ -20,11 +21,9 @@ pub(super) fn save(
     dir: &RunDir,
     target: &Target,
     setting: &Setting,
-    known: &Known,
     manifest: &Manifest,
 ) -> Result<(), String> {
-    let Some(command) =
-        command(target, setting, known, manifest).filter(|_| !dir.starts().is_empty())
+    let Some(command) = command(target, setting, manifest).filter(|_| !dir.starts().is_empty())
     else {
         return Ok(());
     };
@@ -48,18 +47,27 @@ env {command} <"$folder/{REQUESTS}"
     written.map_err(|error| cannot_write(&path, &error))
 }
 
-fn command(
-    target: &Target,
-    setting: &Setting,
-    known: &Known,
-    manifest: &Manifest,
-) -> Option<String> {
+fn command(target: &Target, setting: &Setting, manifest: &Manifest) -> Option<String> {
+    // The command would show what the target file was left out for.
+    manifest.files.get(
+        Path::new(&setting.target)
+            .strip_prefix(&manifest.root)
+            .ok()?,
+    )?;
     // The description's own directory has its links resolved.
     let below = Path::new(&setting.target)
         .parent()?
         .strip_prefix(&manifest.root)
         .ok()?;
-    let place = target.place(NodeId(0), &[Ipv4Addr::LOCALHOST], Path::new("."));
+    let mut place = target.place(NodeId(0), &[Ipv4Addr::LOCALHOST], Path::new("."));
+    let mut options = place.options.clone();
+    for (name, value) in &mut options {
+        if target.description.options.get(name)?.choices.is_empty() {
+            *value =
+                secret::without_value(name, setting.options.get(name).unwrap_or(value), STAND_IN);
+        }
+    }
+    place.options = &options;
     let process = target.description.processes(NodeId(0)).first()?;
     let command = target.command_on_node(&process.command, &place).ok()?;
     let variables = command
@@ -67,10 +75,11 @@ fn command(
         .iter()
         .filter(|(name, _)| name != "PATH")
         .map(|(name, value)| {
-            let name = name.to_string_lossy();
-            let value =
-                if is_secret_name(&name) { STAND_IN.into() } else { value.to_string_lossy() };
-            format!("{name}={value}")
+            format!(
+                "{}={}",
+                name.display(),
+                secret::without_value(&name.to_string_lossy(), &value.to_string_lossy(), STAND_IN)
+            )
         });
     // A program that was not copied is looked up by its name.
     let is_copied = |it: &Path| {
@@ -85,12 +94,7 @@ fn command(
         .into_iter()
         .chain(command.args.iter().map(AsRef::as_ref));
     let words = variables.chain(words.map(|it| it.to_string_lossy().into_owned()));
-    let given = setting
-        .options
-        .iter()
-        .filter(|(name, _)| is_secret_name(name));
-    let given = Vec::from_iter(given.map(|(_, value)| value.as_str()));
-    let words = words.map(|it| known.clean_argument(&it, &given));
+    let words = secret::without_arguments(&Vec::from_iter(words), STAND_IN).into_iter();
     let dir = target.description.dir.to_string_lossy();
     let copy = Path::new("/").join(below);
     let copy = format!("\"$files\"{}", quote(&copy.to_string_lossy()));

@@ -24,6 +24,7 @@ use crate::runner::client::CpuUse;
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
 use crate::targets::template::Template;
+use crate::text::secret::echoes::{Masking, masked};
 use crate::text::shell::{OUTPUT_BYTES_MAX, Output};
 use crate::topology::node::NodeId;
 
@@ -346,19 +347,20 @@ impl NodeTask {
 /// Copies a command's output to its log, and returns the end of it.
 fn copy(mut output: impl Read, mut log: File, is_shown: bool) -> String {
     let (mut buffer, mut tail) = (vec![0; 1 << 16], Vec::new());
+    let mut terminal = Masking::new(io::stderr());
     loop {
         match output.read(&mut buffer) {
             Ok(length @ 1..) => {
                 // Keep reading if the disk is full, or the command would block.
                 let _ = log.write_all(&buffer[..length]);
                 if is_shown {
-                    let _ = io::stderr().write_all(&buffer[..length]);
+                    let _ = terminal.write_all(&buffer[..length]);
                 }
                 tail.extend(&buffer[..length]);
                 tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            _ => return String::from_utf8_lossy(&tail).into_owned(),
+            _ => return masked(&String::from_utf8_lossy(&tail)).into_owned(),
         }
     }
 }

@@ -178,6 +178,11 @@ async fn try_one(
         .replayed
         .as_deref()
         .and_then(|it| Manifest::read(it).ok()?);
+    let overwritten = manifest.iter().flat_map(|it| &it.overwritten);
+    let mut overwritten = overwritten.filter_map(|it| Some(of.replayed.as_ref()?.join(it)));
+    if overwritten.any(|it| dirs.iter().any(|dir| it.starts_with(dir.join(DATA)))) {
+        return Err("was left out, since a secret in its files was overwritten".to_owned());
+    }
     let is_same = match manifest {
         Some(then) => changed_files(&then, setting).is_empty(),
         None => kept.build == build_of(setting).ok(),

@@ -9,6 +9,7 @@ use super::{Fallible, search_path};
 use crate::backend::{Options, images};
 use crate::host::uml::{Guest, STEPS};
 use crate::plan::Plan;
+use crate::text::secret;
 use crate::verdict::run_dir::RunDir;
 
 /// The guest inherits only these environment variables, so that runs do not depend on the shell.
@@ -35,6 +36,10 @@ impl Start {
         let composed = target.description.composed.iter();
         let env = composed.flat_map(|compose| compose.environment.clone());
         let env = env.chain(INHERITED.iter().filter_map(inherited));
+        let given = plan.setting.given_text();
+        let env = env.chain(
+            secret::all_in(&given).map(|it| (secret::variable(it.name()), it.expose().to_owned())),
+        );
         let job = Job {
             program: env::current_exe()?,
             env: env.chain([("PATH".to_owned(), path)]).collect(),

@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 use super::topology::Topology;
 use crate::plan::Setting;
 use crate::text::names;
+use crate::text::secret;
 
 #[derive(Debug, Clone, PartialEq, Parser, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -101,9 +102,10 @@ impl Options {
         for (name, value) in &setting.options {
             match name.as_str() {
                 "args" => {
-                    args = serde_json::from_str(value).map_err(|error| {
-                        format!("the plan's `args` must be a JSON list of strings: {error}")
-                    })?;
+                    args =
+                        serde_json::from_str(&secret::exposed_in_json(value)).map_err(|error| {
+                            format!("the plan's `args` must be a JSON list of strings: {error}")
+                        })?;
                 }
                 "real-time" if value == "true" => words.push(format!("--{name}")),
                 _ => words.push(format!("--{name}={value}")),

@@ -14,6 +14,7 @@ use crate::series::campaign::{Campaign, Combination, Earlier, Memory, Selection,
 use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
+use crate::text::secret::{echoes, stored};
 use crate::verdict::run_dir::cannot_write;
 
 /// What the campaign was asked to do, with the memory that it began with.
@@ -52,8 +53,8 @@ pub fn read<T: DeserializeOwned>(file: &Path) -> Result<Option<T>, RunError> {
     if !file.exists() {
         return Ok(None);
     }
-    let text = fs::read(file).map_err(|error| wrong(&error))?;
-    serde_json::from_slice(&text).map_err(|error| wrong(&error))
+    let text = fs::read_to_string(file).map_err(|error| wrong(&error))?;
+    serde_json::from_str(&echoes::with_placeholders(&text)).map_err(|error| wrong(&error))
 }
 
 pub fn json(value: &impl Serialize) -> Result<String, RunError> {
@@ -84,7 +85,11 @@ impl Home {
     pub fn claim(&self, selection: &Selection) -> Result<(), RunError> {
         let claimed = target_file(selection).map_or(Ok(()), |it| self.folder.claim(it));
         claimed.map_err(|error| RunError::Harness(cannot_write(self.folder.path(), &error)))?;
-        self.write(BRIEF, &json(selection)?)
+        let given = selection.given.args().join(" ");
+        self.write(BRIEF, &json(selection)?)?;
+        // Shards on other machines read the brief from the store.
+        stored::keep(&self.store, &self.folder.path().join(BRIEF), &given)
+            .map_err(RunError::Harness)
     }
 
     fn report(&self, ending: &str) -> String {

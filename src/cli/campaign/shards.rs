@@ -42,7 +42,8 @@ pub(super) fn submit(
         name: planned.target.clone(),
         work: Work::Campaign,
         file: home.folder.path().join(BRIEF).display().to_string(),
-        text: json(selection)?,
+        // A pod has no other source for the secrets.
+        text: crate::text::secret::exposed_in_json(&json(selection)?),
         program: on::program()?,
         args: [flags, args.output.args()].concat(),
         store: home.store.display().to_string(),

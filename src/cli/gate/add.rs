@@ -16,6 +16,7 @@ use crate::report::layout::{field, fields};
 use crate::series::Series;
 use crate::series::gate::regression::{Added, Addition, MISSED_MAX, Rate, with_needed_faults};
 use crate::series::shrink::of_run::{self, ShrinkError};
+use crate::text::secret::{self, stored};
 use crate::text::shell::typed_path;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -107,6 +108,8 @@ pub fn main(args: &AddArgs) -> CommandResult {
     let mut runs = 0;
     for file in [run.smallest(), run.plan()].iter().filter(|it| it.exists()) {
         let mut plan = with_needed_faults(&Plan::load(file).map_err(Failure::usage)?, &results);
+        crate::targets::secrets::hide(&mut plan.setting);
+        let given = plan.setting.given_text();
         // Each of the gate's seeds must give other timing.
         plan.setting.virtual_time.iter_mut().for_each(|it| {
             plan.setting.seed = it.kernel_seed.take().unwrap_or(plan.setting.seed);
@@ -132,7 +135,11 @@ pub fn main(args: &AddArgs) -> CommandResult {
                 .after(&plan, &results, &repeated)
                 .write(plan, symptom.clone(), rate)
                 .map_err(Failure::harness)?;
+            stored::keep(&args.store, &added.plan, &given).map_err(Failure::harness)?;
             crate::cli::print_either(&added, args.json, text);
+            for variable in secret::names_in(&given).map(secret::variable) {
+                errln!("the plan leaves out a secret; in CI and on other machines, set {variable}");
+            }
             return Ok(Exit::Valid);
         }
     }

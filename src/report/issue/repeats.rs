@@ -12,7 +12,7 @@ use crate::text::names::counted;
 use crate::verdict::Exit;
 use crate::verdict::explanation::operations::Operation;
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::RunDir;
+use crate::verdict::run_dir::{RunDir, SMALLEST};
 
 const FILE: &str = "repeats.json";
 
@@ -35,6 +35,13 @@ pub(super) struct Smallest {
     pub faults: usize,
     pub operations: Vec<Operation>,
     count: Count,
+    file: Option<String>,
+}
+
+impl Smallest {
+    pub fn file(&self) -> &str {
+        self.file.as_deref().unwrap_or(SMALLEST)
+    }
 }
 
 impl Repeats {
@@ -111,6 +118,7 @@ pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
 pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {
     update(run, |repeats, _| {
         repeats.smallest = Some(Smallest {
+            file: Some(shrunk.file_name().to_owned()),
             calls: shrunk.calls,
             faults: shrunk.faults,
             operations: shrunk.example.operations.clone(),

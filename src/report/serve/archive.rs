@@ -12,6 +12,7 @@ use hyper::body::{Bytes, Frame};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::Body;
+use crate::text::secret::stored;
 
 /// The number of chunks that may wait to be sent, and the size of each chunk.
 const WAITING: usize = 8;
@@ -50,7 +51,7 @@ fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &Path) -> io
         let entry = entry?;
         let (path, name) = (entry.path(), name.join(entry.file_name()));
         let kind = entry.file_type()?;
-        if kind.is_dir() {
+        if kind.is_dir() && entry.file_name() != stored::FOLDER {
             add(archive, &path, &name)?;
         } else if kind.is_file() {
             let file = File::open(path)?;

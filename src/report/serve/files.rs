@@ -12,6 +12,7 @@ use percent_encoding::percent_decode_str;
 
 use super::Body;
 use crate::report::markup::{document, encoded};
+use crate::text::secret::stored;
 use crate::verdict::run_dir::RunDir;
 
 const CHUNK_BYTES: usize = 1 << 16;
@@ -43,7 +44,10 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
     // A symlink could point outside the store.
     let inside = |path: PathBuf| -> io::Result<PathBuf> {
         let path = path.canonicalize()?;
-        path.starts_with(store).then_some(path).ok_or_else(nothing)
+        let is_public = path
+            .strip_prefix(store)
+            .is_ok_and(|it| !it.iter().any(|it| it == stored::FOLDER));
+        is_public.then_some(path).ok_or_else(nothing)
     };
     let wanted = store.join(names.iter().collect::<PathBuf>());
     if let [family, run] = names.as_slice()

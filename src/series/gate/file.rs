@@ -31,6 +31,7 @@ use crate::series::record::Builds;
 use crate::series::spec::{Given, RunSpec};
 use crate::targets::version;
 use crate::text::names::same;
+use crate::text::secret::echoes;
 use crate::text::typed::Whole;
 use crate::verdict::symptom::Named;
 
@@ -220,8 +221,9 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
             return Err(GateFileError::TooMany);
         }
         for point in points(&options) {
-            let name = name(raw.name.as_deref(), &options, &point);
             let given = Vec::from_iter(point.iter().flat_map(OptionValue::given));
+            let given = Given::without_secrets(&given, RunSpec::default().target());
+            let name = echoes::with_placeholders(&name(raw.name.as_deref(), &options, &point));
             let spec = RunSpec::of(&given).map_err(|error| GateFileError::Case {
                 case: name.clone(),
                 problem: error.to_string(),

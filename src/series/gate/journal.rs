@@ -19,6 +19,7 @@ use super::shard::Shard;
 pub use crate::series::journal::Journal;
 use crate::series::journal::Records;
 use crate::series::record::Record;
+use crate::text::secret::echoes;
 
 const CASES: &str = "cases.json";
 
@@ -242,7 +243,8 @@ impl Reader {
             let whole = text.iter().rposition(|&byte| byte == b'\n');
             let whole = whole.map_or(0, |end| end + 1);
             for line in text[..whole].split_inclusive(|&byte| byte == b'\n') {
-                records.push(serde_json::from_slice(line).map_err(|error| {
+                let record = echoes::with_placeholders(&String::from_utf8_lossy(line));
+                records.push(serde_json::from_str(&record).map_err(|error| {
                     invalid(&path, format!("invalid run record at byte {read}: {error}"))
                 })?);
                 *read += line.len() as u64;

@@ -68,6 +68,13 @@ pub struct Shrunk {
     pub seconds: f64,
 }
 
+impl Shrunk {
+    /// The name of the plan's file in the run's directory.
+    pub(crate) fn file_name(&self) -> &str {
+        self.file.rsplit('/').next().unwrap_or_default()
+    }
+}
+
 /// Why shrinking produced no plan.
 #[derive(Debug, thiserror::Error)]
 pub enum ShrinkError {
@@ -104,7 +111,8 @@ pub fn shrink(
     // Continue even if locking fails, although concurrent searches could then interfere.
     let _held = run.hold();
     let _scratch = Claim::of(&run.scratch());
-    let plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
+    let mut plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
+    crate::targets::secrets::hide(&mut plan.setting);
     let series = series(run, &plan, options, jobs)?;
     // A cluster that did not start has no history to check.
     let results = Results::read(&run.results()).ok();
@@ -132,8 +140,9 @@ pub fn shrink(
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
-    let file = run.smallest();
-    plan.save(&file).map_err(ShrinkError::Broken)?;
+    let file = plan
+        .save_beside_edits(&run.smallest())
+        .map_err(ShrinkError::Broken)?;
     Ok(Shrunk {
         run: run.path().display().to_string(),
         file: file.display().to_string(),

@@ -8,7 +8,9 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::RunSpec;
 use super::options::{OPTIONS, OpenList, RunOption, Takes, tidied};
+use crate::targets::secrets;
 use crate::text::names;
+use crate::text::secret::echoes;
 
 /// The options that can accompany `--plan`.
 const WITH_PLAN: [&str; 7] = [
@@ -33,6 +35,29 @@ impl Given {
     pub fn new(name: &str, value: Option<String>) -> Given {
         let name = name.to_owned();
         Given { name, value }
+    }
+
+    /// These options with placeholders for their secrets. `target` applies if they name none.
+    pub(crate) fn without_secrets(all: &[Given], target: &str) -> Vec<Given> {
+        let named = all
+            .iter()
+            .find(|it| ["target", "compose"].contains(&&*it.name));
+        let target = named.and_then(|it| it.value.as_deref()).unwrap_or(target);
+        let mut all = all.to_vec();
+        for pair in all
+            .iter_mut()
+            .filter(|it| it.name == "with")
+            .flat_map(|it| &mut it.value)
+        {
+            let (name, value) = pair.split_once('=').unwrap_or_default();
+            let shown = secrets::hide_option(target, name.trim(), value.trim());
+            if shown != value.trim() {
+                let shown = format!("{}={shown}", name.trim());
+                echoes::note_phrase(pair, &shown);
+                *pair = shown;
+            }
+        }
+        all
     }
 }
 
@@ -86,6 +111,11 @@ impl RunSpec {
 
     /// Reads a user's options. Keeps their spelling in `asked`.
     pub fn of(given: &[Given]) -> Result<RunSpec, OptionError> {
+        RunSpec::for_target(given, RunSpec::default().target())
+    }
+
+    fn for_target(given: &[Given], target: &str) -> Result<RunSpec, OptionError> {
+        let given = Given::without_secrets(given, target);
         let is_unknown = |it: &&Given| !OPTIONS.iter().any(|option| option.is(it));
         if let Some(unknown) = given.iter().find(is_unknown) {
             return Err(OptionError::Unknown(unknown.name.clone()));
@@ -116,14 +146,18 @@ impl RunSpec {
 
     /// Parses the arguments of `faultbench run` that a user or a stored journal gives.
     pub fn parse(args: &[impl AsRef<OsStr>]) -> Result<RunSpec, OptionError> {
+        RunSpec::default().parse_more(args)
+    }
+
+    /// Like [`RunSpec::parse`], for further options of this spec's target.
+    pub(crate) fn parse_more(&self, args: &[impl AsRef<OsStr>]) -> Result<RunSpec, OptionError> {
         let command = Command::new("run")
             .no_binary_name(true)
             .disable_help_flag(true);
         let command = command.args(OPTIONS.iter().map(RunOption::arg));
         let matches = command.try_get_matches_from(args)?;
-        RunSpec::of(&Vec::from_iter(
-            OPTIONS.iter().flat_map(|it| it.given(&matches)),
-        ))
+        let given = Vec::from_iter(OPTIONS.iter().flat_map(|it| it.given(&matches)));
+        RunSpec::for_target(&given, self.target())
     }
 }
 

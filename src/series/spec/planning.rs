@@ -21,6 +21,7 @@ use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, s
 use crate::seed::Seed;
 use crate::targets::{self, description::Description};
 use crate::text::names::{self, same};
+use crate::text::secret;
 
 /// The nemesis that requests a random mix of faults.
 const ALL: &str = "all";
@@ -103,7 +104,7 @@ impl RunSpec {
         let op_timeout = description.workload_named(workload)?.op_timeout();
         let mut rng = Seed(seed).stream("commands", 0);
         let pick = |count: usize| rng.random_range(0..count as u64) as usize;
-        Ok(Setting {
+        let mut setting = Setting {
             version: PLAN_VERSION,
             seed,
             target: absolute(target)?,
@@ -141,7 +142,9 @@ impl RunSpec {
             recovery_deadline_ms: millis(self.recovery_deadline_of(description)),
             asked: Vec::new(),
             origin: None,
-        })
+        };
+        targets::secrets::hide(&mut setting);
+        Ok(setting)
     }
 
     fn test_program(&self) -> Result<Option<TestProgram>, PlanError> {
@@ -237,10 +240,23 @@ impl RunSpec {
         Ok(base.consistency.clone())
     }
 
-    /// Gives a stored plan the target, the programs and the images that this spec names.
+    /// Gives a stored plan the target, programs, images and secrets that this spec names.
     pub(crate) fn rebuilt(&self, mut plan: Plan) -> Result<Plan, PlanError> {
         let setting = &mut plan.setting;
+        targets::secrets::hide(setting);
         let before = setting.clone();
+        for (name, value) in &self.options {
+            let stored = setting.options.get_mut(name);
+            let stored = stored.filter(|it| secret::names_in(it).next().is_some());
+            stored
+                .ok_or_else(|| {
+                    PlanError::Options(format!(
+                        "--with {name}: the plan has no secret in this option, and a replay cannot \
+                     change other values; edit a copy of the plan instead"
+                    ))
+                })?
+                .clone_from(value);
+        }
         if let Some(target) = &self.target {
             setting.target = absolute(target)?;
         }
