@@ -17,6 +17,7 @@ runs:
   artifacts:
     when: always
     paths: ["part-*"]
+    exclude: ["part-*/.secrets/*"]
 
 verdict:
   stage: verdict
@@ -26,5 +27,6 @@ verdict:
   artifacts:
     when: always
     paths: [gate.xml, store]
+    exclude: ["store/.secrets/*"]
     reports:
       junit: gate.xml

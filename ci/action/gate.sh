@@ -49,7 +49,7 @@ faultbench "${command[@]}" --store "$work/store" "${options[@]}" || code=$?
 
 # The store is archived because artifacts cannot hold symbolic links or file names with colons.
 if [ -n "$INPUT_SHARD" ] || [ $code -ne 0 ]; then
-    tar czf "$RUNNER_TEMP/$artifact.tar.gz" --directory "$work" store
+    tar czf "$RUNNER_TEMP/$artifact.tar.gz" --exclude .secrets --directory "$work" store
     echo "artifact=$artifact" >>"$GITHUB_OUTPUT"
 fi
 exit $code

@@ -132,44 +132,55 @@ impl Digests {
         format!("{:x}", hasher.finalize())
     }
 
-    /// A digest of the files, the pinned images and the secrets of a setting. Options name a
+    /// A digest of the files and the secrets of a setting. Options name a
     /// secret only by its placeholder, so nothing else would show that it has changed.
     pub(crate) fn of_build(&mut self, setting: &Setting, target: &Target) -> String {
         let files = Build::of(setting, Some(target)).digests(self).into_values();
-        let images = setting.images.values().filter_map(|it| it.digest.clone());
         let text = setting.given_text();
         let secrets = secret::all_in(&text)
             .map(|it| format!("{it}{:.SECRET_DIGEST_CHARS$x}", Sha256::digest(it.expose())));
-        combined(files.chain(images).chain(secrets))
+        combined(files.chain(secrets))
     }
 
-    /// Like [`build_of`], without what a run's options and its workload add to the target.
-    pub(crate) fn of_target(&mut self, setting: &Setting) -> Result<String, RunError> {
-        let (setting, target) = pinned(Setting {
-            options: BTreeMap::new(),
-            ..setting.clone()
-        })?;
-        let bare = Setting {
-            program: None,
-            model: None,
-            custom_workload: None,
-            suite: None,
-            ..setting
-        };
-        Ok(self.of_build(&bare, &target))
+    /// A digest of the target file, its images, and the files in its commands. It is the only one
+    /// that the journals of earlier versions have, so its parts must stay as they are.
+    pub(crate) fn of_commands(&mut self, setting: &Setting) -> Result<String, RunError> {
+        let mut setting = setting.clone();
+        images::pin(&mut setting).map_err(RunError::Refused)?;
+        let target = targets::build(&setting).map_err(RunError::Refused)?;
+        let mut files = target.files();
+        files.extend(
+            setting
+                .binaries
+                .into_values()
+                .chain(setting.upgrades.into_values()),
+        );
+        files.extend(target.description.composed.iter().map(|it| it.file.clone()));
+        files.extend((!target.is_built_in).then(|| PathBuf::from(setting.target)));
+        let images = setting.images.into_values().filter_map(|it| it.digest);
+        Ok(combined(
+            files.iter().map(|it| self.whole(it)).chain(images),
+        ))
     }
 }
 
-fn pinned(mut setting: Setting) -> Result<(Setting, Target), RunError> {
-    images::pin(&mut setting).map_err(RunError::Refused)?;
-    let target = targets::build(&setting).map_err(RunError::Refused)?;
-    Ok((setting, target))
-}
-
-/// A digest of the target file, its programs, their scripts and its images, wherever they are.
+/// Identifies the target file, its programs, their scripts and its images, wherever they are.
 pub fn build_of(setting: &Setting) -> Result<String, RunError> {
-    let (setting, target) = pinned(setting.clone())?;
-    Ok(Digests::default().of_build(&setting, &target))
+    let mut digests = Digests::default();
+    let of_commands = digests.of_commands(setting)?;
+    let target = targets::build(setting).map_err(RunError::Refused)?;
+    Ok(format!(
+        "{of_commands}-{}",
+        digests.of_build(setting, &target)
+    ))
+}
+
+/// Whether these results of [`build_of`] are of one build. Those of earlier versions have only the
+/// first of its two digests.
+pub(crate) fn are_one_build<'a>(all: impl IntoIterator<Item = &'a String>) -> bool {
+    let mut first = BTreeMap::new();
+    let mut digests = all.into_iter().flat_map(|it| it.split('-').enumerate());
+    digests.all(|(at, digest)| *first.entry(at).or_insert(digest) == digest)
 }
 
 #[cfg(test)]
@@ -220,7 +231,10 @@ mod tests {
         let before = build_of(&setting).unwrap();
         for (name, text) in files {
             fs::write(at(name), format!("{text}\n")).unwrap();
-            assert_ne!(build_of(&setting).unwrap(), before, "{name}");
+            assert!(
+                !are_one_build([&build_of(&setting).unwrap(), &before]),
+                "{name}"
+            );
             assert_eq!(
                 bundle::changed_files(&manifest, &setting).len(),
                 1,
@@ -229,5 +243,7 @@ mod tests {
             fs::write(at(name), text).unwrap();
         }
         assert_eq!(build_of(&setting).unwrap(), before);
+        let earlier = combined(["t/t.toml", "t/start.sh"].iter().map(|it| digest(&at(it))));
+        assert!(are_one_build([&earlier, &before]));
     }
 }

@@ -15,6 +15,7 @@ use super::series::{OutputOptions, SeriesOptions};
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
 use crate::backend;
+use crate::backend::build::are_one_build;
 use crate::backend::guest::forks::Forks;
 use crate::host::machine::Headroom;
 use crate::report::campaign::status::StatusLine;
@@ -204,7 +205,10 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let resumes = args.resume && home.folder.path().exists();
     let mut earlier = resumes.then(|| home.earlier(&selection)).transpose()?;
     let journal = earlier.iter().flat_map(|it| &it.journal);
-    if journal.filter_map(Worker::of).any(|it| it.build != build) {
+    if journal
+        .filter_map(Worker::of)
+        .any(|it| !are_one_build([&it.build, &build]))
+    {
         earlier = None;
         args.recall(&mut selection, &home, false)?;
         (campaign, space) = selection.plan()?;

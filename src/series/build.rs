@@ -32,7 +32,7 @@ pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
         let keys = [target, own].map(|it| it.to_string());
         known
             .entry(keys[0].clone())
-            .or_insert_with(|| files.of_target(setting).ok());
+            .or_insert_with(|| files.of_commands(setting).ok());
         known
             .entry(keys[1].clone())
             .or_insert_with(|| Some(files.of_build(setting, &targets::build(setting).ok()?)));

@@ -15,7 +15,7 @@ use super::found::Found;
 use super::snapshot::{Restored, Snapshot, Start};
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
-use crate::backend::build::build_of;
+use crate::backend::build::{are_one_build, build_of};
 use crate::backend::bundle::changed_files;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::fate::{self, FileStep};
@@ -185,7 +185,11 @@ async fn try_one(
     }
     let is_same = match manifest {
         Some(then) => changed_files(&then, setting).is_empty(),
-        None => kept.build == build_of(setting).ok(),
+        None => kept
+            .build
+            .as_ref()
+            .zip(build_of(setting).ok())
+            .is_some_and(|(then, now)| are_one_build([then, &now])),
     };
     if !is_same || kept.version != of.version {
         return Err("was left out, since another build of the store has written it".to_owned());

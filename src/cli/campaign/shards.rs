@@ -132,7 +132,7 @@ fn sum_up(selection: &Selection, home: &Home, shards: usize) -> Result<Campaign,
     campaign.inherit(&home.memory(selection, false)?);
     let earlier = home.earlier(selection)?;
     let workers = Vec::from_iter(earlier.journal.iter().filter_map(Worker::of));
-    if workers.iter().any(|it| it.build != workers[0].build) {
+    if !backend::build::are_one_build(workers.iter().map(|it| &it.build)) {
         return Err(Failure::usage(
             "the shards have tested different builds of the store; build it once, and give each \
              shard a copy",
