@@ -1,12 +1,14 @@
 //! Finds an acknowledged update that a restart has lost. A model without real time lets a new
 //! client read any old state, and the bank's total is the same after a lost transfer.
 
+mod counters;
 mod keys;
 mod ledger;
 
 use super::report::{Finding, Report, Validity};
 use crate::history::CallId;
 use crate::{Op, Process};
+use counters::Counters;
 use keys::Keys;
 use ledger::Ledger;
 
@@ -24,15 +26,17 @@ pub(super) struct Durability {
 enum Data {
     Keys(Keys),
     Accounts(Ledger),
+    Counters(Counters),
 }
 
 impl Durability {
     /// `None` for the other models, whose own checkers find lost updates.
     pub fn of(model: &str) -> Option<Durability> {
         let data = match model {
-            "list-append" | "rw-register" | "register" | "cas-register" => {
+            "list-append" | "rw-register" | "rw-range" | "register" | "cas-register" => {
                 Data::Keys(Keys::default())
             }
+            "monotonic" => Data::Counters(Counters::default()),
             "bank" => Data::Accounts(Ledger::default()),
             _ => return None,
         };
@@ -54,6 +58,7 @@ impl Durability {
     pub fn take(&mut self, call: CallId, op: &Op) {
         if self.found.is_none() {
             self.found = match &mut self.data {
+                Data::Counters(counters) => counters.take(call, op, self.owed_before),
                 Data::Keys(keys) => keys.take(call, op, self.owed_before),
                 Data::Accounts(ledger) => ledger.take(call, op, self.owed_before),
             };

@@ -1,6 +1,6 @@
 //! The updates of lists and registers, and what a read after a restart owes to them.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 
 use crate::check::report::Finding;
@@ -8,11 +8,16 @@ use crate::check::words::Moment;
 use crate::history::CallId;
 use crate::{Op, OpType, Value};
 
+/// The keys of a scan beyond this many are not compared.
+const SCANNED_KEYS_MAX: usize = 1 << 16;
+
 #[derive(Default)]
 pub(super) struct Keys {
     /// Each key's updates that have not failed, in the order of their starts.
     updates: FxHashMap<i64, Vec<Update>>,
     open: FxHashMap<usize, Open>,
+    /// The keys that a delete may have removed.
+    deleted: FxHashSet<i64>,
 }
 
 struct Open {
@@ -42,6 +47,30 @@ impl Step<'_> {
     }
 }
 
+/// A scan reads each key of its range, also those for which it finds no row.
+fn scanned(step: &Value) -> Option<impl Iterator<Item = Step<'_>>> {
+    let [_, range, rows] = step.as_items()? else {
+        return None;
+    };
+    let [from, to] = range.as_items()? else {
+        return None;
+    };
+    let rows = rows
+        .as_items()?
+        .iter()
+        .filter_map(|row| match row.as_items()? {
+            [key, value] => Some((key.as_int()?, value)),
+            _ => None,
+        });
+    let rows = FxHashMap::from_iter(rows);
+    let keys = (from.as_int()?..to.as_int()?).take(SCANNED_KEYS_MAX);
+    Some(keys.map(move |key| Step {
+        f: "r",
+        key,
+        value: rows.get(&key).copied().unwrap_or(&Value::Nil),
+    }))
+}
+
 fn steps<'a>(op: &'a Op, value: &'a Value) -> Vec<Step<'a>> {
     let of_transaction = |step: &'a Value| match step.as_items()? {
         [f, key, value] => Some(Step {
@@ -56,7 +85,7 @@ fn steps<'a>(op: &'a Op, value: &'a Value) -> Vec<Step<'a>> {
         ("txn", steps) => steps
             .into_iter()
             .flatten()
-            .filter_map(of_transaction)
+            .flat_map(|it| scanned(it).into_iter().flatten().chain(of_transaction(it)))
             .collect(),
         ("cas", Some([_, value])) => vec![Step {
             f: "write",
@@ -89,6 +118,10 @@ impl Keys {
 
     /// Returns the key, if the step is an update.
     fn begin(&mut self, call: CallId, op: &Op, step: &Step) -> Option<i64> {
+        if step.f == "delete" {
+            self.deleted.insert(step.key);
+            return Some(step.key);
+        }
         let value = step.value.as_int().filter(|_| !step.is_read())?;
         self.updates.entry(step.key).or_default().push(Update {
             call: call.number,
@@ -128,6 +161,9 @@ impl Keys {
             seen.is_seen = true;
         }
         let owed_before = owed_before?;
+        if value.is_nil() && self.deleted.contains(key) {
+            return None;
+        }
         let is_owed = |it: &&Update| {
             it.is_acknowledged
                 && it

@@ -24,7 +24,8 @@ fn restart(recording: &mut Recording) {
 }
 
 fn is_lost(recording: &Recording, model: &str) -> bool {
-    let consistency = Vec::from_iter((model != "bank").then_some(Model::ReadCommitted));
+    let consistency =
+        Vec::from_iter((!["bank", "monotonic"].contains(&model)).then_some(Model::ReadCommitted));
     let mut check = model_named(model).unwrap().checker(&Params {
         consistency,
         ..Params::default()
@@ -158,5 +159,66 @@ proptest! {
         for found in subsets.map(balances) {
             prop_assert_eq!(is_lost(&bank(&transfers, found), "bank"), !allowed.contains(&found));
         }
+    }
+}
+
+proptest! {
+    /// Each increment reads, writes and is acknowledged in three turns, so it may overwrite others.
+    #[test]
+    fn a_register_owes_what_its_increments_have_certainly_added(clients in 1..4usize, turns in vec(0..6usize, 0..60)) {
+        let is_lost_with = |found: &dyn Fn(i64) -> i64| {
+            let recording = &mut Recording::default();
+            recording.call(0, "inc", Value::Nil);
+            let (mut register, mut seen, mut stage) = (1, [0; 3], [0; 3]);
+            for client in turns.iter().map(|it| it % clients) {
+                match stage[client] % 3 {
+                    0 => {
+                        recording.invoke(client as i64, "inc", Value::Nil);
+                        seen[client] = register;
+                    }
+                    1 => register = seen[client] + 1,
+                    _ => _ = recording.ok(client as i64, "inc", Value::Nil),
+                }
+                stage[client] += 1;
+            }
+            restart(recording);
+            recording.invoke(9, "read", Value::Nil);
+            recording.ok(9, "read", found(register));
+            is_lost(recording, "monotonic")
+        };
+        prop_assert!(!is_lost_with(&|kept| kept));
+        prop_assert!(is_lost_with(&|_| 0));
+        prop_assert!(clients > 1 || is_lost_with(&|_| turns.len() as i64 / 3));
+    }
+}
+
+#[test]
+fn a_scan_owes_the_rows_in_its_range_that_nobody_has_deleted() {
+    for (from, is_deleted, is_found, expected) in [
+        (0, false, true, false),
+        (0, false, false, true),
+        (0, true, false, false),
+        (1, false, false, false),
+    ] {
+        let scan = |rows| {
+            Value::List(vec![Value::List(vec![
+                Value::keyword("scan"),
+                list(&[from, 4]),
+                rows,
+            ])])
+        };
+        let recording = &mut Recording::default();
+        recording.call(0, "txn", txn("w", 1.into()));
+        if is_deleted {
+            recording.invoke(1, "txn", txn("delete", Value::Nil));
+        }
+        restart(recording);
+        recording.invoke(9, "txn", scan(Value::Nil));
+        recording.ok(
+            9,
+            "txn",
+            scan(Value::List(Vec::from_iter(is_found.then(|| list(&[0, 1]))))),
+        );
+        assert_eq!(is_lost(recording, "rw-range"), expected);
     }
 }
