@@ -35,6 +35,8 @@ const DRAIN_BATCH_SIZE: usize = 500;
 const NO_MESSAGES: u16 = 404;
 const NO_MORE_MESSAGES: u16 = 408;
 const NO_RESPONDERS: u16 = 503;
+/// An error code of the JetStream API.
+const NO_MESSAGE_FOUND: u64 = 10037;
 
 #[derive(Default)]
 struct Nats {
@@ -289,7 +291,9 @@ async fn read_all(wire: &mut Wire) -> Result<Vec<Value>, String> {
         let message = wire.next().await?;
         if message.reply.is_empty() {
             let consumer = document("the request to create a consumer", &message)?;
-            expected = consumer["num_pending"].as_u64();
+            // Those that the server has already sent are no longer pending.
+            let sent = consumer["delivered"]["consumer_seq"].as_u64().unwrap_or(0);
+            expected = consumer["num_pending"].as_u64().map(|it| it + sent);
         } else {
             received += 1;
             all.push(stored(&String::from_utf8_lossy(&message.body)));
@@ -354,15 +358,38 @@ async fn acknowledge(wire: &mut Wire, taken: Vec<Taken>) -> Result<Vec<i64>, Str
     Ok(heard)
 }
 
-/// Empties the queue, including messages that other clients fetched but never acknowledged.
+/// The sequence number of the last message that the stream's leader has, or 0. The stream's own
+/// `last_seq` also counts messages that it has lost, for which a drain would wait in vain.
+async fn last_sequence(wire: &mut Wire) -> Result<u64, String> {
+    let what = format!("$JS.API.STREAM.MSG.GET.{}", wire.subject);
+    let wanted = json!({ "last_by_subj": wire.subject }).to_string();
+    let answer = wire.ask(&what, wanted.as_bytes()).await?;
+    if serde_json::from_slice::<Json>(&answer.body)
+        .is_ok_and(|it| it["error"]["err_code"] == NO_MESSAGE_FOUND)
+    {
+        return Ok(0);
+    }
+    let last = document(&what, &answer)?;
+    last["message"]["seq"]
+        .as_u64()
+        .ok_or_else(|| format!("{what} returned {last}"))
+}
+
+/// Empties the queue, including messages that other clients fetched but never acknowledged. The
+/// consumer may be on a replica that lags, so an empty fetch does not show that none is left.
 async fn drain(wire: &mut Wire, drained: &Drained) -> Result<(), String> {
     let what = format!("CONSUMER.INFO.{}.{QUEUE}", wire.subject);
+    let last = last_sequence(wire).await?;
+    let is_done = |consumer: Json| {
+        consumer["num_ack_pending"] == 0
+            && consumer["delivered"]["stream_seq"].as_u64() >= Some(last)
+    };
     loop {
         let taken = take(wire, DRAIN_BATCH_SIZE).await?;
         drained.add(taken.iter().map(|message| message.element));
         if !taken.is_empty() {
             acknowledge(wire, taken).await?;
-        } else if request(wire, &what, &Json::Null).await?["num_ack_pending"] == 0 {
+        } else if is_done(request(wire, &what, &Json::Null).await?) {
             return Ok(());
         } else {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -371,74 +398,4 @@ async fn drain(wire: &mut Wire, drained: &Drained) -> Result<(), String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use faultbench_workloads::Failure;
-
-    use super::*;
-    use crate::targets::mock_server::{Answer, fixed, location};
-
-    /// Builds a reply whose header line is `{verb} SUBJECT 1 {lengths}`.
-    fn reply(verb: &'static str, lengths: &'static str, bytes: &'static str) -> Answer {
-        Box::new(move |request| {
-            let address = request.split(' ').nth(2).unwrap_or_default();
-            format!("{verb} {address} 1 {lengths}\r\n{bytes}\r\n").into_bytes()
-        })
-    }
-
-    async fn dequeued(answers: Vec<Answer>) -> Outcome {
-        let hello = fixed("INFO {}\r\nPONG\r\n");
-        let all = [hello].into_iter().chain(answers).collect();
-        let mut client = Nats::default().connect(location(vec![all]).await);
-        client.call(&Call::Dequeue).await
-    }
-
-    #[test]
-    fn only_the_replica_that_lags_has_not_caught_up() {
-        let stream = json!({ "cluster": { "leader": "n1", "replicas": [
-            { "name": "n2", "current": true },
-            { "name": "n3", "current": true, "lag": 4 },
-            { "name": "n4", "current": false },
-        ] } });
-        let current = ["n1", "n2", "n3", "n4"].map(|it| is_current(&stream, it));
-        assert_eq!(current, [true, true, false, false]);
-    }
-
-    fn message() -> Answer {
-        reply("MSG", "$JS.ACK.0 1", "7")
-    }
-
-    #[tokio::test]
-    async fn a_pull_that_is_refused_took_nothing() {
-        let refused = |status| reply("HMSG", "16 16", status);
-        for status in ["NATS/1.0 503\r\n\r\n", "NATS/1.0 409\r\n\r\n"] {
-            let outcome = dequeued(vec![refused(status)]).await;
-            assert!(
-                matches!(outcome, Outcome::Fail(Failure::Unavailable(_))),
-                "{status}: {outcome:?}"
-            );
-            // No server received the acknowledgement, so the message will be redelivered.
-            let outcome = dequeued(vec![message(), refused(status)]).await;
-            assert!(matches!(outcome, Outcome::Fail(_)), "{status}: {outcome:?}");
-        }
-        let empty = dequeued(vec![refused("NATS/1.0 404\r\n\r\n")]).await;
-        assert_eq!(empty, Outcome::Ok(Some(Value::Nil)));
-        let taken = dequeued(vec![message(), reply("MSG", "0", "")]).await;
-        assert_eq!(taken, Outcome::Ok(Some(Value::Int(7))));
-        // The acknowledgement was sent but not confirmed.
-        let in_doubt = dequeued(vec![message()]).await;
-        assert!(matches!(in_doubt, Outcome::Info(_)), "{in_doubt:?}");
-    }
-
-    #[test]
-    fn timestamps_keep_their_order_as_numbers() {
-        let moments = [
-            "2026-12-19T17:52:36Z",
-            "2026-12-19T17:52:36.04Z",
-            "2026-12-19T17:52:36.438256795Z",
-            "2026-12-19T17:52:37.1Z",
-        ];
-        assert!(moments.map(milliseconds).is_sorted());
-        assert_eq!(milliseconds(moments[2]), 20_261_219_175_236_438);
-        assert_eq!(milliseconds("never"), 0);
-    }
-}
+mod tests;

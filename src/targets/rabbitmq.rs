@@ -1,6 +1,7 @@
 //! The RabbitMQ driver. It uses one durable AMQP queue. An enqueue succeeds when the server
 //! confirms the message, and a dequeue succeeds when the client acknowledges it.
 
+mod backlog;
 mod wire;
 
 use std::time::Duration;
@@ -15,6 +16,7 @@ use super::outcomes::{in_doubt, unavailable, unsupported};
 use super::{Driver, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use backlog::Backlog;
 use wire::{Channel, Delivery, Published};
 
 /// The batch is small because every `basic.get` is slow, even on an empty queue. In a quorum queue,
@@ -27,12 +29,14 @@ struct RabbitMq {
     /// The type of the queue.
     kind: String,
     drained: Drained,
+    backlog: Backlog,
 }
 
 pub fn driver(_setting: &Setting, options: &Options) -> Result<Box<dyn Driver>, String> {
     Ok(Box::new(RabbitMq {
         kind: options.get("queue").cloned().unwrap_or_default(),
         drained: Drained::default(),
+        backlog: Backlog::default(),
     }))
 }
 
@@ -42,6 +46,7 @@ impl Driver for RabbitMq {
             location,
             open: None,
             drained: self.drained.clone(),
+            backlog: self.backlog.clone(),
         })
     }
 
@@ -58,6 +63,7 @@ struct Connection {
     location: ClientLocation,
     open: Option<Channel>,
     drained: Drained,
+    backlog: Backlog,
 }
 
 impl Client for Connection {
@@ -74,7 +80,10 @@ impl Client for Connection {
                 Call::Enqueue { element } => {
                     let published = channel.publish(&element.to_string()).await;
                     match published {
-                        Ok(Published::Confirmed) => Outcome::Ok(None),
+                        Ok(Published::Confirmed) => {
+                            self.backlog.note_confirmed(*element);
+                            Outcome::Ok(None)
+                        }
                         Ok(Published::Returned) => unavailable("the queue does not exist"),
                         Ok(Published::Unconfirmed) => {
                             in_doubt(call, "the message was not confirmed")
@@ -83,14 +92,19 @@ impl Client for Connection {
                     }
                 }
                 Call::Dequeue => match in_time(take(&mut channel)).await {
-                    Ok(taken) => Outcome::Ok(Some(taken.map_or(Value::Nil, Value::Int))),
+                    Ok(taken) => {
+                        self.backlog.note_taken(taken.as_slice());
+                        Outcome::Ok(Some(taken.map_or(Value::Nil, Value::Int)))
+                    }
                     Err(reason) => unavailable(reason),
                 },
                 // If this drain fails partway, the next drain reports the elements removed so far.
-                Call::Drain => match in_time(drain(&mut channel, &self.drained)).await {
-                    Ok(()) => Outcome::Ok(Some(self.drained.take_all())),
-                    Err(reason) => unavailable(reason),
-                },
+                Call::Drain => {
+                    match in_time(drain(&mut channel, &self.drained, &self.backlog)).await {
+                        Ok(()) => Outcome::Ok(Some(self.drained.take_all())),
+                        Err(reason) => unavailable(reason),
+                    }
+                }
                 _ => unsupported(call),
             };
             if matches!(outcome, Outcome::Ok(_)) {
@@ -113,15 +127,16 @@ async fn take(channel: &mut Channel) -> Result<Option<i64>, String> {
 }
 
 /// Empties the queue, including unacknowledged messages that are requeued in the meantime.
-async fn drain(channel: &mut Channel, drained: &Drained) -> Result<(), String> {
+async fn drain(channel: &mut Channel, drained: &Drained, backlog: &Backlog) -> Result<(), String> {
     let mut was_empty = false;
     loop {
         let messages = channel.get(DRAIN_BATCH_SIZE).await?;
         let elements: Vec<i64> = messages.iter().map(element).collect::<Result<_, _>>()?;
+        backlog.note_taken(&elements);
         drained.add(elements);
         match messages.last() {
             Some(last) => channel.acknowledge(last.tag).await?,
-            None if was_empty => return Ok(()),
+            None if was_empty => return backlog.check_empty(),
             None => {
                 was_empty = true;
                 tokio::time::sleep(REQUEUE_DELAY).await;

@@ -30,7 +30,11 @@ class Broadcast(Couch):
         self.put(element, {})
 
     def read(self):
-        return [int(row["id"]) for row in self.request("GET", "/bench/_all_docs")["rows"]]
+        listing = self.request("GET", "/bench/_all_docs")
+        # The rows are streamed, so an error can follow the status 200 and some of them.
+        if "error" in listing:
+            raise StoreError(f"the list of documents broke off: {listing['error']}")
+        return [int(row["id"]) for row in listing["rows"]]
 
 
 class Registers(Couch):

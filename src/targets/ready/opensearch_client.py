@@ -28,8 +28,11 @@ class Broadcast(OpenSearch):
         if self.request("POST", "/bench/_refresh")["_shards"]["failed"]:
             raise StoreError("a copy of the shard did not refresh")
         query = {"size": ELEMENTS_MAX, "_source": False, "track_total_hits": True}
-        hits = self.request("POST", f"/bench/_search?{self.preference}", query)["hits"]
-        if len(hits["hits"]) != hits["total"]["value"]:
+        found = self.request("POST", f"/bench/_search?{self.preference}", query)
+        hits, shards = found["hits"], found["_shards"]
+        # The total counts only what the shards that answered have found in time.
+        is_partial = found["timed_out"] or shards["successful"] < shards["total"]
+        if is_partial or len(hits["hits"]) != hits["total"]["value"]:
             raise StoreError("the search returned a partial result")
         return [int(hit["_id"]) for hit in hits["hits"]]
 

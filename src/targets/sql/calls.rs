@@ -75,10 +75,11 @@ impl Calls<'_> {
                 Ok(Outcome::Ok(call.txn_value(found)))
             }
             Call::Dequeue => {
-                let taken = self.take(" ORDER BY k LIMIT 1").await?;
+                let taken = self.take("LIMIT 1 FOR UPDATE SKIP LOCKED").await?;
                 ok(taken.first().map_or(Value::Nil, |taken| Value::Int(*taken)))
             }
-            Call::Drain => ok(ints(&self.take("").await?)),
+            // A drain must wait for locked rows, because their transaction may yet roll back.
+            Call::Drain => ok(ints(&self.take("FOR UPDATE").await?)),
             _ => Ok(unsupported(call)),
         }
     }
@@ -204,7 +205,7 @@ impl Calls<'_> {
 
     async fn take_in_transaction(&mut self, which: &str) -> Result<Vec<i64>, SqlError> {
         let elements = &self.tables.elements;
-        let select = format!("SELECT k FROM {elements}{which} FOR UPDATE SKIP LOCKED");
+        let select = format!("SELECT k FROM {elements} ORDER BY k {which}");
         let taken = self.run(&select).await?.numbers(0)?;
         if !taken.is_empty() {
             let keys: Vec<_> = taken.iter().map(i64::to_string).collect();
