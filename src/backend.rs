@@ -10,6 +10,7 @@ mod crashes;
 pub mod drive;
 mod echoes;
 pub mod guest;
+mod host_watch;
 mod hosts;
 pub mod images;
 pub mod kept;

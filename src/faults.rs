@@ -326,7 +326,7 @@ impl Fault {
 
 /// Runs blocking work, such as waiting for a process, without stalling other tasks. A simulation
 /// has one thread and never blocks, so it runs the work directly.
-fn blocking<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn blocking<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::CurrentThread => work(),
         _ => block_in_place(work),

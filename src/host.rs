@@ -36,6 +36,7 @@ pub mod refused;
 pub mod sandbox;
 pub mod scratch;
 pub mod sdk;
+pub(crate) mod shortage;
 pub mod space;
 pub mod terminal;
 pub mod uml;

@@ -4,6 +4,7 @@
 //! writes the history and returns [`RunFacts`]. It does not check the history.
 
 pub(crate) mod after_crash;
+mod after_load;
 mod answers;
 pub mod checks;
 pub mod client;
@@ -26,18 +27,20 @@ pub mod sdk;
 pub(crate) mod sequel;
 mod start;
 pub mod start_up_faults;
+pub(crate) mod steps;
 pub mod stop;
 mod suite;
 mod timetable;
 mod trouble;
 mod updates;
+mod waited;
 mod waits;
 mod watch;
 mod worker;
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
@@ -65,10 +68,10 @@ use driver::CallDriver;
 use faults::FaultRecord;
 use feed::Feed;
 pub use final_updates::RefusedUpdate;
-use overload::CpuMeter;
 use recorder::Recorder;
 pub(crate) use sequel::live::Taken;
 use start::StartAllowance;
+use steps::{ProblemKind, RunStep, StepOutcome, StepRecord, Steps};
 use stop::Stop;
 use trouble::ClientTrouble;
 pub use trouble::Ended;
@@ -94,7 +97,10 @@ pub struct RunContext {
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
     trouble: ClientTrouble,
-    ends_failed: Mutex<Vec<String>>,
+    /// The steps of the faults that have ended.
+    fault_steps: Mutex<Vec<StepRecord>>,
+    /// The rounds of final updates so far.
+    update_rounds: AtomicU64,
     start_allowance: StartAllowance,
     driver: Box<dyn CallDriver>,
     next_process: AtomicI64,
@@ -129,7 +135,8 @@ impl RunContext {
             feed: Mutex::default(),
             stop,
             trouble: ClientTrouble::default(),
-            ends_failed: Mutex::default(),
+            fault_steps: Mutex::default(),
+            update_rounds: AtomicU64::new(0),
             start_allowance: StartAllowance::default(),
             driver,
             next_process: AtomicI64::new(0),
@@ -145,9 +152,9 @@ impl RunContext {
         first.expect("a valid plan has a node that serves clients")
     }
 
-    fn heal_all(&self) -> Result<(), String> {
-        let testbed = self.testbed.as_ref();
-        testbed.map_or(Ok(()), |testbed| testbed.heal_all())
+    fn heal_all(&self) -> StepOutcome {
+        let error = self.testbed.as_ref().and_then(|it| it.heal_all().err());
+        StepOutcome::of(error.map(|it| ProblemKind::Harness.with(it)))
     }
 
     /// Records an event of the harness in the history.
@@ -213,16 +220,13 @@ pub struct LoadSoFar {
 /// Observations that the runner does not record in the history.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct RunFacts {
+    pub(crate) steps: Steps,
     /// The client error that aborted the run, if any.
     pub client_broken: Option<String>,
-    /// Problems with the target's check commands.
-    pub checks_broken: Vec<String>,
     /// Calls during which the client exited without responding.
     pub clients_ended: Vec<Ended>,
     /// Per node, the number of clients that kept failing although a new client succeeded.
     pub clients_stuck: Vec<(NodeId, u64)>,
-    /// Why startup or setup failed. If set, the later phases did not run.
-    pub setup_failed: Option<String>,
     #[serde(skip)]
     pub first_op: Option<std::time::Instant>,
     pub load: Duration,
@@ -231,8 +235,6 @@ pub struct RunFacts {
     /// The number of calls planned for the load, and the number actually made.
     pub planned: usize,
     pub issued: usize,
-    /// The load was stopped early.
-    pub interrupted: bool,
     pub faults: Vec<FaultRecord>,
     /// For each fault, the time from the first moment at which it could do harm to its `begin_ns`.
     pub(crate) injections: Vec<Range<i64>>,
@@ -252,18 +254,10 @@ pub struct RunFacts {
     /// The nodes' file operations until the end of the load, if a trigger watches files.
     pub file_operations: Vec<FileCount>,
     pub requests: Vec<RequestCount>,
-    /// The hooks that failed at the end of a fault.
-    pub ends_failed: Vec<String>,
-    /// The error from healing the faults, if any.
-    pub heal_failure: Option<String>,
     /// Each node's recovery time after healing, or the reason it failed to recover.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
-    /// Why the nodes failed to converge after healing, such as disagreement about the leader.
-    pub unsettled: Option<String>,
-    /// Each final read that never succeeded (such as `read through n3`), and why it failed.
-    pub final_reads_missing: Vec<(String, Unserved)>,
-    /// The final updates that never succeeded.
-    pub updates_refused: Vec<RefusedUpdate>,
+    /// The final updates that were always declined, perhaps rightly.
+    pub(crate) updates_declined: Vec<RefusedUpdate>,
     /// The nodes that did not serve at the end, although they may refuse as followers.
     pub followers_refusing: Vec<(NodeId, Unserved)>,
     /// The nodes whose recovery shows only in that they are running.
@@ -274,6 +268,8 @@ pub struct RunFacts {
     pub unsupported: Vec<Unsupported>,
     /// Evidence that the machine was too busy for the store to meet a deadline.
     pub overload: Option<String>,
+    /// What this machine has denied the nodes, and the remedy.
+    pub(crate) host_failure: Option<String>,
     #[serde(default)]
     pub disks: DiskFacts,
     /// The moment from which the times of the history are measured.
@@ -291,11 +287,8 @@ impl RunFacts {
 
     /// Whether the store passed every test of its recovery so far.
     pub fn has_recovered(&self) -> bool {
-        self.unsettled.is_none()
-            && self.recovery.iter().all(|(_, served)| served.is_ok())
-            && self.final_reads_missing.is_empty()
-            && self.sequel.as_ref().is_none_or(|it| it.failure.is_none())
-            && self.updates_refused.is_empty()
+        !self.steps.problems().any(|it| it.kind.is_missed_deadline())
+            && self.updates_declined.is_empty()
     }
 }
 
@@ -318,7 +311,9 @@ pub async fn run(context: &Arc<RunContext>) -> RunFacts {
 /// Adds what the tasks of the run have noted.
 fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> RunFacts {
     if broken.is_some() {
-        facts.heal_failure = context.heal_all().err();
+        facts
+            .steps
+            .record(RunStep::Heal, context.heal_all(), &context.stop);
     }
     facts.zero = Some(context.recorder.zero().into_std());
     facts.client_broken = broken;
@@ -350,18 +345,11 @@ fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> 
 async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     enter(context, Phase::Setup);
     facts.first_op = Some(std::time::Instant::now());
-    if let Err(failure) = set_up(context).await {
-        facts.setup_failed = Some(failure);
-        return;
-    }
-    if let Err(problem) = checks::before_load(context).await {
-        facts.checks_broken.push(problem);
-        return;
-    }
     let spares = membership::spares(context.plan.faults.iter().map(|planned| &planned.fault));
-    if let Err(record) = faults::remove_spares(context, &spares).await {
-        facts.setup_failed = Some(record.evidence.reason().to_owned());
-        facts.faults.push(*record);
+    let prepared = prepare(context, facts, &spares).await;
+    let has_failed = !prepared.problems().is_empty();
+    facts.steps.record(RunStep::Setup, prepared, &context.stop);
+    if has_failed {
         return;
     }
     let is_fed = context.feed.lock().is_some();
@@ -379,61 +367,51 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     if let Some(events) = events {
         events.begin_activity(&Vec::from_iter(context.topology.nodes()), LOAD);
     }
-    let loaded = load::run(context, leader, facts).await;
+    let (loaded, mut problems) = load::run(context, leader, facts).await;
     if let Some(events) = events.filter(|_| loaded.watches_files) {
         facts.file_operations = events.file_counts();
     }
     facts.requests = events.map_or(Vec::new(), |it| it.request_counts());
     while let Some(ended) = periodic.try_join_next() {
-        facts.checks_broken.extend(ended.ok().flatten());
+        let broken =
+            ended.unwrap_or_else(|error| Some(format!("a check ended abnormally: {error}")));
+        problems.extend(broken.map(|it| ProblemKind::CheckBroken.with(it)));
     }
+    facts
+        .steps
+        .record(RunStep::Load, StepOutcome::of(problems), &context.stop);
     drop((periodic, restarts));
     enter(context, Phase::Heal);
-    facts.heal_failure = context.heal_all().err();
+    facts
+        .steps
+        .record(RunStep::Heal, context.heal_all(), &context.stop);
     context.answer_io_errors(Duration::ZERO);
     enter(context, Phase::Recover);
-    disks::leave_out_refusing(context).await;
-    recovery::join_the_rest(context, facts, &spares).await;
-    if !context.lacks_majority() {
-        recovery::wait(context, facts).await;
-    }
+    let recovered = after_load::recover(context, facts, &spares).await;
+    facts
+        .steps
+        .record(RunStep::Recovery, recovered, &context.stop);
     facts.calls_planned = loaded.calls.max(loaded.planned);
     let harmed = |facts: &RunFacts| sequel::live::harmed(context, facts);
-    finish(context, facts, loaded.calls, harmed).await;
+    after_load::finish(context, facts, loaded.calls, harmed).await;
 }
 
-/// Reads the final state, runs the checks, and then changes the state once more. `harmed` picks the
-/// nodes for the sequel.
-async fn finish(
+/// All that comes between the start and the load.
+async fn prepare(
     context: &Arc<RunContext>,
     facts: &mut RunFacts,
-    issued: u64,
-    harmed: impl FnOnce(&RunFacts) -> Option<Vec<NodeId>>,
-) {
-    let had_recovered = facts.has_recovered();
-    let meter = CpuMeter::start(&*context.system, &context.topology);
-    enter(context, Phase::FinalReads);
-    facts.final_reads_missing = final_reads::make(context, issued, facts).await;
-    // Skip the checks if the store is down, because their errors would look like violations.
-    if had_recovered && !context.lacks_majority() {
-        context.driver.note_recovery(context);
-        let broken = checks::after_load(context).await;
-        facts.checks_broken.extend(broken);
-        let late = context.driver.after_checks(context).await;
-        let late = late.map(|late| (late.what, Unserved::Late(late.why)));
-        facts.final_reads_missing.extend(late);
-    }
-    if facts.has_recovered() && !facts.interrupted && !context.lacks_majority() {
-        enter(context, Phase::FinalUpdates);
-        if let Some(nodes) = harmed(facts) {
-            facts.sequel = sequel::live::take(context, facts, issued, nodes).await;
-        }
-        if facts.has_recovered() {
-            final_updates::make(context, facts, issued).await;
-        }
-    }
-    if had_recovered && !facts.has_recovered() {
-        facts.overload = facts.overload.take().or(meter.overload(&*context.system));
+    spares: &[NodeId],
+) -> StepOutcome {
+    if let Err(why) = set_up(context).await {
+        StepOutcome::failed(ProblemKind::NotStarted, why)
+    } else if let Err(why) = checks::before_load(context).await {
+        StepOutcome::failed(ProblemKind::CheckBroken, why)
+    } else if let Err(record) = faults::remove_spares(context, spares).await {
+        let why = record.evidence.reason().to_owned();
+        facts.faults.push(*record);
+        StepOutcome::failed(ProblemKind::NotStarted, why)
+    } else {
+        StepOutcome::Done
     }
 }
 

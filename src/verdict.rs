@@ -28,9 +28,9 @@ use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::verdict::*;
-use crate::faults::evidence::Evidence;
 use crate::plan::Setting;
 use crate::runner::RunFacts;
+use crate::runner::steps::ProblemKind;
 use crate::text::names::counted;
 pub use part::{Cause, Part};
 pub use symptom::Symptom;
@@ -168,7 +168,48 @@ pub struct VerdictInputs<'a> {
     pub harness: &'a [String],
 }
 
+/// A run is valid only if all its steps are complete. It says nothing about the store if it has
+/// failed on a host that has failed too.
 pub fn judge(findings: &VerdictInputs<'_>) -> Verdict {
+    let mut verdict = of_parts(findings);
+    let Some(facts) = findings.facts else {
+        return verdict;
+    };
+    if verdict.exit() == Exit::Valid {
+        verdict
+            .coverage
+            .add(Cause::Incomplete, facts.steps.why_incomplete());
+        verdict.exit_code = part_exit(&verdict.coverage, Exit::Coverage).code();
+    }
+    match &facts.host_failure {
+        Some(failure) if verdict.exit() != Exit::Valid => on_failed_host(failure, verdict),
+        _ => verdict,
+    }
+}
+
+/// Lists what else went wrong after the host's failure, as its likely consequences.
+fn on_failed_host(failure: &str, verdict: Verdict) -> Verdict {
+    let is_violated = verdict.safety == Validity::Invalid;
+    let violation = "the history has a violation, which this failure may have caused";
+    let mut harness = Part::default();
+    harness.add(Cause::HostFailed, [failure.to_owned()]);
+    harness
+        .problems
+        .extend(is_violated.then(|| violation.to_owned()));
+    harness.problems.extend(verdict.harness.problems);
+    harness.problems.extend(verdict.liveness.problems);
+    Verdict {
+        safety: if is_violated { Validity::Unknown } else { verdict.safety },
+        liveness: Part::default(),
+        harness,
+        coverage: Part::default(),
+        overload: None,
+        doubt: None,
+        exit_code: Exit::Harness.code(),
+    }
+}
+
+fn of_parts(findings: &VerdictInputs<'_>) -> Verdict {
     let mut safety = findings
         .report
         .map_or(Validity::Unknown, |report| safety(report, findings.setting));
@@ -291,22 +332,17 @@ fn harness(findings: &VerdictInputs<'_>) -> Part {
     let broken = findings.facts.and_then(|facts| facts.client_broken.clone());
     let ended = liveness::unserved(findings).filter(|(by_client, _)| *by_client);
     let clients = broken.into_iter().chain(ended.map(|(_, problem)| problem));
-    let checks = findings
-        .facts
-        .iter()
-        .flat_map(|facts| facts.checks_broken.clone());
-    let faults = findings.facts.iter().flat_map(|facts| &facts.faults);
-    let unhealed = faults.filter_map(|fault| match &fault.evidence {
-        Evidence::Unhealed { reason } => Some(format!(
-            "fault {} ({}) did not heal: {reason}",
-            fault.id, fault.what
-        )),
-        _ => None,
-    });
+    let of_steps = |kind| {
+        findings
+            .facts
+            .into_iter()
+            .flat_map(move |it| it.steps.problems_of(kind))
+    };
     let mut part = Part::default();
     part.add(Cause::ClientBroken, clients);
-    part.add(Cause::CheckBroken, checks);
-    part.add(Cause::FaultNotHealed, unhealed);
+    part.add(Cause::CheckBroken, of_steps(ProblemKind::CheckBroken));
+    part.add(Cause::FaultNotHealed, of_steps(ProblemKind::NotHealed));
+    part.add(Cause::Other, of_steps(ProblemKind::Harness));
     part.add(Cause::Other, findings.harness.iter().cloned());
     part
 }

@@ -26,6 +26,7 @@ use crate::faults::effects::{Data, Effects, Members};
 use crate::faults::evidence::Evidence;
 use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::stop::Stop;
 use crate::runner::{Malformed, sequel};
 use crate::targets::description::Description;
@@ -103,7 +104,7 @@ impl Recording {
             && facts.client_broken.is_none()
             && facts.malformed.is_none()
             && facts.unprovoked.is_none()
-            && !facts.interrupted;
+            && !facts.steps.is_interrupted();
         let Some(zero) = facts.zero else {
             return Ok(run);
         };
@@ -131,7 +132,7 @@ impl Recording {
         let recorded = Recorded::new(&traces, &story, load, &sequel);
         tokio::select! {
             biased;
-            () = self.stop.requested() => run.facts.interrupted = true,
+            () = self.stop.requested() => {}
             done = search.carry_out(&recorded) => done?,
         }
         self.conclude(search, run)
@@ -158,12 +159,10 @@ impl Recording {
         }
         // This uncovers the nodes' directories.
         drop(trials);
-        tally.ended_early |= run.facts.interrupted;
+        tally.ended_early |= self.stop.is_requested();
         let doubt = doubt.filter(|_| found.is_empty());
-        set_evidence(
-            &mut run,
-            &doubt.map_or_else(|| tally.evidence(), Evidence::indeterminate),
-        );
+        let evidence = doubt.map_or_else(|| tally.evidence(), Evidence::indeterminate);
+        set_evidence(&mut run, &evidence);
         kept::save(self, &found)?;
         run.facts.failures.states = kept::in_results(self, &found);
         let mut found = found.into_iter();
@@ -185,12 +184,19 @@ impl Recording {
             further.extend_from_slice(symptoms);
         }
         run.facts.crash_states = Some(tally);
-        main.map_or(Ok(()), |it| self.adopt(it, &mut run))?;
+        let outcome = match (main, evidence) {
+            (Some(found), _) => self.adopt(found, &mut run)?,
+            (None, Evidence::Installed { .. }) => StepOutcome::Done,
+            (None, _) => StepOutcome::Missing,
+        };
+        run.facts
+            .steps
+            .record(RunStep::CrashStates, outcome, &self.stop);
         Ok(run)
     }
 
     /// Makes the run end as it would have with this crash.
-    fn adopt(&self, found: Found, run: &mut FinishedRun) -> Result<(), String> {
+    fn adopt(&self, found: Found, run: &mut FinishedRun) -> Result<StepOutcome, String> {
         let Found {
             failure,
             snapshot,
@@ -236,12 +242,12 @@ impl Recording {
         run.facts.injections.retain(|it| Some(it.end) < crash_ns);
         run.facts.sequel = None;
         run.times.recovery = None;
+        let mut problems = Vec::new();
         if let Some(after) = failure.facts {
             run.facts.recovery = after.recovery;
-            run.facts.unsettled = after.unsettled;
-            run.facts.final_reads_missing = after.final_reads_missing;
+            let all = after.steps.problems();
+            problems.extend(all.filter(|it| it.kind.is_missed_deadline()).cloned());
             run.facts.sequel = after.sequel;
-            run.facts.updates_refused = after.updates_refused;
             run.facts.overload = after.overload;
         }
         match failure.problem {
@@ -252,11 +258,11 @@ impl Recording {
                 run.failure_output = ending.failure_output;
             }
             Problem::NoStart { why, output } => {
-                run.facts.setup_failed = Some(why);
+                problems.push(ProblemKind::NotStarted.with(why));
                 run.failure_output = output;
             }
         }
-        Ok(())
+        Ok(StepOutcome::of(problems))
     }
 }
 

@@ -20,11 +20,13 @@ use super::{Options, ProgressOf};
 use crate::faults::testbed::Testbed;
 use crate::plan::Plan;
 use crate::runner::client::System;
+use crate::runner::disks::DiskFacts;
 use crate::runner::faults::FaultRecord;
 use crate::runner::feed::Feed;
 use crate::runner::overload::CpuMeter;
 use crate::runner::recorder::Recorder;
 use crate::runner::start_up_faults::StartUpFaults;
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome, StepRecord};
 use crate::runner::stop::Stop;
 use crate::runner::{self, RunContext, RunFacts, RunInputs};
 use crate::verdict::logs::cluster::ClusterFile;
@@ -138,11 +140,10 @@ pub fn drive(
         damage,
     } = nodes.finish();
     // The first crash is already the reason why start-up failed, and the others repeat it.
-    if facts.setup_failed.iter().any(|why| crashes.contains(why)) {
+    if facts.steps.problems().any(|it| crashes.contains(&it.text)) {
         crashes.clear();
     }
-    let mut harness = Vec::from_iter(facts.heal_failure.clone());
-    harness.extend(damage);
+    let mut harness = Vec::from_iter(damage);
     let recorder = reached.context.as_ref().map(|context| &context.recorder);
     let recorder = recorder.or(reached.recorder.as_ref());
     if let Some(Err(error)) = recorder.map(Recorder::close) {
@@ -230,6 +231,7 @@ async fn supervised(
             Ok(ready) => ready,
             Err(facts) => return Ok(*facts),
         };
+        let started = start_records(StepOutcome::Done, &early, &stop);
         let inputs = RunInputs {
             system: Arc::clone(&nodes) as _,
             testbed: Some(Arc::clone(&nodes) as _),
@@ -245,6 +247,7 @@ async fn supervised(
         reached.ready = Some(took);
         let context = reached.context.insert(Arc::new(context));
         let mut facts = run_and_poll(context, &nodes).await;
+        facts.steps.extend(started);
         facts.faults.extend(early);
         facts.faults.sort_by_key(|fault| fault.id);
         Ok::<_, String>(facts)
@@ -282,15 +285,33 @@ async fn start(
         Err(problem) => problem,
     };
     let is_late = std::time::Instant::now() >= deadline;
-    Err(Box::new(RunFacts {
-        interrupted: stop.is_requested(),
-        setup_failed: problem.filter(|_| !stop.is_requested()),
+    // An interrupt ends the commands of the start, which then fails.
+    let outcome = match problem {
+        Some(why) if !stop.is_requested() => StepOutcome::failed(ProblemKind::NotStarted, why),
+        _ => StepOutcome::Interrupted,
+    };
+    let mut facts = RunFacts {
+        disks: DiskFacts::of_failed_start(&*testbed),
         overload: is_late
             .then(|| meter.overload_in_start(&**nodes, within))
             .flatten(),
         faults,
         ..RunFacts::default()
-    }))
+    };
+    facts
+        .steps
+        .extend(start_records(outcome, &facts.faults, stop));
+    Err(Box::new(facts))
+}
+
+/// The start, and the faults that came during it.
+fn start_records(outcome: StepOutcome, faults: &[FaultRecord], stop: &Stop) -> Vec<StepRecord> {
+    let faults = faults
+        .iter()
+        .map(|it| (RunStep::Fault { id: it.id }, it.outcome()));
+    let all = faults.chain([(RunStep::Start, outcome)]);
+    all.map(|(step, outcome)| StepRecord::new(step, outcome, stop))
+        .collect()
 }
 
 /// Shows what a slow start-up is waiting for, and cuts it short after an interrupt.

@@ -163,18 +163,16 @@ impl Kernel {
             let ran = ran.map_err(|error| format!("the run in virtual time failed: {error}"))?;
             sha256(&run.history()).map(|history| (ran, history))
         };
-        let ((mut ran, forked), history) = once(run, options.forks.as_deref())?;
+        let ((ran, forked), history) = once(run, options.forks.as_deref())?;
         let (mut repeatable, mut fork_repeats) = (None, None);
         // Do not repeat a run that made no calls: two empty histories would prove nothing.
-        if options.twice == Twice::Always && ran.facts.first_op.is_some() && !ran.facts.interrupted
-        {
+        if options.twice == Twice::Always && ran.facts.first_op.is_some() && !stop.is_requested() {
             // One of the two runs is forked. If they differ, one more tells whether that is why.
             let halfway = (!forked).then(|| Forks::halfway(run.path()));
             for forks in [halfway.as_deref(), None] {
                 let _ = fs::remove_dir_all(second_run(run).path());
-                let ((again, is_forked), second) = once(&second_run(run), forks)?;
-                ran.facts.interrupted = again.facts.interrupted;
-                repeatable = (!again.facts.interrupted).then_some(second == history);
+                let ((_, is_forked), second) = once(&second_run(run), forks)?;
+                repeatable = (!stop.is_requested()).then_some(second == history);
                 fork_repeats = repeatable.filter(|_| forked || is_forked).or(fork_repeats);
                 if repeatable != Some(false) || !is_forked {
                     break;

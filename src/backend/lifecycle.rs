@@ -9,6 +9,7 @@ use std::time::SystemTime;
 use faultbench_checkers::formats::{self, OpReader, ReadOptions};
 
 use super::echoes::{self, Reach};
+use super::host_watch::HostWatch;
 use super::outcome::{self, FinishedRun, Recording};
 use super::{Options, RunError};
 use crate::host::machine::cpu_time;
@@ -108,6 +109,9 @@ impl<'a> Running<'a> {
         echoes::learn(&self.plan.setting);
         // Such a run has its process to itself.
         let is_measured = !self.plan.setting.simulated && self.plan.setting.virtual_time.is_none();
+        let has_local_nodes =
+            !self.plan.setting.simulated && !crate::targets::has_hosts(&self.plan.setting);
+        let host = has_local_nodes.then(HostWatch::begin);
         let before = cpu_time();
         let mut recorded = backend.record(&mut self).map_err(|mut error| {
             self.overwrite_secrets(Reach::RecordsAndData);
@@ -120,6 +124,9 @@ impl<'a> Running<'a> {
             *line = masked(line).into_owned();
         }
         let used = cpu_time().saturating_sub(before);
+        if let Some((host, dir)) = host.zip(self.dir.as_ref()) {
+            recorded.run.facts.host_failure = host.failure(&recorded.run, &self.plan, dir);
+        }
         let amend = recorded.amend;
         recorded.amend = Box::new(move |results| {
             results.cpu_ms = is_measured.then_some(used.as_millis() as u64);
@@ -150,7 +157,8 @@ impl<'a> Running<'a> {
         })
     }
 
-    pub(super) fn judge(self, recorded: Recorded) -> Result<Judged, RunError> {
+    pub(crate) fn judge(self, mut recorded: Recorded) -> Result<Judged, RunError> {
+        recorded.run.facts.steps.close(&self.plan, self.stop);
         let setting = self.plan.setting.clone();
         let history = self.history(&recorded.history)?;
         let injections = recorded.run.facts.injections.clone();

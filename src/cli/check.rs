@@ -213,6 +213,7 @@ fn check(
     request.on_violation = progress.on_violation();
     let history = file.source(Some(&progress))?;
     let mut analysis = analyse_source(&history, &request)?;
+    own_run::require_complete(file.path(), &mut analysis);
     let mut collector = args.html.as_ref().map(|_| Collector::default());
     if let Some(collector) = &mut collector {
         analysis.replay(&history, &request, &mut |op, paired| {

@@ -37,7 +37,9 @@ pub fn judge_all(histories: &[History], requests: Requests) -> Exit {
 fn row(history: &History, requests: Requests) -> Row {
     let judged = requests(history).and_then(|mut request| {
         request.threads_max = 1;
-        analyse_source(&history.source(None)?, &request)
+        let mut analysis = analyse_source(&history.source(None)?, &request)?;
+        super::own_run::require_complete(history.path(), &mut analysis);
+        Ok(analysis)
     });
     Row::new(history.name.clone(), judged)
 }

@@ -3,20 +3,19 @@
 use std::path::Path;
 
 use faultbench_checkers::check::Assume;
+use faultbench_checkers::check::report::Validity;
 
 use crate::plan::{Plan, Setting};
-use crate::verdict::analysis::{AnalysisError, Request};
+use crate::verdict::analysis::{Analysis, AnalysisError, Request};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, listing};
 
 /// If `path` is a run's directory or its history, takes from the plan whatever `request` leaves
 /// open: the model, the consistency models and the assumptions.
 pub fn follow_plan(path: &Path, request: Request) -> Result<Request, AnalysisError> {
-    let run = RunDir::open(path);
-    let is_run = run.history().is_file() && (path.is_dir() || path.ends_with("history.jsonl"));
-    if !is_run || !run.plan().is_file() {
+    let Some(run) = run_at(path) else {
         return Ok(request);
-    }
+    };
     match planned(&run, &request) {
         Ok(planned) => Ok(merged(request, planned)),
         Err(_) if request.asked.model.is_some() => Ok(request),
@@ -27,6 +26,40 @@ pub fn follow_plan(path: &Path, request: Request) -> Result<Request, AnalysisErr
                  history without its plan, pass --model and --consistency"
             ),
         }),
+    }
+}
+
+fn run_at(path: &Path) -> Option<RunDir> {
+    let run = RunDir::open(path);
+    let is_run = run.history().is_file() && (path.is_dir() || path.ends_with("history.jsonl"));
+    (is_run && run.plan().is_file()).then_some(run)
+}
+
+/// Keeps the directory of an incomplete run from passing. Whoever names the history's own file
+/// asks only about its operations, and gets a warning.
+pub fn require_complete(path: Option<&Path>, analysis: &mut Analysis) {
+    let Some(run) = path.and_then(run_at) else {
+        return;
+    };
+    let why = match Results::read(&run.results()) {
+        _ if analysis.report.validity != Validity::Valid => None,
+        Ok(results) => results.why_incomplete(),
+        Err(error) if run.results().exists() => Some(error.to_string()),
+        // Without a log, these are only a plan and a history that somebody has put together.
+        Err(_) => run
+            .log()
+            .exists()
+            .then(|| "the run was killed, or is still in progress".to_owned()),
+    };
+    match why {
+        Some(why) if path.is_some_and(Path::is_dir) => {
+            analysis.report.shows_nothing = true;
+            analysis.report.doubt(format!(
+                "no violation has shown, but {why}. To judge only the recorded operations, check {}",
+                run.history().display()
+            ));
+        }
+        why => analysis.warnings.extend(why),
     }
 }
 

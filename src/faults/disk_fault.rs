@@ -60,6 +60,8 @@ pub struct Defects {
     pub refused: Option<String>,
     /// The first call that failed on the host, with the error.
     pub failed: Option<String>,
+    /// The first such call for which the host lacked space, memory or file descriptors.
+    pub exhausted: Option<String>,
     /// It could not see `sync` and `syncfs`.
     pub misses_syncs: bool,
 }

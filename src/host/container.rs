@@ -70,7 +70,12 @@ impl Inside {
         match &self.way_in {
             WayIn::Create(files) => {
                 let all = SHARED.iter().map(|(_, flag)| *flag).collect();
-                unshare(all).map_err(failed("creating the container's namespaces"))?;
+                unshare(all).map_err(|errno| {
+                    let meaning = "the container cannot have its namespaces";
+                    io::Error::other(super::refused::Refused::namespaces(
+                        "unshare", errno, meaning,
+                    ))
+                })?;
                 if network.is_some() {
                     // As in Docker, any user may listen on any port of the node's network.
                     let setting = "/proc/sys/net/ipv4/ip_unprivileged_port_start";

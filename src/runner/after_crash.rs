@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 use faultbench_checkers::history::events::Phase;
 use faultbench_workloads::closing::Element;
 
-use super::{RunContext, RunFacts, enter, finish, recovery, sum_up};
+use super::steps::RunStep;
+use super::{RunContext, RunFacts, after_load, enter, recovery, sum_up};
 use crate::topology::node::NodeId;
 
 /// What the run had done before the crash.
@@ -36,8 +37,16 @@ pub(crate) async fn run(
     };
     enter(context, Phase::Recover);
     let phases = async {
-        recovery::wait(context, &mut facts).await;
-        finish(context, &mut facts, earlier.issued, |_| Some(vec![harmed?])).await;
+        let recovered = recovery::wait(context, None)
+            .await
+            .add_to(&mut facts, context);
+        facts
+            .steps
+            .record(RunStep::Recovery, recovered, &context.stop);
+        let harmed = harmed
+            .map(|it| vec![it])
+            .ok_or("this crash state is only read");
+        after_load::finish(context, &mut facts, earlier.issued, |_| harmed).await;
     };
     let broken = context.unless_broken(phases).await;
     sum_up(context, facts, broken)

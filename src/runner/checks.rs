@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
+use super::steps::{ProblemKind, StepProblem};
 use crate::text::shell::Output;
 pub use rules::{CheckNodes, CheckRules};
 
@@ -63,8 +64,8 @@ pub(super) fn during_load(context: &Arc<RunContext>) -> JoinSet<Option<String>> 
 }
 
 /// Runs each check on the healed cluster. If the nodes disagree or the result is unknown, retries
-/// until the recovery deadline. Returns an error message for each broken check.
-pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
+/// until the recovery deadline. Returns a problem for each broken check.
+pub(super) async fn after_load(context: &RunContext) -> Vec<StepProblem> {
     let within = context.plan.setting.recovery_deadline();
     let mut checks = context.system.checks();
     let is_alone = |check: &CheckRules| check.group(&context.topology).size() == 1;
@@ -74,6 +75,7 @@ pub(super) async fn after_load(context: &RunContext) -> Vec<String> {
     let results = join_all(checks.iter().map(last)).await.into_iter();
     results
         .filter_map(|result| result.map(|result| record(context, &result)).err())
+        .map(|it| ProblemKind::CheckBroken.with(it))
         .collect()
 }
 

@@ -107,6 +107,15 @@ pub struct TestRun<'a> {
     pub seed: u64,
 }
 
+/// The nodes of a cluster that must be able to do one kind of maintenance.
+#[derive(Debug, Clone, Copy)]
+pub enum MaintainedBy {
+    AnyNode,
+    Leader,
+    /// The target chooses them in another way, so any one node may refuse.
+    SomeNodes,
+}
+
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
@@ -135,6 +144,10 @@ pub trait System: Send + Sync {
     /// The names of the target's maintenance for this workload.
     fn maintenance(&self) -> Vec<&'static str> {
         Vec::new()
+    }
+
+    fn maintained_by(&self, _name: &str) -> MaintainedBy {
+        MaintainedBy::AnyNode
     }
 
     /// Whether a caveat allows the store to lose writes under faults.

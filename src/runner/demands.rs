@@ -13,7 +13,9 @@ use tokio::time::Instant;
 
 use super::RunContext;
 use super::faults::{Demand, FaultRecord, Stage, Until, run_fault};
+use super::steps::RunStep;
 use super::stop::{Stop, Stopper, stop_pair};
+use super::waited::Waited;
 use crate::faults::Fault;
 use crate::faults::past::Past;
 use crate::plan::Plan;
@@ -30,12 +32,21 @@ pub(crate) struct Open {
     demands: Arc<Demands>,
 }
 
+/// All that a test has asked for.
+pub(crate) struct Closed {
+    /// One for each fault, even if it has left no record.
+    pub(super) steps: Vec<RunStep>,
+    pub(super) records: Vec<FaultRecord>,
+    pub(super) waits: Vec<Waited>,
+}
+
 pub(crate) struct Demands {
     pub(super) context: Arc<RunContext>,
     runtime: Handle,
     past: Arc<Mutex<Past>>,
     /// `None` once the desk is closed.
     faults: Mutex<Option<Vec<Asked>>>,
+    pub(super) waits: Mutex<Vec<Waited>>,
     closer: Stopper,
     closed: Stop,
 }
@@ -110,6 +121,7 @@ impl Open {
             runtime: Handle::current(),
             past: Arc::default(),
             faults: Mutex::new(Some(Vec::new())),
+            waits: Mutex::default(),
             closer,
             closed,
         });
@@ -117,15 +129,21 @@ impl Open {
         Some(Open { demands })
     }
 
-    /// Ends the faults that are left, and returns the records of all.
-    pub async fn close(self) -> Vec<FaultRecord> {
-        let mut records = Vec::new();
+    /// Ends the faults that are left.
+    pub async fn close(self) -> Closed {
+        let (mut steps, mut records) = (Vec::new(), Vec::new());
         for asked in self.end_all() {
+            steps.push(RunStep::of_fault(&asked.planned));
             if let Stage::Over(record) = asked.reached(|it| matches!(it, Stage::Over(_))).await {
                 records.push(record);
             }
         }
-        records
+        let waits = std::mem::take(&mut *self.demands.waits.lock());
+        Closed {
+            steps,
+            records,
+            waits,
+        }
     }
 
     fn end_all(&self) -> Vec<Asked> {
@@ -299,6 +317,16 @@ impl Demands {
 
     pub(super) fn or_deadline(&self, within: Option<Duration>) -> Duration {
         within.unwrap_or(self.context.plan.setting.recovery_deadline())
+    }
+
+    /// Waits for the faults that have stopped a node, and end by themselves.
+    pub(super) async fn until_outages_end(&self) {
+        let is_outage = |it: &Stage| matches!(it, Stage::Active(it) if !it.stopped.is_empty());
+        for asked in self.all() {
+            if !asked.planned.lasts_until_ended() {
+                asked.reached(|it| !is_outage(it)).await;
+            }
+        }
     }
 
     /// The faults in effect that last until somebody ends them.

@@ -18,7 +18,7 @@ use super::RunContext;
 use super::worker::{Unserved, Worker};
 use crate::faults::corrupt_file::own_files;
 use crate::faults::disk_fault::Defects;
-use crate::faults::testbed::{DiskReport, Files};
+use crate::faults::testbed::{DiskReport, Files, Testbed};
 use crate::faults::trigger::Event;
 use crate::text::pattern::file_class;
 use crate::topology::node::NodeId;
@@ -61,6 +61,17 @@ pub struct DiskFacts {
 }
 
 impl DiskFacts {
+    /// Has only the disks for which the host has run out of something.
+    pub(crate) fn of_failed_start(testbed: &dyn Testbed) -> DiskFacts {
+        let of_node = |node| Some((node, testbed.files().ok()?.disk_report(node).defects));
+        let mut defects = Vec::from_iter(testbed.topology().nodes().filter_map(of_node));
+        defects.retain(|(_, it)| it.exhausted.is_some());
+        DiskFacts {
+            defects,
+            ..DiskFacts::default()
+        }
+    }
+
     pub fn kinds_of_reaction(&self) -> BTreeSet<Reaction> {
         self.reactions.iter().map(|(_, it)| *it).collect()
     }

@@ -7,6 +7,7 @@
 //!
 //! A quiet period ends the active faults, and holds back those that are due.
 
+mod record;
 mod until;
 
 use std::sync::Arc;
@@ -14,121 +15,25 @@ use std::time::Duration;
 
 use faultbench_checkers::{Process, Value};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use super::sdk::Inbox;
+use super::steps::{ProblemKind, RunStep, StepOutcome, StepRecord};
 use super::stop::stop_pair;
 use super::timetable::Timetable;
-use crate::faults::effects::{Effects, Links};
+use crate::faults::effects::Links;
 use crate::faults::evidence::{Evidence, Injected};
-use crate::faults::loss::Discarded;
 use crate::faults::past::{Past, find_first_leader};
 use crate::faults::selector::{NodeSelector, SelectedNodes, cut_off_by, minority_side};
 use crate::faults::testbed::{Moment, Testbed};
 use crate::faults::trigger::{Armed, Fired, Held, Trigger};
 use crate::faults::{Fault, Outage, membership};
 use crate::plan::schedule::PlannedFault;
-use crate::text::names::Name;
-use crate::topology::Topology;
 use crate::topology::node::NodeId;
+pub use record::FaultRecord;
 pub(super) use until::{Demand, Stage, Until};
-
-/// One fault as it happened.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct FaultRecord {
-    pub id: u32,
-    #[serde(deserialize_with = "crate::text::names::deserialize")]
-    pub family: Name,
-    /// The request that produced this fault, such as `kill` or `kill:leader`.
-    #[serde(default)]
-    pub kind: String,
-    /// Description of the planned fault.
-    pub plan: String,
-    /// Description of the fault that was actually injected.
-    pub what: String,
-    /// Nanoseconds since the start of the run; `None` if never injected.
-    pub begin_ns: Option<i64>,
-    pub end_ns: Option<i64>,
-    /// The nodes that the fault was aimed at.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub nodes: Vec<NodeId>,
-    /// Nodes that were cut off from a majority. A partition lists only those that it cut off by
-    /// itself, if there are any.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub minority_side: Vec<NodeId>,
-    /// Nodes that the fault stopped.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub stopped: Vec<NodeId>,
-    /// What a power cut took from each node.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub discarded: Vec<Discarded>,
-    /// Whether this is a power cut that is known to have taken nothing from any node.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) lost_nothing: bool,
-    /// The trigger that the fault waited for.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub when: Option<String>,
-    /// Whether this is maintenance, which a store does in its normal course.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub maintenance: bool,
-    pub evidence: Evidence,
-}
-
-impl FaultRecord {
-    /// The record of a fault that has not been injected.
-    pub(super) fn skipped(
-        planned: &PlannedFault,
-        topology: &Topology,
-        reason: String,
-    ) -> FaultRecord {
-        FaultRecord {
-            id: planned.id,
-            family: planned.fault.family(),
-            kind: match &planned.kind {
-                Some(request) => request.to_string(),
-                None => planned.fault.family().to_owned(),
-            },
-            plan: planned.in_words(topology),
-            what: planned.in_words(topology),
-            begin_ns: None,
-            end_ns: None,
-            nodes: Vec::new(),
-            minority_side: Vec::new(),
-            stopped: Vec::new(),
-            discarded: Vec::new(),
-            lost_nothing: false,
-            when: planned.when.as_ref().map(|when| when.in_words(topology)),
-            maintenance: false,
-            evidence: Evidence::Skipped { reason },
-        }
-    }
-
-    pub fn effects(&self) -> Effects {
-        Effects::named(if self.plan.starts_with(self.family) { &self.plan } else { self.family })
-    }
-
-    pub fn was_injected(&self) -> bool {
-        !matches!(self.evidence, Evidence::Skipped { .. })
-    }
-
-    pub fn observed(&self) -> bool {
-        matches!(self.evidence, Evidence::Installed { .. })
-    }
-
-    /// Whether this is maintenance that `other` cut short at one of the node's file operations.
-    pub fn was_cut_short_by(&self, other: &FaultRecord) -> bool {
-        let side = other.when.as_ref().and_then(|it| it.split(' ').nth(1));
-        self.maintenance
-            && other.observed()
-            && matches!(side, Some("before" | "after"))
-            && other.stopped.iter().any(|node| self.nodes.contains(node))
-            && (self.begin_ns..=self.end_ns).contains(&other.begin_ns)
-    }
-}
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const QUIET: &str = "a program asked for a quiet period";
@@ -221,18 +126,26 @@ pub(super) async fn run_fault(
             }
         }
     };
-    match injection {
+    let outcome = match injection {
         Ok(active) => {
             let end = match &planned.when {
                 Some(trigger) => end.after_trigger(Duration::from_millis(trigger.for_ms)),
                 None => end,
             };
-            keep_until(context, testbed, (planned, &mut record), active, end, past).await;
+            keep_until(context, testbed, (planned, &mut record), active, end, past).await
         }
         Err(reason) => {
             record.evidence = Evidence::Skipped { reason };
             note(context, &record, "skipped");
+            record.outcome()
         }
+    };
+    // The step of crash states ends only once they have been tried.
+    if let step @ RunStep::Fault { .. } = RunStep::of_fault(planned) {
+        context
+            .fault_steps
+            .lock()
+            .push(StepRecord::new(step, outcome, &context.stop));
     }
     Some(record)
 }
@@ -301,7 +214,7 @@ async fn keep_until(
     active: Active,
     end: Until,
     past: &Mutex<Past>,
-) {
+) -> StepOutcome {
     let Active {
         selected,
         mut injected,
@@ -350,16 +263,30 @@ async fn keep_until(
     if !silenced.is_empty() {
         record.evidence = contradicted(&context.topology.names(&silenced), &record.evidence);
     }
-    let (doubt, ended) = (testbed.take_doubt(), hooks(Moment::End).await);
-    if let Err(problem) = &ended {
-        let problem = format!("the end of fault {} was not shown: {problem}", record.id);
-        context.ends_failed.lock().push(problem);
+    let doubt = testbed.take_doubt();
+    let ended = hooks(Moment::End).await;
+    let outcome = conclude(record, began.and(ended.clone()).err().or(doubt), ended);
+    record.end_ns = Some(note(context, record, "end"));
+    outcome
+}
+
+/// `doubt` is why the fault may have had no effect, and `ended` the result of its last hooks.
+fn conclude(
+    record: &mut FaultRecord,
+    doubt: Option<String>,
+    ended: Result<(), String>,
+) -> StepOutcome {
+    if matches!(record.evidence, Evidence::Unhealed { .. }) {
+        return record.outcome();
     }
-    let is_healed = !matches!(record.evidence, Evidence::Unhealed { .. });
-    if let Some(reason) = began.and(ended).err().or(doubt).filter(|_| is_healed) {
+    if let Some(reason) = doubt {
         record.evidence = Evidence::Indeterminate { reason };
     }
-    record.end_ns = Some(note(context, record, "end"));
+    let Err(why) = ended else {
+        return record.outcome();
+    };
+    let problem = format!("the end of fault {} was not shown: {why}", record.id);
+    StepOutcome::failed(ProblemKind::CommandFailed, problem)
 }
 
 /// Downgrades a fault's evidence because supposedly stopped nodes still responded.

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::steps::{StepOutcome, StepProblem};
 use super::worker::Worker;
 use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
 use crate::topology::node::NodeId;
@@ -33,12 +34,7 @@ struct Reading {
     unanswered: AtomicUsize,
 }
 
-/// Returns each read that never succeeded, and why it failed.
-pub(super) async fn make(
-    context: &Arc<RunContext>,
-    calls: u64,
-    facts: &RunFacts,
-) -> Vec<(String, Unserved)> {
+pub(super) async fn make(context: &Arc<RunContext>, calls: u64, facts: &RunFacts) -> StepOutcome {
     let down = facts.recovery.iter().filter(|(_, served)| served.is_err());
     let reading = Arc::new(Reading {
         down: down.map(|(node, _)| *node).collect(),
@@ -65,7 +61,11 @@ pub(super) async fn make(
         missing.clear();
     }
     missing.sort_by(|(one, _), (other, _)| one.cmp(other));
-    missing
+    StepOutcome::of(missing.iter().map(|(read, why)| unanswered(read, why)))
+}
+
+pub(super) fn unanswered(read: &str, why: &Unserved) -> StepProblem {
+    why.as_problem(&format!("no answer to the final {read}"))
 }
 
 impl Reading {

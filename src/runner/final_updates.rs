@@ -5,7 +5,7 @@
 //! hide a loss from the final reads nor make a lagging node look wrong.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use faultbench_workloads::Call;
@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::recovery::IN_TIME;
+use super::steps::StepOutcome;
 use super::worker::Worker;
 use super::{RunContext, RunFacts, Unserved, read_back};
 use crate::text::names::{self, Name};
@@ -47,18 +49,39 @@ struct Updating {
     planned: u64,
     /// The calls that follow the plan's, if a program generates the workload.
     generated: Option<Vec<Call>>,
-    rounds: AtomicU64,
     deadline: Instant,
     has_one_accepted: AtomicBool,
 }
 
-pub(super) async fn make(context: &Arc<RunContext>, facts: &mut RunFacts, issued: u64) {
+pub(super) async fn make(
+    context: &Arc<RunContext>,
+    facts: &mut RunFacts,
+    issued: u64,
+) -> StepOutcome {
+    let accepted = until_accepted(context, facts).await;
+    let is_accepted = accepted == StepOutcome::Done && facts.updates_declined.is_empty();
+    if !is_accepted || context.lacks_majority() || !context.system.may_lose_writes() {
+        return accepted;
+    }
+    let unused = facts.calls_planned + 1 + context.update_rounds.load(Ordering::Relaxed);
+    read_back::make(context, issued, unused).await
+}
+
+/// Makes each kind of update. No two calls of this function use the same values.
+pub(super) async fn until_accepted(context: &Arc<RunContext>, facts: &mut RunFacts) -> StepOutcome {
     let planned = facts.calls_planned;
+    let generated = match generated(context, planned).await {
+        Ok(calls) => calls,
+        Err(why) => {
+            // A program need not have more operations than the plan takes.
+            let reason = format!("the generator gave no operations for them: {why}");
+            return StepOutcome::Inconclusive { reason };
+        }
+    };
     let updating = Arc::new(Updating {
-        generated: generated(context, planned).await,
+        generated,
         context: Arc::clone(context),
         planned,
-        rounds: AtomicU64::new(0),
         deadline: Instant::now() + context.plan.setting.recovery_deadline(),
         has_one_accepted: AtomicBool::new(false),
     });
@@ -72,31 +95,36 @@ pub(super) async fn make(context: &Arc<RunContext>, facts: &mut RunFacts, issued
         !updating.is_excused(refused) && !context.excuse_for_damage(refused.node)
     });
     if context.lacks_majority() {
-        return;
+        refused.clear();
     }
     refused.sort_by_key(|refused| refused.node);
-    facts.updates_refused = refused;
-    if facts.has_recovered() && context.system.may_lose_writes() {
-        let unused = planned + 1 + updating.rounds.load(Ordering::Relaxed);
-        read_back::make(context, facts, issued, unused).await;
-    }
+    (facts.updates_declined, refused) = refused.into_iter().partition(|it| it.may_be_right);
+    StepOutcome::of(refused.iter().map(|it| {
+        let node = context.topology.name(it.node);
+        it.why
+            .as_problem(&format!("no `{}` through {node} succeeded {IN_TIME}", it.f))
+    }))
 }
 
-/// A program that has no more calls leaves the rounds empty.
-async fn generated(context: &Arc<RunContext>, planned: u64) -> Option<Vec<Call>> {
+/// `None` unless a program generates the workload.
+async fn generated(context: &Arc<RunContext>, planned: u64) -> Result<Option<Vec<Call>>, String> {
     let custom = context.plan.setting.custom_workload.as_ref();
-    custom?.generator.as_ref()?;
+    if custom.is_none_or(|it| it.generator.is_none()) {
+        return Ok(None);
+    }
     let (context, more) = (Arc::clone(context), GENERATED_PER_ROUND * GENERATED_ROUNDS);
     let generate = move || context.plan.setting.generated(planned + more as u64);
-    let calls = tokio::task::spawn_blocking(generate).await.ok()?;
-    let calls = calls.inspect_err(|error| tracing::warn!("no final updates: {error}"));
-    Some(calls.ok()??.split_off(planned as usize))
+    let calls = tokio::task::spawn_blocking(generate)
+        .await
+        .map_err(|it| it.to_string())?;
+    let calls = calls.map_err(|it| it.to_string())?;
+    Ok(calls.map(|mut it| it.split_off(planned as usize)))
 }
 
 impl Updating {
     fn next_round(&self) -> Vec<Call> {
         let (round, workload) = (
-            self.rounds.fetch_add(1, Ordering::Relaxed),
+            self.context.update_rounds.fetch_add(1, Ordering::Relaxed),
             &self.context.workload,
         );
         let Some(generated) = &self.generated else {

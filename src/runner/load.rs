@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::demands::Open;
 use super::feed::{self, Begun};
 use super::queue::{OpQueue, Tally};
+use super::steps::{ProblemKind, RunStep, StepProblem};
 use super::timetable::Timetable;
 use super::worker::Worker;
 use super::{LoadSoFar, RunContext, RunFacts, faults};
@@ -34,7 +35,7 @@ pub(super) async fn run(
     context: &Arc<RunContext>,
     leader: Option<NodeId>,
     facts: &mut RunFacts,
-) -> Loaded {
+) -> (Loaded, Vec<StepProblem>) {
     let (start, tally, mut feeding) = (Instant::now(), Arc::<Tally>::default(), JoinSet::new());
     let (ended, has_ended) = oneshot::channel();
     let demands = Open::at(context);
@@ -49,7 +50,7 @@ pub(super) async fn run(
         }
         None => drop(ended.send(begin_all(context, &tally, &table))),
     }
-    let mut holders = JoinSet::new();
+    let (mut holders, mut problems) = (JoinSet::new(), Vec::new());
     let calls = async {
         let mut begun = has_ended.await.expect("following a feed does not panic");
         let is_listed = begun.end.makes_late_calls;
@@ -63,8 +64,11 @@ pub(super) async fn run(
         };
         context.driver.end_load(end, is_listed);
         while let Some(done) = begun.workers.join_next().await {
-            if let Ok(worker) = done {
-                holders.spawn(worker.keep_lock().boxed());
+            match done {
+                Ok(worker) => drop(holders.spawn(worker.keep_lock().boxed())),
+                Err(error) => {
+                    problems.push(ProblemKind::Harness.with(format!("a client failed: {error}")))
+                }
             }
         }
         begun
@@ -74,23 +78,47 @@ pub(super) async fn run(
         begun = calls => begun,
         never = report(context, &tally, &table, start, &mut facts.standstill) => match never {},
     };
-    if let Some(demands) = demands {
-        facts.faults = demands.close().await;
-    }
-    // Faults keep their planned duration, even if the workload finishes first.
-    facts.faults.extend(begun.faults.join_all().await.concat());
-    facts.faults.sort_by_key(|record| record.id);
-    facts.ends_failed = context.ends_failed.lock().clone();
-    facts.interrupted = context.stop.is_requested();
+    end_faults(context, facts, demands, begun.faults).await;
     facts.load = start.elapsed();
     facts.planned = begun.planned - tally.left_out();
     facts.issued = tally.issued();
     let calls = (tally.issued() + tally.left_out()) as u64;
-    Loaded {
+    let loaded = Loaded {
         calls: begun.end.calls.unwrap_or(calls),
         planned: begun.planned as u64,
         watches_files: begun.end.watches_files,
         _feeding: feeding,
+    };
+    (loaded, problems)
+}
+
+/// Waits for the faults, and records the steps that ran beside the load.
+async fn end_faults(
+    context: &RunContext,
+    facts: &mut RunFacts,
+    demands: Option<Open>,
+    planned: JoinSet<Vec<faults::FaultRecord>>,
+) {
+    let mut waits = Vec::new();
+    if let Some(demands) = demands {
+        let closed = demands.close().await;
+        for step in closed.steps {
+            facts.steps.expect(step);
+        }
+        (facts.faults, waits) = (closed.records, closed.waits);
+    }
+    // Faults keep their planned duration, even if the workload finishes first.
+    facts.faults.extend(planned.join_all().await.concat());
+    facts.faults.sort_by_key(|record| record.id);
+    facts.steps.extend(context.fault_steps.lock().drain(..));
+    for (number, waited) in (1..).zip(waits) {
+        let outcome = waited.outcome(&facts.faults, &context.topology);
+        if !outcome.problems().is_empty() {
+            facts.overload = facts.overload.take().or(waited.overload);
+        }
+        facts
+            .steps
+            .record(RunStep::Wait { number }, outcome, &context.stop);
     }
 }
 

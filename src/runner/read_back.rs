@@ -13,9 +13,10 @@ use faultbench_workloads::call::Step;
 use faultbench_workloads::{Call, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::RunContext;
 use super::client::Client;
+use super::steps::{ProblemKind, StepOutcome};
 use super::worker::Worker;
-use super::{RunContext, RunFacts};
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -141,16 +142,11 @@ fn growth_by(update: &Call) -> i64 {
     }
 }
 
-/// Notes in `facts` what is wrong if no round of updates comes to show on all nodes. `unused` and
+/// Fails if no round of updates comes to show on all nodes. `unused` and
 /// the numbers above it belong to no earlier call.
-pub(super) async fn make(
-    context: &Arc<RunContext>,
-    facts: &mut RunFacts,
-    issued: u64,
-    unused: u64,
-) {
+pub(super) async fn make(context: &Arc<RunContext>, issued: u64, unused: u64) -> StepOutcome {
     if Probe::of(context, unused).is_none() {
-        return;
+        return StepOutcome::Done;
     }
     let reader = |node| Reader {
         node,
@@ -165,13 +161,13 @@ pub(super) async fn make(
         context,
     };
     let Err(why) = read_back.test().await else {
-        return;
+        return StepOutcome::Done;
     };
     if read_back.must_stop() {
-        facts.interrupted |= context.stop.is_requested();
+        StepOutcome::Missing
     } else {
         let problem = format!("the faults had healed, but after --recovery-deadline, {why}");
-        facts.unsettled = Some(problem);
+        StepOutcome::failed(ProblemKind::Unsettled, problem)
     }
 }
 

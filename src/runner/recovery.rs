@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::overload::{self, CpuMeter, Part};
+use super::steps::{ProblemKind, StepOutcome};
 use super::worker::Worker;
 use super::{RunContext, RunFacts, Unserved};
 use crate::faults::membership;
@@ -14,40 +15,77 @@ use crate::topology::node::NodeId;
 
 /// How often the recovery deadline is granted to nodes that get too little CPU time.
 const WAITS_MAX: usize = 3;
+pub(super) const IN_TIME: &str = "within --recovery-deadline after the load ended";
 
 /// Brings back the nodes that are no members. One that fails to join stays out, so no later wait
-/// can make up for a busy machine.
-pub(super) async fn join_the_rest(context: &RunContext, facts: &mut RunFacts, spares: &[NodeId]) {
-    let Some(testbed) = &context.testbed else {
-        return;
-    };
+/// can make up for a busy machine. Returns why one did not join.
+pub(super) async fn join_the_rest(
+    context: &RunContext,
+    facts: &mut RunFacts,
+    spares: &[NodeId],
+) -> Option<String> {
+    let testbed = context.testbed.as_deref()?;
     let meter = CpuMeter::start(&*context.system, &context.topology);
-    facts.unsettled = membership::join_the_rest(&**testbed, spares).await.err();
-    if facts.unsettled.is_some() {
-        let within = context.plan.setting.recovery_deadline();
-        facts.overload = meter.overload_in_start(&*context.system, within);
+    let why = membership::join_the_rest(testbed, spares).await.err()?;
+    let within = context.plan.setting.recovery_deadline();
+    facts.overload = meter
+        .overload_in_start(&*context.system, within)
+        .or(facts.overload.take());
+    Some(why)
+}
+
+#[derive(Default)]
+#[must_use]
+pub(super) struct Recovery {
+    /// Each node's recovery time, or the reason it failed to recover.
+    pub nodes: Vec<(NodeId, Result<Duration, Unserved>)>,
+    /// Why the nodes failed to converge, such as disagreement about the leader.
+    pub unsettled: Option<String>,
+    followers_refusing: Vec<(NodeId, Unserved)>,
+    pub overload: Option<String>,
+}
+
+impl Recovery {
+    fn is_complete(&self) -> bool {
+        self.unsettled.is_none() && self.nodes.iter().all(|(_, served)| served.is_ok())
+    }
+
+    /// Notes the times, and returns the outcome.
+    pub fn add_to(self, facts: &mut RunFacts, context: &RunContext) -> StepOutcome {
+        facts.recovery = self.nodes;
+        facts.followers_refusing = self.followers_refusing;
+        facts.overload = self.overload.or(facts.overload.take());
+        let silent = facts.recovery.iter().filter_map(|(node, served)| {
+            let node = context.topology.name(*node);
+            Some(
+                served
+                    .as_ref()
+                    .err()?
+                    .as_problem(&format!("{node} did not serve again {IN_TIME}")),
+            )
+        });
+        StepOutcome::of(silent.chain(self.unsettled.map(|it| ProblemKind::Unsettled.with(it))))
     }
 }
 
-pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
+pub(super) async fn wait(context: &Arc<RunContext>, not_joined: Option<String>) -> Recovery {
     let (start, within) = (Instant::now(), context.plan.setting.recovery_deadline());
-    let not_joined = facts.unsettled.take();
-    let overload_in_join = facts.overload.take();
+    let mut last = Recovery::default();
     let mut all_waits = CpuMeter::start(&*context.system, &context.topology);
     for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
         let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
         let poll = || all_waits.poll(&*context.system);
         let ((recovery, settled), stalled) = overload::with_longest_stall(waits, poll).await;
-        facts.recovery = recovery;
-        facts.unsettled = not_joined.clone().or(settled.err());
-        excuse_followers(context, facts);
+        last.nodes = recovery;
+        last.unsettled = not_joined.clone().or(settled.err());
+        excuse_followers(context, &mut last);
         // Nodes that converge do not say when they are done, so any delay can make them look wrong.
-        let is_in_doubt = !facts.has_recovered() || context.workload.converges();
+        let is_in_doubt = !last.is_complete() || context.workload.converges();
         let waited = Waited {
             is_last: wait == WAITS_MAX,
             within,
-            recovery: &facts.recovery,
+            recovery: &last.nodes,
         };
         let is_owed_time = |part| match part {
             Part::Node(it) => waited.is_owed_time(it, all_waits.unhindered(&*context.system, it)),
@@ -56,12 +94,12 @@ pub(super) async fn wait(context: &Arc<RunContext>, facts: &mut RunFacts) {
         };
         let overload = || meter.overload_among(&*context.system, is_owed_time);
         let stall = || overload::stall(stalled, within);
-        facts.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
-        if facts.overload.is_none() || context.stop.is_requested() {
+        last.overload = is_in_doubt.then(|| overload().or_else(stall)).flatten();
+        if last.overload.is_none() || context.stop.is_requested() {
             break;
         }
     }
-    facts.overload = facts.overload.take().or(overload_in_join);
+    last
 }
 
 /// The end of one wait.
@@ -112,17 +150,17 @@ async fn probe(
 }
 
 /// If one node serves, the others may be followers that refuse all requests.
-fn excuse_followers(context: &RunContext, facts: &mut RunFacts) {
+fn excuse_followers(context: &RunContext, last: &mut Recovery) {
     let unserved =
         |(node, served): &(NodeId, Result<_, Unserved>)| Some((*node, served.clone().err()?));
-    let failed: Vec<_> = facts.recovery.iter().filter_map(unserved).collect();
-    facts.followers_refusing.clear();
-    if (1..facts.recovery.len()).contains(&failed.len())
+    let failed: Vec<_> = last.nodes.iter().filter_map(unserved).collect();
+    last.followers_refusing.clear();
+    if (1..last.nodes.len()).contains(&failed.len())
         && failed.iter().all(|(_, why)| context.may_be_follower(why))
     {
-        facts.followers_refusing = failed;
+        last.followers_refusing = failed;
         // There is no time at which all nodes were serving.
-        facts.recovery.clear();
+        last.nodes.clear();
     }
 }
 

@@ -5,6 +5,7 @@
 //! takes the same.
 
 pub(super) mod live;
+pub(crate) mod maintenance;
 
 use std::time::Duration;
 

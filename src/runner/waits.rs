@@ -1,12 +1,17 @@
 //! What a test can wait for between its faults: a leader, and the cluster's recovery.
 
+use std::ops::Range;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::demands::{Demands, Unmet};
-use super::{RunFacts, recovery};
+use super::overload::CpuMeter;
+use super::recovery;
+use super::waited::{Awaited, Waited};
+use crate::faults::testbed::Leaders;
 use crate::text::names;
+use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
 const LEADER_POLL: Duration = Duration::from_millis(50);
@@ -23,21 +28,32 @@ impl Demands {
             )));
         }
         let began = Instant::now();
-        let mut facts = RunFacts::default();
-        recovery::wait(&self.context, &mut facts).await;
-        let unserved = facts.recovery.iter().find_map(|(node, served)| {
+        // The store's time begins when its nodes run again.
+        let _ = timeout(self.or_deadline(None), self.until_outages_end()).await;
+        let since = Instant::now();
+        let recovery = recovery::wait(&self.context, None).await;
+        let unserved = recovery.nodes.iter().find_map(|(node, served)| {
             Some(format!(
                 "{}: {}",
                 topology.name(*node),
                 served.as_ref().err()?.reason()
             ))
         });
-        match unserved.or(facts.unsettled) {
-            Some(why) => Err(Unmet::Late(format!(
-                "the cluster has not recovered within --recovery-deadline: {why}"
-            ))),
-            None => Ok(began.elapsed()),
-        }
+        let late = unserved
+            .or(recovery.unsettled)
+            .map(|why| format!("the cluster has not recovered within --recovery-deadline: {why}"));
+        self.waits.lock().push(Waited {
+            awaited: Awaited::Recovery,
+            span_ns: self.span_since(since),
+            is_short: false,
+            late: late.clone(),
+            overload: recovery.overload,
+        });
+        late.map_or(Ok(began.elapsed()), |it| Err(Unmet::Late(it)))
+    }
+
+    fn span_since(&self, began: Instant) -> Range<i64> {
+        self.context.time_ns(began)..self.context.time_ns(Instant::now())
     }
 
     /// Waits until a node leads, and is not the one that is `left_out`.
@@ -76,27 +92,48 @@ impl Demands {
         };
         let all = all.ok_or_else(|| Unmet::Refused(missing()))?;
         let within = self.or_deadline(within);
-        let deadline = Instant::now() + within;
-        loop {
-            // Followers may still name a dead node, and one that is cut off may name itself.
-            let named = leaders.leader_of(&all).await;
-            let others = all.nodes().filter(|_| named.is_some() && named == left_out);
-            for node in named
-                .into_iter()
-                .chain(others)
-                .filter(|it| Some(*it) != left_out)
-            {
-                if leaders.leads(node).await {
-                    return Ok(node);
-                }
+        let system = &*self.context.system;
+        let (began, meter) = (Instant::now(), CpuMeter::start(system, topology));
+        let leader = until_one_leads(leaders, &all, left_out, within).await;
+        self.waits.lock().push(Waited {
+            awaited: Awaited::Leader {
+                other_than: left_out,
+            },
+            span_ns: self.span_since(began),
+            is_short: within < self.or_deadline(None),
+            late: leader.clone().err(),
+            overload: meter.overload(system),
+        });
+        leader.map_err(Unmet::Late)
+    }
+}
+
+async fn until_one_leads(
+    leaders: &dyn Leaders,
+    all: &Topology,
+    left_out: Option<NodeId>,
+    within: Duration,
+) -> Result<NodeId, String> {
+    let deadline = Instant::now() + within;
+    loop {
+        // Followers may still name a dead node, and one that is cut off may name itself.
+        let named = leaders.leader_of(all).await;
+        let others = all.nodes().filter(|_| named.is_some() && named == left_out);
+        for node in named
+            .into_iter()
+            .chain(others)
+            .filter(|it| Some(*it) != left_out)
+        {
+            if leaders.leads(node).await {
+                return Ok(node);
             }
-            if Instant::now() >= deadline {
-                let other = if left_out.is_some() { "other " } else { "" };
-                return Err(Unmet::Late(format!(
-                    "no {other}node has become the leader within {within:?}"
-                )));
-            }
-            sleep(LEADER_POLL).await;
         }
+        if Instant::now() >= deadline {
+            let other = if left_out.is_some() { "other " } else { "" };
+            return Err(format!(
+                "no {other}node has become the leader within {within:?}"
+            ));
+        }
+        sleep(LEADER_POLL).await;
     }
 }

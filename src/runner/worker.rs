@@ -19,6 +19,7 @@ use super::client::{Client, Silence, numbered};
 use super::driver::LoadCall;
 use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
+use super::steps::{ProblemKind, StepProblem};
 use super::timetable::{Halt, Timetable};
 use crate::plan::burst;
 use crate::topology::node::NodeId;
@@ -60,6 +61,15 @@ pub enum Unserved {
 }
 
 impl Unserved {
+    /// For an operation that had to succeed.
+    pub(super) fn as_problem(&self, what: &str) -> StepProblem {
+        let kind = match self {
+            Unserved::ClientEnded(_) => ProblemKind::ClientEnded,
+            _ => ProblemKind::Unserved,
+        };
+        kind.with(format!("{what}: {}", self.reason()))
+    }
+
     pub fn reason(&self) -> &str {
         match self {
             Unserved::Declined(why)
@@ -345,6 +355,25 @@ impl Worker {
             if matches!(unserved, Unserved::Late(_)) {
                 self.extend_read(call, deadline);
             }
+        }
+    }
+
+    /// Repeats an update while the store is unavailable, as long as it has certainly had no effect.
+    pub(super) async fn call_once_available(
+        &mut self,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<(), Unserved> {
+        // An unknown outcome ends the process.
+        let process = self.caller.process;
+        loop {
+            let served = self.call(call).await;
+            let is_refused =
+                matches!(served, Err(Unserved::Unavailable(_))) && self.caller.process == process;
+            if !is_refused || Instant::now() >= deadline {
+                return served;
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
 

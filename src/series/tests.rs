@@ -1,3 +1,4 @@
 //! What the tests of gates and campaigns share.
 
 pub mod model;
+mod steps;

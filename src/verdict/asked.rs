@@ -11,6 +11,7 @@ use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
 use super::{Cause, Part};
 use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::{Lapse, RunFacts};
 use crate::topology::node::NodeId;
 
@@ -22,7 +23,7 @@ const SUCCESSES_MIN: u64 = 5;
 /// The whole plan.
 pub fn length(part: &mut Part, facts: &RunFacts) {
     let (seconds, issued) = (facts.load.as_secs_f64(), facts.issued);
-    let problem = facts.interrupted.then(|| {
+    let problem = facts.steps.is_interrupted().then(|| {
         format!(
             "the run was interrupted after {seconds:.1} s and {issued} calls, before the end of \
              its plan; no violation had shown by then"
@@ -50,7 +51,7 @@ pub fn functions(part: &mut Part, setting: &Setting, facts: &RunFacts, statistic
     let functions = load.next().unwrap_or(&statistics.overall).functions.iter();
     let missing = functions.filter(is_missing).map(never_succeeded);
     part.add(Cause::FunctionNeverSucceeded, missing);
-    let declined = facts.updates_refused.iter().find(|it| it.may_be_right);
+    let declined = facts.updates_declined.first();
     let declined = declined.filter(|_| part.ok() && !facts.faults.is_empty());
     let declined = declined.map(|refused| {
         format!(
@@ -122,9 +123,13 @@ pub fn observed_kinds(faults: &[FaultRecord]) -> BTreeSet<&str> {
     observed.map(|fault| fault.kind.as_str()).collect()
 }
 
-/// The end of every fault. Otherwise the rest of the run tested something that was not planned.
+/// The end of every fault, and of all maintenance after them. Otherwise the rest of the run tested
+/// something that was not planned.
 pub fn ends(part: &mut Part, facts: &RunFacts) {
-    part.add(Cause::FaultNotObserved, facts.ends_failed.iter().cloned());
+    part.add(
+        Cause::FaultNotObserved,
+        facts.steps.problems_of(ProblemKind::CommandFailed),
+    );
 }
 
 /// An observed fault of each kind. A random mix asks for no kind in particular, but its maintenance
@@ -185,6 +190,14 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let left_out = facts.sequel.iter().map(|it| it.updates_left_out);
     warnings.extend(left_out.filter(|it| *it > 0).map(|count| {
         format!("the sequel left out {count} of its updates, because earlier ones were not served")
+    }));
+    // A test may poll with many short waits, so only the first is told.
+    warnings.extend(facts.steps.iter().find_map(|it| match it {
+        (RunStep::Fault { .. }, _) => None,
+        (step, StepOutcome::Inconclusive { reason }) => {
+            Some(format!("{step} showed nothing about the store: {reason}"))
+        }
+        _ => None,
     }));
     warnings
 }

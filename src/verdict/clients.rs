@@ -89,7 +89,7 @@ fn missed_pace(setting: &Setting, facts: &RunFacts) -> Option<String> {
     let seconds = facts.load.as_secs_f64();
     let calm = 1.0 - (under_faults(facts) / seconds).min(1.0);
     let due = facts.planned as f64 * calm;
-    if facts.interrupted || facts.issued as f64 >= due * PACE_KEPT_MIN {
+    if facts.steps.is_interrupted() || facts.issued as f64 >= due * PACE_KEPT_MIN {
         return None;
     }
     Some(format!(

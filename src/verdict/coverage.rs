@@ -12,6 +12,7 @@ use super::{Cause, Part, VerdictInputs, asked};
 pub use crate::compat::coverage::*;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
+use crate::runner::steps::ProblemKind;
 use crate::topology::Topology;
 
 /// The minimum number of values read per run. With this many reads, a bug that affects 10% of
@@ -31,7 +32,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     if is_unread
         || findings
             .facts
-            .is_some_and(|facts| !facts.checks_broken.is_empty())
+            .is_some_and(|facts| facts.steps.has_problem(ProblemKind::CheckBroken))
     {
         return part;
     }
@@ -39,7 +40,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
     let states = findings.facts.and_then(|it| it.crash_states.as_ref());
     if states.is_some_and(|it| it.failed > 0) {
         let is_shown = findings.report.is_some_and(|it| !it.findings.is_empty())
-            || (findings.facts).is_some_and(|it| it.setup_failed.is_some() || !it.has_recovered())
+            || (findings.facts).is_some_and(|it| !it.has_recovered())
             || !super::liveness::failures(findings).ok();
         let problem = "a crash state failed, but its saved history does not; please report this";
         part.add(
@@ -123,7 +124,9 @@ pub fn unfelt(statistics: &Statistics) -> Option<String> {
 
 /// If the history tests nothing, returns the reason.
 fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
-    let interrupted = findings.facts.is_some_and(|facts| facts.interrupted);
+    let interrupted = findings
+        .facts
+        .is_some_and(|facts| facts.steps.is_interrupted());
     let report = findings.report.filter(|report| report.shows_nothing);
     let why = match (findings.ok_ops, report) {
         (0, _) if interrupted => "the run was interrupted before any operation succeeded",

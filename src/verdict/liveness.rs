@@ -1,9 +1,7 @@
 //! Decides whether the store served when it had to, and whether anything else may be to blame.
 
 use super::{Cause, Part, VerdictInputs};
-use crate::plan::Setting;
-use crate::runner::{RunFacts, Unserved};
-use crate::topology::Topology;
+use crate::runner::steps::ProblemKind;
 
 /// Lists everything that the store did wrong by itself. These problems do not depend on time.
 pub fn failures(findings: &VerdictInputs<'_>) -> Part {
@@ -26,9 +24,15 @@ pub fn failures(findings: &VerdictInputs<'_>) -> Part {
 pub fn add_missed_deadlines(part: &mut Part, findings: &VerdictInputs<'_>) {
     let Some(facts) = findings.facts else { return };
     let by_store = unserved(findings).filter(|(by_client, _)| !by_client);
-    part.add(Cause::SetupFailed, facts.setup_failed.clone());
+    part.add(
+        Cause::SetupFailed,
+        facts.steps.problems_of(ProblemKind::NotStarted),
+    );
     part.add(Cause::NotRecovered, by_store.map(|(_, problem)| problem));
-    part.add(Cause::Unsettled, facts.unsettled.clone());
+    part.add(
+        Cause::Unsettled,
+        facts.steps.problems_of(ProblemKind::Unsettled),
+    );
 }
 
 /// Lists the failed recovery probes, final reads and final updates. Each entry says whether the
@@ -39,34 +43,11 @@ pub fn unserved<'a>(
 ) -> impl Iterator<Item = (bool, String)> + use<'a> {
     let facts = findings.facts.into_iter();
     let untouched = findings.crashes.is_empty() && facts.clone().all(|f| f.faults.is_empty());
-    let topology = findings.setting.map(Setting::topology).unwrap_or_default();
-    let failed = facts.flat_map(move |facts| failed_calls(facts, &topology));
-    failed.map(move |(what, why)| {
-        let by_client = untouched && matches!(why, Unserved::ClientEnded(_));
-        (by_client, format!("{what}: {}", why.reason()))
-    })
-}
-
-fn failed_calls<'a>(facts: &'a RunFacts, topology: &Topology) -> Vec<(String, &'a Unserved)> {
-    const IN_TIME: &str = "within --recovery-deadline after the load ended";
-    let silent = facts.recovery.iter().filter_map(|(node, served)| {
-        let what = format!("{} did not serve again {IN_TIME}", topology.name(*node));
-        served.as_ref().err().map(|why| (what, why))
-    });
-    let reads = facts.final_reads_missing.iter();
-    let reads = reads.map(|(read, why)| (format!("no answer to the final {read}"), why));
-    let updates = facts.updates_refused.iter().filter(|it| !it.may_be_right);
-    let updates = updates.map(|refused| {
-        let (f, node) = (refused.f, topology.name(refused.node));
-        let what = format!("no `{f}` through {node} succeeded {IN_TIME}");
-        (what, &refused.why)
-    });
-    let sequel = facts.sequel.iter().flat_map(|it| &it.failure);
-    let sequel = sequel.map(|(what, why)| {
-        (
-            format!("the store had recovered, but then {what} failed"),
-            why,
-        )
-    });
-    silent.chain(reads).chain(sequel).chain(updates).collect()
+    facts
+        .flat_map(|it| it.steps.problems())
+        .filter_map(move |it| match it.kind {
+            ProblemKind::Unserved => Some((false, it.text.clone())),
+            ProblemKind::ClientEnded => Some((untouched, it.text.clone())),
+            _ => None,
+        })
 }

@@ -40,6 +40,10 @@ pub enum Cause {
     FaultNotObserved,
     OneSideNotCalled,
     NoFailover,
+    /// A step of the plan has no outcome.
+    Incomplete,
+    /// This machine has run out of something, or has refused something that the nodes need.
+    HostFailed,
     #[serde(other)]
     Other,
 }

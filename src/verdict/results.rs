@@ -19,6 +19,7 @@ use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
 use crate::runner::failures::FailedState;
 use crate::runner::faults::FaultRecord;
+use crate::runner::steps::Steps;
 use crate::text::file::replace;
 use crate::text::names::Name;
 use crate::text::secret::echoes;
@@ -107,6 +108,9 @@ pub struct Results {
     pub disk_reactions: BTreeSet<Reaction>,
     /// Whether the run was stopped early.
     pub interrupted: bool,
+    /// Each step of the run, with its outcome. Absent in older results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<Steps>,
     /// The transport between nodes: `tun`, `packet-socket`, `kernel`, `loopback`, `simulated` or
     /// `hosts`.
     pub network: String,
@@ -218,6 +222,16 @@ struct Head {
 }
 
 impl Results {
+    /// Tells of the first step that is missing, was interrupted or has failed.
+    pub(crate) fn why_incomplete(&self) -> Option<String> {
+        match &self.steps {
+            Some(steps) => steps.why_incomplete(),
+            None => self
+                .interrupted
+                .then(|| "the run was interrupted".to_owned()),
+        }
+    }
+
     /// That of the crash state that the verdict is of.
     pub(crate) fn flaw(&self) -> Option<&Flaw> {
         self.failed_states.first()?.flaw.as_ref()

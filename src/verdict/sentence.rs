@@ -348,7 +348,7 @@ fn first_problem(part: &Part) -> String {
 }
 
 pub(super) fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> String {
-    let cut_short = if facts.interrupted {
+    let cut_short = if facts.steps.is_interrupted() {
         format!(", interrupted after {:.1} s", facts.load.as_secs_f64())
     } else {
         String::new()

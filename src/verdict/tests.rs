@@ -4,9 +4,12 @@ use faultbench_checkers::check::report::Claim;
 use faultbench_checkers::consistency::Model;
 
 use super::*;
+use crate::faults::evidence::Evidence;
 use crate::plan::tests::setting;
+use crate::runner::Unserved;
 use crate::runner::faults::FaultRecord;
-use crate::runner::{RefusedUpdate, Unserved};
+use crate::runner::steps::{RunStep, StepOutcome, Steps};
+use crate::runner::stop::stop_pair;
 use crate::topology::node::NodeId;
 
 fn report(validity: Validity) -> Report {
@@ -16,7 +19,12 @@ fn report(validity: Validity) -> Report {
 }
 
 fn good_facts() -> RunFacts {
+    let mut steps = Steps::default();
+    for step in RunStep::OF_EVERY_RUN {
+        steps.record(step, StepOutcome::Done, &stop_pair().1);
+    }
     RunFacts {
+        steps,
         recovery: vec![(NodeId(0), Ok(Duration::from_millis(3)))],
         faults: vec![fault(Evidence::Installed {
             observed: "3 packets".into(),
@@ -101,10 +109,10 @@ fn only_promised_models_affect_safety() {
 
 #[test]
 fn a_run_that_was_interrupted_at_once_says_so() {
-    let facts = RunFacts {
-        interrupted: true,
-        ..RunFacts::default()
-    };
+    let mut facts = RunFacts::default();
+    facts
+        .steps
+        .record(RunStep::Start, StepOutcome::Interrupted, &stop_pair().1);
     let verdict = judge(&VerdictInputs {
         facts: Some(&facts),
         ..VerdictInputs::default()
@@ -116,7 +124,7 @@ fn a_run_that_was_interrupted_at_once_says_so() {
 #[test]
 fn a_node_that_stays_silent_fails_liveness() {
     let mut facts = good_facts();
-    facts.recovery.push(silent());
+    silence_a_node(&mut facts);
     assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Liveness);
     assert_eq!(recovery_time(&facts), None);
 }
@@ -124,12 +132,10 @@ fn a_node_that_stays_silent_fails_liveness() {
 #[test]
 fn a_refused_update_fails_liveness_unless_the_machine_was_overloaded() {
     let mut facts = good_facts();
-    facts.updates_refused.push(RefusedUpdate {
-        node: NodeId(0),
-        f: "write",
-        why: Unserved::Unavailable("read-only".into()),
-        may_be_right: false,
-    });
+    let refused = StepOutcome::failed(ProblemKind::Unserved, "read-only".into());
+    facts
+        .steps
+        .record(RunStep::FinalUpdates, refused, &stop_pair().1);
     assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Liveness);
     facts.overload = Some("n1 waited".into());
     assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Unknown);
@@ -141,7 +147,7 @@ fn a_starved_store_misses_no_deadline_whatever_its_history() {
     for validity in [Validity::Valid, Validity::Unknown, Validity::Invalid] {
         for is_starved in [false, true] {
             let mut facts = good_facts();
-            facts.recovery.push(silent());
+            silence_a_node(&mut facts);
             facts.overload = is_starved.then(|| "n1 waited".into());
             let verdict = judge(&VerdictInputs {
                 report: Some(&report(validity)),
@@ -161,7 +167,7 @@ fn a_starved_store_misses_no_deadline_whatever_its_history() {
 #[test]
 fn overload_is_read_from_its_type_and_only_in_old_files_from_words() {
     let mut facts = good_facts();
-    facts.recovery.push(silent());
+    silence_a_node(&mut facts);
     facts.overload = Some("n1 waited".into());
     let verdict = judge(&VerdictInputs {
         facts: Some(&facts),
@@ -221,15 +227,31 @@ fn a_function_that_is_declined_at_other_times_says_nothing_about_a_fault() {
     }
 }
 
-fn silent() -> (NodeId, Result<Duration, Unserved>) {
+fn silence_a_node(facts: &mut RunFacts) {
     let why = "the client ended without an answer".to_owned();
-    (NodeId(1), Err(Unserved::ClientEnded(why)))
+    let outcome = StepOutcome::failed(ProblemKind::ClientEnded, why.clone());
+    facts
+        .steps
+        .record(RunStep::Recovery, outcome, &stop_pair().1);
+    facts
+        .recovery
+        .push((NodeId(1), Err(Unserved::ClientEnded(why))));
+}
+
+#[test]
+fn a_failure_of_the_host_takes_the_blame_for_any_other() {
+    let mut facts = good_facts();
+    facts.host_failure = Some("the disk is full".into());
+    assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Valid);
+    assert_eq!(exit_of(Validity::Invalid, 1, &facts, &[]), Exit::Harness);
+    silence_a_node(&mut facts);
+    assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Harness);
 }
 
 #[test]
 fn client_exit_without_faults_is_a_harness_failure() {
     let mut facts = good_facts();
-    facts.recovery.push(silent());
+    silence_a_node(&mut facts);
     facts.faults.clear();
     assert_eq!(exit_of(Validity::Valid, 1, &facts, &[]), Exit::Harness);
 }
@@ -338,7 +360,60 @@ fn unfinished_maintenance_counts_only_if_a_crash_met_it_at_a_file() {
 #[test]
 fn a_violation_outranks_everything() {
     let mut facts = good_facts();
-    facts.recovery.push(silent());
+    silence_a_node(&mut facts);
     let broken = ["disk full".to_owned()];
     assert_eq!(exit_of(Validity::Invalid, 0, &facts, &broken), Exit::Safety);
+}
+
+#[test]
+fn a_valid_history_passes_only_with_every_step_that_its_plan_implies() {
+    use crate::runner::steps::ProblemKind::*;
+    let args = [
+        "--nodes=1",
+        "--workload=set",
+        "--schedule=kill:all at 1s for 1s; crash-states",
+    ];
+    let spec = crate::series::spec::RunSpec::parse(&args.map(String::from)).unwrap();
+    let (plan, stop) = (spec.outline(1).unwrap(), stop_pair().1);
+    let mut all = Vec::from_iter(plan.faults.iter().map(RunStep::of_fault));
+    all.extend(
+        RunStep::OF_EVERY_RUN
+            .into_iter()
+            .filter(|it| *it != RunStep::Teardown),
+    );
+    all.push(RunStep::PostRecoveryCheck);
+    assert!(all.contains(&RunStep::CrashStates));
+    let passes = |step: &RunStep, outcome: Option<StepOutcome>| {
+        let mut facts = RunFacts::default();
+        for other in all.iter().filter(|it| *it != step) {
+            facts.steps.record(other.clone(), StepOutcome::Done, &stop);
+        }
+        if let Some(outcome) = outcome {
+            facts.steps.record(step.clone(), outcome, &stop);
+            // A later success takes nothing back.
+            facts.steps.record(step.clone(), StepOutcome::Done, &stop);
+        }
+        facts.steps.close(&plan, &stop);
+        exit_of(Validity::Valid, 1, &facts, &[]) == Exit::Valid
+    };
+    for step in all.iter().chain([&RunStep::Wait { number: 1 }]) {
+        assert!(passes(step, Some(StepOutcome::Done)), "{step}");
+        assert_eq!(passes(step, None), !all.contains(step), "{step}");
+        assert!(!passes(step, Some(StepOutcome::Interrupted)), "{step}");
+        for kind in [
+            NotStarted,
+            Unserved,
+            ClientEnded,
+            Unsettled,
+            CheckBroken,
+            NotHealed,
+            CommandFailed,
+            Harness,
+        ] {
+            assert!(
+                !passes(step, Some(StepOutcome::failed(kind, String::new()))),
+                "{step} {kind:?}"
+            );
+        }
+    }
 }

@@ -78,6 +78,8 @@ mod sql;
 #[cfg(target_os = "linux")]
 mod starts;
 #[cfg(target_os = "linux")]
+mod steps;
+#[cfg(target_os = "linux")]
 mod suites;
 #[cfg(target_os = "linux")]
 mod trials;
@@ -159,6 +161,7 @@ fn main() -> std::process::ExitCode {
         logs::TESTS,
         kept::TESTS,
         starts::TESTS,
+        steps::TESTS,
         html::TESTS,
     ];
     trials::run(3 * cores, &tests)

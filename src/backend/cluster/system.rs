@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use super::nodes::Nodes;
 use super::{Cluster, log, network};
 use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, CpuUse, System, TestRun};
+use crate::runner::client::{Client, CpuUse, MaintainedBy, System, TestRun};
 use crate::runner::demands::Desk;
 use crate::runner::sdk::Inbox;
 use crate::targets::description::{ClientKind, Probe};
@@ -68,6 +68,15 @@ impl System for Cluster {
             .filter(|(_, it)| it.check_size(self.members.len()).is_ok())
             .map(|(name, _)| crate::text::names::intern(name))
             .collect()
+    }
+
+    fn maintained_by(&self, name: &str) -> MaintainedBy {
+        let work = self.target.description.maintenance.get(name);
+        match work.and_then(|it| it.on.as_deref()) {
+            None | Some("one" | "minority" | "majority" | "all") => MaintainedBy::AnyNode,
+            Some("leader") => MaintainedBy::Leader,
+            Some(_) => MaintainedBy::SomeNodes,
+        }
     }
 
     fn inbox(&self) -> Option<&Inbox> {

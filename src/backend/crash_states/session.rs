@@ -1,5 +1,6 @@
 //! Starts the node on a crash state, and makes the calls after its recovery.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::Op;
@@ -12,13 +13,13 @@ use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{CustomFaults, FaultStep};
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
+use crate::runner::sequel::maintenance::MAINTENANCE_PAUSE;
 use crate::runner::sequel::{LAG_MAX, Step};
 use crate::targets::library::Library;
+use crate::text::pattern;
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// Each try may start a process.
-const MAINTENANCE_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Clone)]
 pub enum Unserved {
@@ -38,10 +39,18 @@ pub struct Session<'a> {
     is_restarted: bool,
     /// After each start, the store gets time to apply what it has recovered.
     pub is_patient: bool,
+    /// The words of the refusals that a library has not taken back in an earlier session. To wait
+    /// for each again would cost a deadline for every state that has the same damage.
+    lasting: &'a mut BTreeSet<String>,
 }
 
 impl<'a> Session<'a> {
-    pub fn new(cluster: &'a Cluster, setting: &Setting, story: &Story) -> Session<'a> {
+    pub fn new(
+        cluster: &'a Cluster,
+        setting: &Setting,
+        story: &Story,
+        lasting: &'a mut BTreeSet<String>,
+    ) -> Session<'a> {
         Session {
             cluster,
             client: cluster.connect(NodeId(0)),
@@ -53,6 +62,7 @@ impl<'a> Session<'a> {
             within: setting.recovery_deadline(),
             is_restarted: false,
             is_patient: false,
+            lasting,
         }
     }
 
@@ -155,7 +165,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// A server may need time. A library that has answered is done with its recovery.
+    /// A store may be unavailable until the recovery deadline. Any other error of a library is
+    /// final, since it has no peers and no network.
     async fn call(&mut self, call: &Call) -> Result<(), Unserved> {
         let first = Instant::now();
         while self.cluster.supports(call) {
@@ -164,6 +175,7 @@ impl<'a> Session<'a> {
             let is_in_doubt = !call.is_read() && !matches!(outcome, Outcome::Fail(_));
             let may_fail =
                 std::mem::take(&mut self.is_restarted) && matches!(outcome, Outcome::Fail(_));
+            let is_unavailable = matches!(outcome, Outcome::Fail(Failure::Unavailable(_)));
             let why = match &outcome {
                 Outcome::Ok(_) => None,
                 Outcome::Fail(Failure::Declined(_) | Failure::Unsupported(_))
@@ -182,7 +194,12 @@ impl<'a> Session<'a> {
                 break;
             };
             self.until_exit_is_known(first).await;
-            if self.cluster.library().is_some() && !may_fail || self.is_over(first) {
+            let may_end = is_unavailable && !self.lasting.contains(&pattern::message(&why));
+            let is_final = self.cluster.library().is_some() && !may_fail && !may_end;
+            if is_final || self.is_over(first) {
+                if first.elapsed() >= self.within {
+                    self.lasting.insert(pattern::message(&why));
+                }
                 return Err(Unserved::Refused { f: call.f(), why });
             }
             self.connect();

@@ -2,6 +2,7 @@
 
 mod member;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use super::session::{Session, Unserved};
 use super::snapshot::Snapshot;
 use super::story::Story;
 use crate::backend::cluster::{Cluster, Deployment, Ending};
+use crate::backend::host_watch::names_lack_of_space;
 use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::runner::sequel::{Sequel, Step, may_lag};
@@ -29,7 +31,6 @@ use crate::verdict::{Cause, Symptom};
 /// A driver gets a new process after this many states, in case it leaks.
 const STATES_PER_PROCESS_MAX: u32 = 500;
 const LOG_BYTES_MAX: u64 = 1 << 20;
-const NO_SPACE: [&str; 3] = ["no space left", "enospc", "disk is full"];
 
 pub enum Problem {
     Violation,
@@ -59,11 +60,7 @@ impl Problem {
             Problem::NoRecovery(_) => &[],
             Problem::Violation | Problem::Malformed(_) => return false,
         };
-        let names_space = |line: &str| {
-            let line = line.to_lowercase();
-            NO_SPACE.iter().any(|it| line.contains(it))
-        };
-        names_space(summary) || output.iter().any(|it| names_space(it))
+        names_lack_of_space(summary) || output.iter().any(|it| names_lack_of_space(it))
     }
 
     fn symptoms(&self, report: &Report) -> Vec<Symptom> {
@@ -156,6 +153,7 @@ pub struct Trials<'a> {
     /// A driver that has closed its engine, and can open the next state.
     idle: Option<Nodes>,
     reuses: bool,
+    lasting_refusals: BTreeSet<String>,
     pub warnings: Vec<String>,
     /// Why a pass of the states would prove nothing. This ends the search.
     pub doubt: Option<String>,
@@ -185,6 +183,7 @@ impl<'a> Trials<'a> {
             planned,
             idle: None,
             reuses: true,
+            lasting_refusals: BTreeSet::new(),
             warnings: Vec::new(),
             doubt: None,
             stray_failure: None,
@@ -309,12 +308,16 @@ impl<'a> Trials<'a> {
         if goes_on {
             node.cluster.begin_traces()?;
         }
-        let mut session = Session::new(&node.cluster, &self.of.plan.setting, story);
+        let steps = self.steps(story, depth);
+        let mut session = Session::new(
+            &node.cluster,
+            &self.of.plan.setting,
+            story,
+            &mut self.lasting_refusals,
+        );
         session.is_patient = is_patient;
         let began = Instant::now();
-        let served = session
-            .serve(&*self.workload, &self.steps(story, depth))
-            .await;
+        let served = session.serve(&*self.workload, &steps).await;
         let trace = node.cluster.take_trace(NodeId(0));
         let closed = match &served {
             Ok(_) => session.close().await,
@@ -419,3 +422,6 @@ impl From<Unserved> for Problem {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

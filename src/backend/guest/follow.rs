@@ -71,14 +71,13 @@ impl<'a> Follower<'a> {
             if self.relay(progress.unwrap_or(&Silent))? {
                 stalled = Duration::ZERO;
             }
-            match (heard, self.finished.as_mut()) {
+            match (heard, self.finished.as_ref()) {
                 _ if abandoned.is_requested() => return Ok(Followed::Abandoned),
                 (Heard::Nothing, _) => {}
                 (Heard::Stopped, _) => return Ok(Followed::Stopped),
                 (Heard::Message(message), _) => return Ok(Followed::Message(message)),
                 (Heard::Ended, None) => return Ok(Followed::Failed(self.last_output())),
-                (Heard::Ended, Some(ran)) => {
-                    ran.facts.interrupted |= must_stop();
+                (Heard::Ended, Some(_)) => {
                     return Ok(Followed::Finished(
                         self.finished.take().expect("it is there"),
                     ));

@@ -83,10 +83,15 @@ impl Shared {
         let result = work(&mut self.backing.lock());
         result.inspect_err(|error| match error.raw_os_error() {
             Some(libc::EOPNOTSUPP) => self.refuse(call),
-            Some(EACCES | EDQUOT | EIO | EMFILE | ENFILE | ENOMEM | ENOSPC | EROFS | ETXTBSY)
-            | None => {
-                let failed = &mut self.defects.lock().failed;
-                failed.get_or_insert_with(|| format!("`{call}`: {error}"));
+            errno @ (Some(
+                EACCES | EDQUOT | EIO | EMFILE | ENFILE | ENOMEM | ENOSPC | EROFS | ETXTBSY,
+            )
+            | None) => {
+                let (mut defects, text) = (self.defects.lock(), || format!("`{call}`: {error}"));
+                defects.failed.get_or_insert_with(text);
+                if matches!(errno, Some(EDQUOT | EMFILE | ENFILE | ENOMEM | ENOSPC)) {
+                    defects.exhausted.get_or_insert_with(text);
+                }
             }
             Some(_) => {}
         })

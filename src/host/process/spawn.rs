@@ -187,7 +187,9 @@ impl<'a> Spawn<'a> {
             watch.first_program(|| started.as_ref().is_ok_and(has_ended))?;
         }
         intercepted.map_or(Ok(()), Intercepted::answer_for)?;
-        started.map_err(cannot_start)
+        started
+            .inspect_err(crate::host::shortage::note_failed_start)
+            .map_err(cannot_start)
     }
 
     fn interceptors(&self, inside: Option<&Inside>) -> Interceptors {

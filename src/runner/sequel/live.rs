@@ -6,16 +6,18 @@ use std::time::Duration;
 use faultbench_checkers::Value;
 use faultbench_checkers::check::durability::RECOVERED;
 use faultbench_workloads::Call;
-use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
+use super::maintenance::{Maintained, Maintenance};
 use super::{LAG_MAX, Sequel, Step, may_lag, suits};
-use crate::faults::testbed::{FaultStep, Testbed};
-
+use crate::faults::blocking;
+use crate::faults::testbed::Testbed;
 use crate::runner::overload::{CpuMeter, Part};
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::worker::Worker;
 use crate::runner::{
-    MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, recovery,
+    MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, final_updates,
+    recovery,
 };
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
@@ -34,12 +36,13 @@ pub(crate) struct Taken {
     #[serde(default)]
     pub updates_left_out: u32,
     pub end_ns: i64,
-    /// What the store did not do, and why.
-    pub failure: Option<(String, Unserved)>,
 }
 
-/// The nodes that are to be maintained and restarted; `None` if the run gets no sequel.
-pub(in crate::runner) fn harmed(context: &RunContext, facts: &RunFacts) -> Option<Vec<NodeId>> {
+/// The nodes that are to be maintained and restarted, or why there are none.
+pub(in crate::runner) fn harmed(
+    context: &RunContext,
+    facts: &RunFacts,
+) -> Result<Vec<NodeId>, &'static str> {
     let harms = facts
         .faults
         .iter()
@@ -53,14 +56,21 @@ pub(in crate::runner) fn harmed(context: &RunContext, facts: &RunFacts) -> Optio
         nodes = context.topology.servers().collect();
     }
     let may_refuse = |node| context.disk_report(node).may_refuse_to_run();
-    let is_due = context.plan.setting.sequel
-        && !nodes.is_empty()
-        && !context.topology.nodes().any(may_refuse)
-        && context.files().is_some()
-        && facts.final_reads_missing.is_empty()
-        && facts.checks_broken.is_empty()
-        && suits(&*context.workload);
-    is_due.then_some(nodes)
+    if !context.plan.setting.sequel {
+        Err("the plan does not ask for it")
+    } else if nodes.is_empty() {
+        Err("no fault has harmed a node that serves clients")
+    } else if context.topology.nodes().any(may_refuse) {
+        Err("a node may refuse its damaged files")
+    } else if context.files().is_none() {
+        Err("the nodes' files are not on this machine")
+    } else if facts.steps.has_problem(ProblemKind::CheckBroken) {
+        Err("a check of the target is broken")
+    } else if !suits(&*context.workload) {
+        Err("the workload's reads do not show its data")
+    } else {
+        Ok(nodes)
+    }
 }
 
 pub(in crate::runner) async fn take(
@@ -68,15 +78,24 @@ pub(in crate::runner) async fn take(
     facts: &mut RunFacts,
     issued: u64,
     nodes: Vec<NodeId>,
-) -> Option<Taken> {
-    let testbed = context.testbed.as_deref()?;
+) -> StepOutcome {
+    let Some(testbed) = context.testbed.as_deref() else {
+        return StepOutcome::Missing;
+    };
+    // A restart could cure whatever has kept maintenance from succeeding during the load.
+    let has_refused = facts.faults.iter().any(|it| {
+        it.maintenance
+            && it.was_injected()
+            && !it.observed()
+            && !facts.faults.iter().any(|other| it.was_cut_short_by(other))
+    });
     let sequel = Sequel {
         workload: &*context.workload,
         issued,
         planned: facts.calls_planned,
         earlier: 0,
         maintenance: &context.system.maintenance(),
-        reopens_first: context.plan.setting.seed.is_multiple_of(2),
+        reopens_first: context.plan.setting.seed.is_multiple_of(2) && !has_refused,
     };
     let crashes = facts
         .faults
@@ -89,54 +108,49 @@ pub(in crate::runner) async fn take(
         nodes,
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
         unserved_updates: 0,
+        is_refusing: false,
+        maintained: Vec::new(),
         overload: None,
         taken: Taken::default(),
     };
-    let is_cluster = context.topology.size() > 1;
     // Each state of a recorded cluster gets the sequel. The run only shows that the nodes recover
     // from their own files, which tells the failure of a state from that of a copy.
     let steps = match context.plan.records_a_cluster() {
         true => vec![Step::Restart, Step::Recovered],
         false => sequel.steps(),
     };
-    for step in steps {
-        let has_failed = !facts.has_recovered() || !facts.checks_broken.is_empty();
-        if context.stop.is_requested() || has_failed {
-            break;
-        }
-        if is_cluster && matches!(step, Step::Recovered | Step::Read(_)) {
-            if step == Step::Recovered && !live.taken.down_ns.is_empty() {
-                compare_nodes(context, facts, issued).await;
-            }
-        } else if let Err(why) = live.take(&step).await {
-            let what = match &step {
-                Step::Read(call) | Step::Update(call) => format!("`{}`", call.f()),
-                _ => "a restart".to_owned(),
-            };
-            live.taken.failure = Some((what, why));
-            facts.overload = facts.overload.take().or(live.overload.take());
-            break;
-        }
-    }
+    let outcome = live.take_all(&steps, facts, issued).await;
     context.recorder.mark_calls_final(false);
     live.taken.end_ns = context.time_ns(Instant::now());
-    Some(live.taken)
+    facts.sequel = Some(live.taken);
+    facts.overload = facts.overload.take().or(live.overload);
+    for (work, maintained) in live.maintained {
+        let step = RunStep::Maintenance {
+            name: work.name.to_owned(),
+        };
+        let outcome = work.outcome(maintained, &facts.faults).await;
+        facts.steps.record(step, outcome, &context.stop);
+    }
+    outcome
 }
 
 /// A cluster is read as after its faults: through each node, once all serve, and with the checks.
-async fn compare_nodes(context: &Arc<RunContext>, facts: &mut RunFacts, issued: u64) {
+async fn compare_nodes(
+    context: &Arc<RunContext>,
+    facts: &mut RunFacts,
+    issued: u64,
+) -> StepOutcome {
     let after_faults = std::mem::take(&mut facts.recovery);
-    recovery::wait(context, facts).await;
-    if !facts.has_recovered() {
-        return;
+    let recovered = recovery::wait(context, None).await.add_to(facts, context);
+    if recovered != StepOutcome::Done {
+        return recovered;
     }
     facts.recovery = after_faults;
     (context.recorder).mark_calls_final(context.workload.converges());
-    facts.final_reads_missing = final_reads::make(context, issued, facts).await;
+    let read = final_reads::make(context, issued, facts).await;
     context.recorder.mark_calls_final(false);
-    facts
-        .checks_broken
-        .extend(checks::after_load(context).await);
+    let broken = checks::after_load(context).await;
+    StepOutcome::of(read.problems().iter().cloned().chain(broken))
 }
 
 struct Live<'a> {
@@ -147,12 +161,50 @@ struct Live<'a> {
     /// When a fault last crashed a node.
     crashed_ns: Option<i64>,
     unserved_updates: u32,
-    /// How a node was starved in a restart that has failed.
+    /// The last update was not served.
+    is_refusing: bool,
+    maintained: Vec<(Maintenance<'a>, Maintained)>,
+    /// How a node was starved in a restart or in maintenance that has failed.
     overload: Option<String>,
     taken: Taken,
 }
 
 impl Live<'_> {
+    /// Goes on after maintenance has failed, because the reads may show something worse.
+    async fn take_all(&mut self, steps: &[Step], facts: &mut RunFacts, issued: u64) -> StepOutcome {
+        let context = self.context;
+        let is_cluster = context.topology.size() > 1;
+        for step in steps {
+            if context.stop.is_requested() {
+                return StepOutcome::Interrupted;
+            }
+            // The restart could cure a store that has recovered only for reads.
+            if *step == Step::Restart && !is_cluster && std::mem::take(&mut self.is_refusing) {
+                let accepted = final_updates::until_accepted(context, facts).await;
+                if !accepted.problems().is_empty() {
+                    return accepted;
+                }
+            }
+            let outcome = match step {
+                Step::Recovered if is_cluster && !self.taken.down_ns.is_empty() => {
+                    compare_nodes(context, facts, issued).await
+                }
+                Step::Recovered | Step::Read(_) if is_cluster => continue,
+                _ => StepOutcome::of(self.take(step).await.err().map(|why| {
+                    let what = match step {
+                        Step::Read(call) | Step::Update(call) => format!("`{}`", call.f()),
+                        _ => "a restart".to_owned(),
+                    };
+                    why.as_problem(&format!("the store had recovered, but then {what} failed"))
+                })),
+            };
+            if outcome != StepOutcome::Done {
+                return outcome;
+            }
+        }
+        StepOutcome::Done
+    }
+
     async fn take(&mut self, step: &Step) -> Result<(), Unserved> {
         let context = self.context;
         let is_final = matches!(step, Step::Read(_)) && context.workload.converges();
@@ -169,11 +221,7 @@ impl Live<'_> {
             Step::Read(call) => self.read(call).await?,
             Step::Update(call) => self.update(call).await?,
             Step::Updated => {}
-            Step::Maintain(name) => {
-                for node in self.nodes.clone() {
-                    self.maintain(name, node).await;
-                }
-            }
+            Step::Maintain(name) => self.maintain(name).await,
             Step::Restart if context.plan.records_a_cluster() => {
                 self.kill_all().map_err(Unserved::Unavailable)?;
             }
@@ -202,35 +250,47 @@ impl Live<'_> {
             self.taken.updates_left_out += 1;
             return Ok(());
         }
-        match self.worker.call(call).await {
+        let served = if self.context.system.is_library() {
+            let deadline = Instant::now() + self.context.plan.setting.recovery_deadline();
+            self.worker.call_once_available(call, deadline).await
+        } else {
+            self.worker.call(call).await
+        };
+        self.is_refusing = match served {
             Err(why @ Unserved::Unavailable(_)) if self.context.system.is_library() => {
                 return Err(why);
             }
-            Err(Unserved::Unavailable(_) | Unserved::Late(_)) => self.unserved_updates += 1,
-            _ => {}
-        }
+            Err(Unserved::Unavailable(_) | Unserved::Late(_) | Unserved::ClientEnded(_)) => true,
+            Err(Unserved::Declined(_) | Unserved::Unsupported(_)) | Ok(()) => false,
+        };
+        self.unserved_updates += u32::from(self.is_refusing);
         Ok(())
     }
 
-    /// Some maintenance cannot be done on a lone node.
-    async fn maintain(&mut self, name: Name, node: NodeId) {
-        let work = async {
-            self.testbed
-                .custom_faults()?
-                .run_fault_step(name, FaultStep::Begin, node)
-                .await
+    async fn maintain(&mut self, name: Name) {
+        let (context, testbed) = (&**self.context, self.testbed);
+        let meter = CpuMeter::start(&*context.system, &context.topology);
+        let work = Maintenance {
+            context,
+            testbed,
+            name,
         };
-        match work.await {
-            Ok(_) => self.taken.maintenance.push(name.to_owned()),
-            Err(why) => tracing::info!("`{name}` in the sequel {why}"),
+        let maintained = work.on(&self.nodes).await;
+        match maintained {
+            Maintained::Done => self.taken.maintenance.push(name.to_owned()),
+            Maintained::Refused { .. } => {
+                self.overload = self.overload.take().or(meter.overload(&*context.system))
+            }
+            Maintained::NotRequired | Maintained::Interrupted => {}
         }
+        self.maintained.push((work, maintained));
     }
 
     /// Kills all nodes, and starts them again.
     fn kill_all(&mut self) -> Result<(), String> {
         let began_ns = self.context.time_ns(Instant::now());
         for node in self.context.topology.nodes() {
-            block_in_place(|| self.testbed.kill(node))?;
+            blocking(|| self.testbed.kill(node))?;
         }
         self.note_down(began_ns);
         (self.context.topology.nodes()).try_for_each(|it| self.testbed.start(it))
@@ -245,7 +305,7 @@ impl Live<'_> {
     async fn restart(&mut self, node: NodeId) -> Result<(), String> {
         let restarts = self.testbed.restarts()?;
         let began_ns = self.context.time_ns(Instant::now());
-        block_in_place(|| restarts.stop(node))?;
+        blocking(|| restarts.stop(node))?;
         self.note_down(began_ns);
         // A meter from before the stop would subtract the times of the old processes.
         let system = &*self.context.system;

@@ -13,6 +13,7 @@ use crate::backend::crash_states::story::Story;
 use crate::faults::testbed::Processes;
 use crate::plan::Plan;
 use crate::runner::after_crash::{self, Earlier};
+use crate::runner::steps::ProblemKind;
 use crate::runner::stop::stop_pair;
 use crate::runner::{RunContext, RunFacts, RunInputs, Silent};
 use crate::topology::node::NodeId;
@@ -77,7 +78,11 @@ impl Trials<'_> {
         let report = self.request.report(story.ops())?;
         let verdict = self.verdict(&report, &facts, &ending.crashes);
         let Some(problem) = in_light_of(ending, problem_in(&verdict, &facts)) else {
-            let is_valid = verdict.safety == Validity::Valid && verdict.harness.ok();
+            let is_valid = verdict.safety == Validity::Valid
+                && facts.client_broken.is_none()
+                && facts.steps.problems().next().is_none();
+            let failed = facts.steps.problems_of(ProblemKind::CommandFailed).next();
+            self.doubt = self.doubt.take().or(failed);
             return Ok(if is_valid { Tried::Passed(None) } else { Tried::Undecided });
         };
         let mut tried = self.failure(&nodes, problem, &report, story);

@@ -1,0 +1,121 @@
+//! What became of a fault.
+
+use serde::{Deserialize, Serialize};
+
+use crate::faults::effects::Effects;
+use crate::faults::evidence::Evidence;
+use crate::faults::loss::Discarded;
+use crate::plan::schedule::PlannedFault;
+use crate::runner::steps::{ProblemKind, StepOutcome};
+use crate::text::names::Name;
+use crate::topology::Topology;
+use crate::topology::node::NodeId;
+
+/// One fault as it happened.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FaultRecord {
+    pub id: u32,
+    #[serde(deserialize_with = "crate::text::names::deserialize")]
+    pub family: Name,
+    /// The request that produced this fault, such as `kill` or `kill:leader`.
+    #[serde(default)]
+    pub kind: String,
+    /// Description of the planned fault.
+    pub plan: String,
+    /// Description of the fault that was actually injected.
+    pub what: String,
+    /// Nanoseconds since the start of the run; `None` if never injected.
+    pub begin_ns: Option<i64>,
+    pub end_ns: Option<i64>,
+    /// The nodes that the fault was aimed at.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
+    /// Nodes that were cut off from a majority. A partition lists only those that it cut off by
+    /// itself, if there are any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub minority_side: Vec<NodeId>,
+    /// Nodes that the fault stopped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped: Vec<NodeId>,
+    /// What a power cut took from each node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub discarded: Vec<Discarded>,
+    /// Whether this is a power cut that is known to have taken nothing from any node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lost_nothing: bool,
+    /// The trigger that the fault waited for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<String>,
+    /// Whether this is maintenance, which a store does in its normal course.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
+    pub evidence: Evidence,
+}
+
+impl FaultRecord {
+    /// The record of a fault that has not been injected.
+    pub(in crate::runner) fn skipped(
+        planned: &PlannedFault,
+        topology: &Topology,
+        reason: String,
+    ) -> FaultRecord {
+        FaultRecord {
+            id: planned.id,
+            family: planned.fault.family(),
+            kind: match &planned.kind {
+                Some(request) => request.to_string(),
+                None => planned.fault.family().to_owned(),
+            },
+            plan: planned.in_words(topology),
+            what: planned.in_words(topology),
+            begin_ns: None,
+            end_ns: None,
+            nodes: Vec::new(),
+            minority_side: Vec::new(),
+            stopped: Vec::new(),
+            discarded: Vec::new(),
+            lost_nothing: false,
+            when: planned.when.as_ref().map(|when| when.in_words(topology)),
+            maintenance: false,
+            evidence: Evidence::Skipped { reason },
+        }
+    }
+
+    pub(crate) fn outcome(&self) -> StepOutcome {
+        match &self.evidence {
+            Evidence::Installed { .. } => StepOutcome::Done,
+            Evidence::Skipped { reason } | Evidence::Indeterminate { reason } => {
+                StepOutcome::Inconclusive {
+                    reason: reason.clone(),
+                }
+            }
+            Evidence::Unhealed { reason } => StepOutcome::failed(
+                ProblemKind::NotHealed,
+                format!("fault {} ({}) did not heal: {reason}", self.id, self.what),
+            ),
+        }
+    }
+
+    pub fn effects(&self) -> Effects {
+        Effects::named(if self.plan.starts_with(self.family) { &self.plan } else { self.family })
+    }
+
+    pub fn was_injected(&self) -> bool {
+        !matches!(self.evidence, Evidence::Skipped { .. })
+    }
+
+    pub fn observed(&self) -> bool {
+        matches!(self.evidence, Evidence::Installed { .. })
+    }
+
+    /// Whether this is maintenance that `other` cut short at one of the node's file operations.
+    pub fn was_cut_short_by(&self, other: &FaultRecord) -> bool {
+        let side = other.when.as_ref().and_then(|it| it.split(' ').nth(1));
+        self.maintenance
+            && other.observed()
+            && matches!(side, Some("before" | "after"))
+            && other.stopped.iter().any(|node| self.nodes.contains(node))
+            && (self.begin_ns..=self.end_ns).contains(&other.begin_ns)
+    }
+}

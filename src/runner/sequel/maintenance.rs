@@ -1,0 +1,129 @@
+//! Maintenance in the post-recovery check, and who is to blame if it fails.
+//!
+//! A node may refuse for a while after a start, so it gets the recovery deadline. The command may
+//! be wrong, so the store is blamed only if the same node has done the same work at another time.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::faults::blocking;
+use crate::faults::testbed::{FaultStep, Testbed};
+use crate::runner::RunContext;
+use crate::runner::client::MaintainedBy;
+use crate::runner::faults::FaultRecord;
+use crate::runner::steps::{ProblemKind, StepOutcome};
+use crate::text::names::Name;
+use crate::topology::node::NodeId;
+
+/// Each try may start a process.
+pub(crate) const MAINTENANCE_PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy)]
+pub(super) struct Maintenance<'a> {
+    pub context: &'a RunContext,
+    pub testbed: &'a dyn Testbed,
+    pub name: Name,
+}
+
+pub(super) enum Maintained {
+    Done,
+    /// Only nodes in another role have to do this work.
+    NotRequired,
+    Refused {
+        node: NodeId,
+        why: String,
+    },
+    Interrupted,
+}
+
+impl Maintenance<'_> {
+    pub async fn on(self, nodes: &[NodeId]) -> Maintained {
+        let mut all = Maintained::NotRequired;
+        for node in nodes {
+            match self.until_done(*node).await {
+                Maintained::Done => all = Maintained::Done,
+                Maintained::NotRequired => {}
+                other => return other,
+            }
+        }
+        all
+    }
+
+    async fn once(self, node: NodeId) -> Result<String, String> {
+        let commands = self.testbed.custom_faults()?;
+        commands
+            .run_fault_step(self.name, FaultStep::Begin, node)
+            .await
+    }
+
+    async fn until_done(self, node: NodeId) -> Maintained {
+        let deadline = Instant::now() + self.context.plan.setting.recovery_deadline();
+        while let Err(why) = self.once(node).await {
+            tracing::info!("after the recovery, `{}` {why}", self.name);
+            if !self.is_required_of(node).await {
+                return Maintained::NotRequired;
+            } else if !self
+                .context
+                .stop
+                .sleep_until(Instant::now() + MAINTENANCE_PAUSE)
+                .await
+            {
+                return Maintained::Interrupted;
+            } else if Instant::now() >= deadline || self.is_down(node) {
+                return Maintained::Refused { node, why };
+            }
+        }
+        Maintained::Done
+    }
+
+    fn is_down(self, node: NodeId) -> bool {
+        blocking(|| self.testbed.restarts()?.commands(node)).is_ok_and(|it| it.is_empty())
+    }
+
+    async fn is_required_of(self, node: NodeId) -> bool {
+        let mut planned = self.context.plan.faults.iter().map(|it| &it.fault);
+        match self.context.system.maintained_by(self.name) {
+            _ if self.context.topology.size() == 1 => true,
+            // The schedule may name a role that the target file leaves out.
+            MaintainedBy::AnyNode => !planned.any(|it| it.family() == self.name && it.on.is_role()),
+            MaintainedBy::Leader => self.testbed.leader().await == Some(node),
+            MaintainedBy::SomeNodes => false,
+        }
+    }
+
+    /// Call this after the check's last restart.
+    pub async fn outcome(self, maintained: Maintained, faults: &[FaultRecord]) -> StepOutcome {
+        let (node, why) = match maintained {
+            Maintained::Done => return StepOutcome::Done,
+            Maintained::Interrupted => return StepOutcome::Interrupted,
+            Maintained::NotRequired => {
+                return StepOutcome::not_needed(
+                    "it is for other nodes than those that the faults have hit",
+                );
+            }
+            Maintained::Refused { node, why } => (node, why),
+        };
+        let name = self.name;
+        let has_done_it =
+            |it: &FaultRecord| it.family == name && it.observed() && it.nodes.contains(&node);
+        // In a cluster, a restart may give the node another role.
+        let is_single = self.context.topology.size() == 1;
+        let success = if faults.iter().any(has_done_it) {
+            "had succeeded during the load"
+        } else if is_single && self.once(node).await.is_ok() {
+            "succeeded after one more restart"
+        } else {
+            let problem = format!(
+                "`{name}` never succeeded after the recovery. Correct `command`, `on` or `min-nodes` in \
+                 [maintenance.{name}], or schedule it before the first fault to show that it works. It {why}"
+            );
+            return StepOutcome::failed(ProblemKind::CommandFailed, problem);
+        };
+        let problem = format!(
+            "the store had recovered, but `{name}` did not succeed within --recovery-deadline, \
+             although it {success}: it {why}"
+        );
+        StepOutcome::failed(ProblemKind::Unserved, problem)
+    }
+}
