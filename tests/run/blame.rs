@@ -339,21 +339,30 @@ fn losing_most_disks_is_pointed_out() -> Outcome {
     Ok(())
 }
 
-/// The clients share a file. Reads are slow, and n2 answers sooner but with older elements.
+/// The clients share a file. The first two final reads of n2 find nothing, and take longer than an
+/// element gets that no node shows. n1 answers only once n2 has been asked a third time.
 const LAGGING_CLIENT: &str = r#"
-import json, sys, time
-is_lagging = sys.argv[1] == "n2"
+import json, pathlib, sys, time
+elements = pathlib.Path(sys.argv[2])
+asked, log = elements.with_name("asked"), elements.parent / "store/latest/run.log"
+final_reads = 0
 for line in sys.stdin:
     request = json.loads(line)
-    with open(sys.argv[2], "a+") as file:
+    with elements.open("a") as file:
         if request["f"] == "broadcast":
-            print(request["value"], time.time(), file=file)
+            print(request["value"], file=file)
         else:
-            time.sleep(1.1 if is_lagging else 1.6)
-            file.seek(0)
-            until = time.time() - (6 if is_lagging else 0)
-            rows = [row.split() for row in file]
-            request["value"] = [int(value) for value, at in rows if float(at) <= until]
+            request["value"] = [int(it) for it in elements.read_text().split()]
+    if request["f"] == "read" and 'phase="final' in log.read_text() and not asked.exists():
+        final_reads += 1
+        if sys.argv[1] == "n1":
+            while not asked.exists():
+                time.sleep(0.02)
+        elif final_reads <= 2:
+            time.sleep(1)
+            request["value"] = []
+        else:
+            asked.touch()
     print(json.dumps({"id": request["id"], "type": "ok", "value": request["value"]}), flush=True)
 "#;
 
@@ -367,5 +376,6 @@ client.command = ['python3', '{dir}/client.py', '{node}', '{dir}/elements']
     let options = "-t t.toml --time-limit 2s --rate 20 --concurrency 4 --op-timeout 60s";
     let run = lab.run(&Vec::from_iter(options.split(' ')));
     assert_eq!(run.results()["verdict"]["safety"], "valid", "{run}");
+    assert!(lab.path("asked").exists(), "n2 was not read again: {run}");
     Ok(())
 }

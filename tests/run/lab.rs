@@ -207,6 +207,17 @@ impl Lab {
         });
     }
 
+    /// Waits until the history has, in this order, a line with all the words of each event.
+    pub fn wait_for_events(&self, events: &[&[&str]]) {
+        wait(&format!("the events {events:?}"), || {
+            let text = fs::read_to_string(self.latest().join("history.jsonl")).unwrap_or_default();
+            let mut lines = text.split_inclusive('\n').filter(|it| it.ends_with('\n'));
+            events
+                .iter()
+                .all(|words| lines.any(|line| words.iter().all(|it| line.contains(it))))
+        });
+    }
+
     /// Finds a run's processes by the directory name in their command lines.
     pub fn wait_until_no_process_is_left(&self) {
         let name = self.dir.path().to_str().unwrap();

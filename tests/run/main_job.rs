@@ -1,12 +1,11 @@
 //! End-to-end tests of `faultbench run` with the embedded stores.
 
-use std::time::Duration;
-
 use nix::sys::signal::Signal;
 
 use crate::lab::{Ended, Lab, ended, interfaces, mounts, signal, until_covered};
 use faultbench::verdict::results::Results;
 
+use crate::blame::expect;
 use crate::schema;
 use crate::trials::{Outcome, Test, tests};
 
@@ -150,36 +149,48 @@ fn results_match_their_schema() -> Outcome {
     Ok(())
 }
 
+const TRANSFERRED: &[&str] = &[r#""ok""#, r#""transfer""#];
+const READ: &[&str] = &[r#""ok""#, r#""read""#];
+
 fn interrupted_run_is_healed_and_checked() -> Outcome {
     let lab = Lab::new()?;
+    // The pause outlasts the test's patience, so only the interrupt can end it.
     let mut child = lab.start(&[
-        "--workload",
-        "bank",
-        "--nemesis",
-        "pause:one",
-        "--time-limit",
-        "60s",
+        "--workload=bank",
+        "--nodes=3",
+        "--rate=20",
+        "--schedule=pause on n3 at 100ms for 500s",
+        "--time-limit=600s",
     ]);
-    lab.wait_for_history();
-    std::thread::sleep(Duration::from_secs(2));
+    lab.wait_for_events(&[&["pause", "begin"], TRANSFERRED, READ]);
     signal(&child, Signal::SIGINT);
-    let status = ended(&mut child);
-    assert!(status.code().is_some(), "{status}");
+    let code = ended(&mut child).code();
     let results = lab.latest_results();
+    assert_eq!(code, Some(4), "{results}");
     assert_eq!(results["interrupted"], true);
-    let is_at_the_end = |op: &serde_json::Value| op["time"].as_i64() > Some(55_000_000_000);
-    assert!(
-        !lab.latest_history().iter().any(is_at_the_end),
-        "it did not stop"
-    );
+    assert_eq!(results["verdict"]["coverage"]["cause"], "interrupted");
     assert_eq!(results["verdict"]["safety"], "valid", "{results}");
+    let history = lab.latest_history();
+    let mut healed = history
+        .iter()
+        .skip_while(|op| op["value"]["event"] != "end");
+    assert!(
+        healed.any(|op| op["node"] == "n3" && op["type"] == "ok"),
+        "n3 did not serve again"
+    );
+    assert!(results["times_ms"]["recovery"].is_u64(), "{results}");
+    expect(
+        &lab.faultbench(&["check", "store/latest"]),
+        4,
+        "interrupted during the load",
+    );
     Ok(())
 }
 
 fn killing_the_controller_leaves_nothing_but_a_readable_history() -> Outcome {
     let lab = Lab::new()?;
     let before = (mounts(), interfaces());
-    for wait_ms in [300, 1200, 2600] {
+    for fault in ["partition", "kill", "pause"] {
         let mut child = lab.start(&[
             "--workload",
             "bank",
@@ -187,14 +198,13 @@ fn killing_the_controller_leaves_nothing_but_a_readable_history() -> Outcome {
             "partition,kill,pause",
             "--overlap",
             "--fault-gap",
-            "300ms",
+            "1s",
             "--fault-duration",
             "700ms",
             "--time-limit",
             "60s",
         ]);
-        lab.wait_for_history();
-        std::thread::sleep(Duration::from_millis(wait_ms));
+        lab.wait_for_events(&[TRANSFERRED, READ, &[fault, "begin"]]);
         child.kill().unwrap();
         child.wait().unwrap();
         lab.wait_until_no_process_is_left();
@@ -202,6 +212,11 @@ fn killing_the_controller_leaves_nothing_but_a_readable_history() -> Outcome {
         let history = lab.latest().join("history.jsonl");
         let check = lab.faultbench(&["check", "--drop-torn-line", history.to_str().unwrap()]);
         assert_eq!(check.code, Some(0), "{check}");
+        expect(
+            &lab.faultbench(&["check", "--drop-torn-line", "store/latest"]),
+            4,
+            "the run was killed",
+        );
     }
     Ok(())
 }

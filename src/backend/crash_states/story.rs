@@ -325,3 +325,6 @@ impl Story {
         });
     }
 }
+
+#[cfg(test)]
+mod tests;

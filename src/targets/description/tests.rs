@@ -77,24 +77,31 @@ fn promises_must_name_a_workload_and_a_checkable_model() {
 
 #[test]
 fn every_kind_of_probe_and_client_is_read() {
-    for probe in [
-        r#"{ tcp = "{ip}:{port}" }"#,
-        r#"{ http = "http://{ip}:{port}/health" }"#,
-        r#"{ command = ["check", "{ip}"] }"#,
-        r#"{ log = "ready" }"#,
-    ] {
-        let text = format!("{SMALLEST}ready = {probe}\n");
-        assert!(parse(&text).unwrap().process[0].ready.is_some(), "{probe}");
-    }
-    for client in [
-        r#"{ http = "http://{ip}/" }"#,
-        r#"{ command = ["client"] }"#,
-        r#"{ postgres = "postgresql://me@{ip}/db" }"#,
-        r#"{ mysql = { url = "mysql://me@{ip}/db", row-locks = "share" } }"#,
-    ] {
-        assert!(
-            parse(&SMALLEST.replace("\"resp\"", client)).is_ok(),
-            "{client}"
-        );
-    }
+    let probe = |text| {
+        let mut target = parse(&format!("{SMALLEST}ready.{text}")).unwrap();
+        target.process.remove(0).ready.unwrap()
+    };
+    let of = crate::targets::template::Template::of;
+    assert!(matches!(probe("tcp = '{ip}:1'"), Probe::Tcp(it) if it == of("{ip}:1")));
+    assert!(matches!(probe("http = 'http://{ip}/'"), Probe::Http(it) if it == of("http://{ip}/")));
+    assert!(matches!(probe("command = ['check']"), Probe::Command(it) if it == [of("check")]));
+    assert!(matches!(probe("log = 'ready'"), Probe::Log(it) if it == of("ready")));
+
+    let client = |text| parse(&SMALLEST.replace("\"resp\"", text)).unwrap().client;
+    assert_eq!(client("'resp'"), ClientKind::Resp);
+    assert_eq!(
+        client("{ command = ['client'] }"),
+        ClientKind::Command(vec![of("client")])
+    );
+    assert!(matches!(
+        client("{ http = 'http://{ip}/' }"),
+        ClientKind::Http(_)
+    ));
+    assert!(matches!(
+        client("{ postgres = 'postgresql://me@{ip}/db' }"),
+        ClientKind::Postgres(_)
+    ));
+    let mysql = client("{ mysql = { url = 'mysql://me@{ip}/db', row-locks = 'share' } }");
+    assert!(matches!(mysql, ClientKind::Mysql(_)));
+    assert_ne!(mysql, client("{ mysql = 'mysql://me@{ip}/db' }"));
 }
