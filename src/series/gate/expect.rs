@@ -173,6 +173,10 @@ impl Expectation {
                     format!("the run had a known finding, but {missed}"),
                 )
             }
+            Some(Gap::Unchecked) if run.facts.as_ref().is_some_and(|it| it.was_interrupted) => {
+                let problem = "it was interrupted after a known failure; continue with --resume";
+                Surprise::new(exit, "preempted", problem)
+            }
             Some(Gap::Unchecked) => {
                 let problem = "a known failure has kept the store from serving after the fault, so \
                                its data was never checked; to keep this case, name the failure \

@@ -71,6 +71,9 @@ pub(crate) struct Facts {
     /// Although the store was not live, enough was read after its faults to check the data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_checked: bool,
+    /// It has failed, but an interrupt has kept it from showing what else is wrong.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_interrupted: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -200,10 +203,11 @@ impl Run {
         self.facts.faults.iter().map(|it| it.tests).sum()
     }
 
-    /// Whether a crash or an outage has kept its data from being read.
+    /// Whether a crash, an outage or an interrupt has kept its data from being read.
     pub(super) fn was_left_unread(&self) -> bool {
         let mut symptoms = self.facts.failures.iter().flat_map(|it| &it.symptom);
-        symptoms.any(Symptom::is_of_liveness) && !self.facts.was_checked
+        self.facts.was_interrupted
+            || symptoms.any(Symptom::is_of_liveness) && !self.facts.was_checked
     }
 
     /// The faults that may have caused one of its failures.

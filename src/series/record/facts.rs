@@ -273,6 +273,7 @@ impl Record {
             // Older results say that of every search.
             ended_early: states
                 .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),
+            was_interrupted: results.is_some_and(|it| it.interrupted),
             ran_out_of_time: states.is_some_and(|it| it.ran_out_of_time),
             was_checked: results.is_some_and(|it| {
                 it.symptoms.iter().any(Symptom::is_of_liveness) && was_checked(it)

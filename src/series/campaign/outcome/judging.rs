@@ -124,7 +124,7 @@ impl Campaign {
                 Gap::Untested(class) => &self.tolerance.0[*class].title,
                 Gap::NoFault => "faults",
                 Gap::NeverInjected(fault) => fault,
-                Gap::Unchecked => "the data after a known crash or outage",
+                Gap::Unchecked => "the data after a known failure",
                 Gap::NotReplayed(_) => "some earlier findings",
                 _ => continue,
             };

@@ -146,3 +146,20 @@ fn an_entry_for_one_flaw_does_not_match_another() {
         );
     }
 }
+
+#[test]
+fn a_known_loss_in_an_interrupted_run_passes_only_after_a_whole_run() {
+    let known = Known::parse("[[known]]\nsymptoms = ['lost']\nfaults = []\nwhy = 'x'").unwrap();
+    let mut interrupted = run("kill !lost");
+    interrupted.facts.was_interrupted = true;
+    for policy in [promising(&[]), gate(&[])] {
+        let policy = Policy {
+            known: &known.0,
+            ..policy
+        };
+        let after =
+            |reruns| contrasted(vec![interrupted.clone(), run("clock")], reruns, &policy).exit();
+        assert_eq!(after(Vec::new()), Exit::Coverage);
+        assert_eq!(after(vec![run("kill !lost")]), Exit::Valid);
+    }
+}
