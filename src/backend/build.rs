@@ -49,7 +49,12 @@ impl Build {
             .flat_map(|it| it.found_programs().into_values());
         let given = setting.binaries.values().chain(setting.upgrades.values());
         let programs = BTreeSet::from_iter(found.chain(given.cloned()));
-        let mut others = target.map(Target::files).unwrap_or_default();
+        // An embedded store is all in faultbench, whose argument `node` is not the program.
+        let is_embedded = faultbench_stores::store_named(&setting.target).is_some();
+        let mut others = match target {
+            Some(target) if !is_embedded => target.files(),
+            _ => BTreeSet::new(),
+        };
         let scripts = programs
             .iter()
             .chain(&others)
