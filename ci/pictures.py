@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Regenerates docs/pictures: a run's terminal output and its report page.
+"""Takes the screenshots in docs/pictures: the output and the report page of the README's example.
 
     ci/pictures.py target/release/faultbench
 
-Needs redis-server, redis-sentinel and chromium. If installed, pngquant shrinks the PNG to a third.
+Needs chromium. If installed, pngquant shrinks the PNG to a third.
 """
 
 import fcntl
@@ -19,11 +19,15 @@ import sys
 import tempfile
 import termios
 
-PICTURES = pathlib.Path(__file__).resolve().parent.parent / "docs/pictures"
-RUN = "run --target redis-sentinel --workload set --nemesis partition:leader --time-limit 12s --seed 1"
-PAGE = (1240, 1450)
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+PICTURES = ROOT / "docs/pictures"
+RUN = [
+    "run fixtures/mystore/mystore.toml --with reads=fallback",
+    "--nemesis partition:n3 --rate 100 --time-limit 6s --seed 1",
+]
+PAGE = (1280, 1170)
 
-COLUMNS = 122
+COLUMNS = 110
 ROW, COLUMN, EDGE = 18, 7.83, 14
 COLOURS = {"31": "#ff7b72", "32": "#3fb950", "33": "#d29922"}
 
@@ -99,9 +103,13 @@ def main():
     faultbench = pathlib.Path(sys.argv[1]).resolve()
     PICTURES.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory() as directory:
-        output = printed([str(faultbench), *RUN.split(), "--quiet"], directory)
-        output = output.replace(f"{pathlib.Path(directory).resolve()}/", "")
-        text = f"$ faultbench {RUN}\n{output}"
+        shutil.copytree(ROOT / "fixtures/mystore", pathlib.Path(directory, "fixtures/mystore"))
+        output = printed([str(faultbench), *" ".join(RUN).split(), "--quiet"], directory)
+        if "Stale read" not in output:
+            sys.exit(f"the run found no stale read, so the pictures were not replaced:\n{output}")
+        # The last paragraph has only paths and commands, which are wider than the picture.
+        output = output.rstrip().rpartition("\n\n")[0]
+        text = "$ faultbench " + " \\\n    ".join(RUN) + "\n" + output
         (PICTURES / "terminal.svg").write_text(terminal(text))
         page = next(pathlib.Path(directory).resolve().glob("store/*-*/*/report.html"))
         screenshot(page, PICTURES / "page.png")

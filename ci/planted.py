@@ -18,7 +18,7 @@ from pathlib import Path
 BUGS = Path(__file__).resolve().parent.parent / "src/series/gate/bugs.toml"
 # A campaign tests only promises, and this store makes none about stale reads of a register.
 UNPROMISED = ["cached/late-fill"]
-# Campaigns find these only by luck; see docs/results/known-bugs.md.
+# Campaigns find these only by luck; see docs/results/bugs-found.md.
 MAY_BE_MISSED = ["raft/lease-by-wall-clock", "causal/ignored-dependencies"]
 
 

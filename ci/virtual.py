@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs each target twice under each group of faults, for docs/guide/virtual-time.md.
+"""Runs each target twice under each group of faults, for docs/results/performance.md.
 
     ci/virtual.py [--seeds N] [TARGET...]
 """

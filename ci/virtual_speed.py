@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the cost of virtual time in two builds, for docs/guide/virtual-time.md.
+"""Compares the cost of virtual time in two builds, for docs/results/performance.md.
 
 Each build is a release binary and its kernel. The builds take turns, and need etcd and ZooKeeper.
 """

@@ -29,7 +29,7 @@ cp ../fixtures/compose/like-docker/compose.yaml corpus/compose/like-docker
     printf '\0'
     cat ../fixtures/compose/sample/.env
 } >corpus/compose/sample
-grep -h '{"antithesis_assert' ../docs/guide/assertions.md >corpus/assertions/manual
+grep -h '{"antithesis_assert' ../docs/reference/assertions.md >corpus/assertions/manual
 printf '%s\n' '{"faultbench_quiet": "1"}' '{"a": [NaN, "\udc80"]}' >corpus/assertions/others
 grep -rhoP -- "--schedule[= ]['\"]?\K[^'\"]+" ../docs ../tests | sort -u | split -l 1 -a 3 - corpus/schedule/
 image=$(mktemp -d)

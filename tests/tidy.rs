@@ -15,6 +15,11 @@ mod manual;
 #[cfg(target_os = "linux")]
 #[path = "tidy/old_names.rs"]
 mod old_names;
+#[path = "tidy/pages.rs"]
+mod pages;
+#[cfg(target_os = "linux")]
+#[path = "tidy/reference.rs"]
+mod reference;
 #[path = "tidy/schemas.rs"]
 mod schemas;
 #[path = "tidy/surface.rs"]

@@ -94,7 +94,7 @@ fn params_of(row: &Row) -> Params {
     params
 }
 
-/// Files with known differences, explained in `docs/reference/elle-differences.md`.
+/// Files with known differences, explained in `docs/reference/other-checkers.md`.
 const DIFFERENCES: [&str; 4] = [
     // Rejected: one process has two concurrent transactions.
     "042-unobserved-write.edn",

@@ -1,5 +1,5 @@
 //! Runs `faultbench check` with default options on other projects' histories. Verdicts must match
-//! the authors' own, except as explained in `docs/guide/checking-histories.md`.
+//! the authors' own, except as explained in `docs/reference/other-checkers.md`.
 
 use std::path::Path;
 use std::process::Command;

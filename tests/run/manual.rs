@@ -1,4 +1,4 @@
-//! Runs the commands in the README and in the guide's walk-throughs.
+//! Runs the commands in the README and in the manual.
 //!
 //! In a `console` block, a line that starts with `$` is a shell command. It must exit with 0,
 //! unless a trailing comment such as `# exit 1 or 3` lists other codes. The lines below it must
@@ -6,49 +6,86 @@
 //! number matches any number.
 //!
 //! To check the figures in the output of a block's last command, put a comment such as `<!--
-//! expect: served 40..60 % -->` after the block. Durations in its ranges are in milliseconds.
+//! expect: served 40..60 % -->` after the block. Durations in its ranges are in milliseconds. If
+//! the wording of the output varies between runs, write `expect only:`, which replaces the shown
+//! lines as the pattern.
 
-use std::os::unix::fs::symlink;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Command;
 
 use crate::faults::needs;
+use crate::hosts::site::Site;
 use crate::lab::Lab;
 use crate::real::lab;
 use crate::trials::{Outcome, Test, skip, tests};
 
 const README: &str = include_str!("../../README.md");
-const TUTORIAL: &str = include_str!("../../docs/guide/tutorial.md");
-const LESSONS: &str = include_str!("../../docs/guide/textbook-claims.md");
-const WEB_STACK: &str = include_str!("../../docs/guide/web-stack.md");
-const ENGINES: &str = include_str!("../../docs/guide/storage-engines.md");
-const REQUESTS: &str = include_str!("../../docs/guide/requests.md");
-const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
-const ON_DEMAND: &str = include_str!("../../docs/guide/faults-on-demand.md");
-const BUG_REPORTS: &str = include_str!("../../docs/guide/bug-reports.md");
+const INSTALL: &str = include_str!("../../docs/start/install.md");
+const TUTORIAL: &str = include_str!("../../docs/start/tutorial.md");
+const YOUR_STORE: &str = include_str!("../../docs/start/your-store.md");
+const RESULTS: &str = include_str!("../../docs/guide/results.md");
 const CAMPAIGNS: &str = include_str!("../../docs/guide/campaigns.md");
-const DISKS: &str = include_str!("../../docs/guide/disks.md");
-const GATES: &str = include_str!("../../docs/guide/gates.md");
-const S3: &str = "## A store on S3";
+const CI: &str = include_str!("../../docs/guide/ci.md");
+const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
+const DURABILITY: &str = include_str!("../../docs/guide/durability.md");
+const APPLICATIONS: &str = include_str!("../../docs/guide/applications.md");
+const OWN_TESTS: &str = include_str!("../../docs/guide/own-tests.md");
+const DETERMINISTIC: &str = include_str!("../../docs/guide/deterministic-runs.md");
+const HISTORIES: &str = include_str!("../../docs/guide/checking-histories.md");
+const HOSTS: &str = include_str!("../../docs/guide/existing-hosts.md");
+const MAELSTROM: &str = include_str!("../../docs/guide/maelstrom.md");
+const TROUBLESHOOTING: &str = include_str!("../../docs/guide/troubleshooting.md");
+const LESSONS: &str = include_str!("../../docs/examples/textbook-claims.md");
+
+/// The sections that have tests of their own, because they take long or need further programs.
+const SECTIONS: [&str; 6] = [WHY, BUG_REPORT, ENGINE, WEB_STACK, S3, PYTEST];
+const WHY: &str = "Find the moment of the failure";
+const BUG_REPORT: &str = "Report the bug";
+const ENGINE: &str = "Test a storage engine";
+const WEB_STACK: &str = "A web stack";
+const S3: &str = "A store on S3";
+const PYTEST: &str = "With pytest";
 
 pub const TESTS: &[Test] = tests![
     matching_rejects_wrong_words_figures_and_order,
+    histories => with_fixtures(HISTORIES),
     [slow]
+    doctor => run(&Lab::new()?, steps(&[INSTALL, TROUBLESHOOTING].concat())),
+    maelstrom,
     faults_on_demand,
     web_stack,
     a_store_on_s3,
-    readme => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(README)),
+    readme => with_fixtures(README),
     [nightly]
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
-    debugging,
-    gates => with_fixtures(GATES),
-    campaigns => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(CAMPAIGNS)),
-    disks => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(DISKS)),
-    storage_engines => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(ENGINES)),
-    bug_reports => needs(&Lab::new()?, "fuse-device").and_then(|()| with_fixtures(BUG_REPORTS)),
+    deterministic_runs => run(&Lab::anywhere(), steps(DETERMINISTIC)),
     tutorial => with_fixtures(TUTORIAL),
-    lost_answers => with_fixtures(REQUESTS.split_once(S3).unwrap().0),
+    your_store => with_fixtures(YOUR_STORE),
+    results => with_fixtures(RESULTS),
+    campaigns => with_disks(CAMPAIGNS),
+    gates => with_fixtures(CI),
+    logs => with_fixtures(&other_sections(DEBUGGING)),
+    existing_hosts,
+    debugging,
+    bug_reports => with_disks(section(DEBUGGING, BUG_REPORT)),
+    disks => with_disks(&other_sections(DURABILITY)),
+    storage_engines => with_disks(section(DURABILITY, ENGINE)),
+    lost_answers => with_fixtures(&other_sections(APPLICATIONS)),
+    own_tests => lab(&["curl"]).and_then(|_| with_disks(&other_sections(OWN_TESTS))),
 ];
+
+fn section<'a>(page: &'a str, heading: &str) -> &'a str {
+    let mut sections = page.split("\n## ");
+    sections.find(|it| it.starts_with(heading)).expect(heading)
+}
+
+/// The page without its [`SECTIONS`].
+fn other_sections(page: &str) -> String {
+    let is_other = |it: &&str| !SECTIONS.iter().any(|heading| it.starts_with(heading));
+    page.split("\n## ").filter(is_other).collect()
+}
 
 #[derive(Default)]
 struct Step {
@@ -67,6 +104,8 @@ fn steps(page: &str) -> Vec<Step> {
             in_console = line == "```console";
         } else if let Some(pattern) = line.strip_prefix("<!-- expect:") {
             steps.last_mut().unwrap().expected.push(pattern.to_owned());
+        } else if let Some(pattern) = line.strip_prefix("<!-- expect only:") {
+            steps.last_mut().unwrap().shown = vec![pattern.to_owned()];
         } else if !in_console {
             let code = line.trim_start_matches([' ', '$']);
             let untested = code != line && code.starts_with("faultbench ");
@@ -97,6 +136,35 @@ fn with_fixtures(page: &str) -> Outcome {
     run(&lab, steps(page))
 }
 
+fn with_disks(page: &str) -> Outcome {
+    needs(&Lab::new()?, "fuse-device")?;
+    with_fixtures(page)
+}
+
+/// The page's first code block in this language.
+fn listing<'a>(page: &'a str, language: &str) -> &'a str {
+    let (_, rest) = page
+        .split_once(&format!("```{language}\n"))
+        .expect(language);
+    rest.split_once("```").unwrap().0
+}
+
+fn maelstrom() -> Outcome {
+    let lab = lab(&["python3"])?;
+    fs::write(lab.path("node"), listing(MAELSTROM, "python")).unwrap();
+    fs::set_permissions(lab.path("node"), fs::Permissions::from_mode(0o755)).unwrap();
+    run(&lab, steps(MAELSTROM))
+}
+
+fn existing_hosts() -> Outcome {
+    let site = Site::new("etcd ssh sshd", "hosts; etcd_cluster; ssh_servers")?;
+    site.write("staging.toml", listing(HOSTS, "toml"));
+    let probe = &steps(HOSTS)[0];
+    let output = site.sh(&adapted(&probe.command));
+    assert_eq!(first_missing(&probe.shown, &output), None, "{output}");
+    Ok(())
+}
+
 /// Takes a minute, so only the nightly checks install what it needs.
 fn web_stack() -> Outcome {
     let lab = lab(&["haproxy", "pg_basebackup", "python3", "redis-server"])?;
@@ -108,11 +176,10 @@ fn web_stack() -> Outcome {
     }
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
     symlink(fixtures, lab.path("fixtures")).unwrap();
-    run(&lab, steps(WEB_STACK))
+    run(&lab, steps(section(APPLICATIONS, WEB_STACK)))
 }
 
 fn faults_on_demand() -> Outcome {
-    assert!(ON_DEMAND.contains(include_str!("../../fixtures/on_demand/test_redis.py")));
     needs(
         &lab(&["pytest", "redis-server", "redis-sentinel"])?,
         "fuse-device",
@@ -123,7 +190,7 @@ fn faults_on_demand() -> Outcome {
     if !String::from_utf8_lossy(&fixtures.unwrap().stdout).contains("faultbench") {
         return skip("faultbench's wheel is not installed beside pytest");
     }
-    with_fixtures(ON_DEMAND)
+    with_fixtures(section(OWN_TESTS, PYTEST))
 }
 
 /// Takes five minutes, so only the nightly checks install what it needs.
@@ -139,7 +206,7 @@ fn a_store_on_s3() -> Outcome {
     {
         return skip("python3 lacks pylance 8.0.0");
     }
-    with_fixtures(REQUESTS.split_once(S3).unwrap().1)
+    with_fixtures(section(APPLICATIONS, S3))
 }
 
 fn debugging() -> Outcome {
@@ -148,15 +215,18 @@ fn debugging() -> Outcome {
     if !String::from_utf8_lossy(&version.stdout).contains("Version: 3.4.23") {
         return skip("the page is about a bug of etcd 3.4.23");
     }
-    run(&lab, steps(DEBUGGING))
+    run(&lab, steps(section(DEBUGGING, WHY)))
 }
 
-/// Gives every run a seed, and ends a search early if it already has a result.
+/// Gives every run a seed and every probe time for a busy machine, and ends a search early if it
+/// already has a result.
 fn adapted(command: &str) -> String {
     if command.starts_with("faultbench shrink ") {
         format!("{command} --within 30s || {command}")
-    } else if command.starts_with("faultbench gate add") {
+    } else if command == "faultbench gate add" {
         format!("{command} --jobs 10")
+    } else if command.starts_with("faultbench probe ") && !command.contains("--op-timeout") {
+        format!("{command} --op-timeout 10s")
     } else if command.contains("--seed") {
         command.to_owned()
     } else {

@@ -1,5 +1,5 @@
 //! Simulates a custom store with the standard workloads, faults and checkers. This is the example
-//! in `docs/guide/simulation.md`.
+//! in `docs/guide/deterministic-runs.md`.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -5,7 +5,6 @@
 //! directly, and must have exactly one row for each name in the code.
 
 use std::fs;
-use std::path::PathBuf;
 
 use faultbench::analysis::room::MEMORY_PERCENT_MAX;
 use faultbench::backend::{BACKENDS, Parallelism};
@@ -28,17 +27,32 @@ use faultbench_workloads::WORKLOADS;
 
 use super::{none, root};
 
-fn read(page: &str) -> String {
+pub fn read(page: &str) -> String {
     fs::read_to_string(root().join("docs").join(page)).expect(page)
 }
 
+/// Asserts that `page` has this text, or with `DOCS=overwrite` writes it.
+pub fn update(page: &str, text: &str) {
+    if read(page) == text {
+        return;
+    }
+    assert!(
+        std::env::var("DOCS").is_ok_and(|mode| mode == "overwrite"),
+        "docs/{page} is out of date; run `DOCS=overwrite cargo test --workspace --test tidy`"
+    );
+    // Other tests read the page concurrently, so replace it atomically.
+    let path = root().join("docs").join(page);
+    fs::write(path.with_extension("new"), text).expect(page);
+    fs::rename(path.with_extension("new"), path).expect(page);
+}
+
 /// Formats names as comma-separated code spans.
-fn code(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+pub fn code(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let span = |name| format!("`{}`", AsRef::<str>::as_ref(&name));
     names.into_iter().map(span).collect::<Vec<_>>().join(", ")
 }
 
-fn table(header: &str, rows: impl IntoIterator<Item = String>) -> String {
+pub fn table(header: &str, rows: impl IntoIterator<Item = String>) -> String {
     let rule = "|---".repeat(header.split('|').count());
     let head = format!("| {header} |\n{rule}|\n");
     rows.into_iter()
@@ -250,7 +264,7 @@ fn run_limits() -> String {
             "MiB",
         ),
         (
-            "size of a client program's answer or an HTTP response",
+            "size of a client program's response or an HTTP response",
             faultbench::targets::ANSWER_BYTES_MAX as u64 >> 20,
             "MiB",
         ),
@@ -260,12 +274,12 @@ fn run_limits() -> String {
             "MiB",
         ),
         (
-            "size of a model program's answer",
+            "size of a model program's response",
             faultbench::analysis::model_program::ANSWER_BYTES_MAX >> 20,
             "MiB",
         ),
         (
-            "time for a model program's answer",
+            "time for a model program's response",
             faultbench::analysis::model_program::ANSWER_WITHIN.as_secs(),
             "s",
         ),
@@ -300,7 +314,7 @@ fn log_limits() -> String {
             unusual::WINDOW_BYTES_MAX >> 20
         ),
         format!(
-            "logs read for quiet periods, and for passing runs | the first {} MiB each",
+            "logs read for the baseline, and for passing runs | the first {} MiB each",
             baseline::BASELINE_BYTES_MAX >> 20
         ),
         format!("passing runs | {passing} among the target's {searched} newest runs"),
@@ -320,18 +334,16 @@ fn leading_table(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn generated_tables_are_up_to_date() {
-    let overwrite = std::env::var("DOCS").is_ok_and(|mode| mode == "overwrite");
-    let mut stale = Vec::new();
     for (page, name, table) in [
-        ("results/planted-bugs.md", "bugs", bugs()),
+        ("reference/embedded-stores.md", "bugs", bugs()),
         (
             "reference/built-in-targets.md",
             "targets",
             built_in_targets(),
         ),
         ("reference/consistency-models.md", "claims", claims()),
-        ("reference/backends.md", "backends", backends()),
-        ("reference/fabrics.md", "fabrics", fabrics()),
+        ("reference/platforms.md", "backends", backends()),
+        ("reference/platforms.md", "fabrics", fabrics()),
         ("reference/size-limits.md", "run-limits", run_limits()),
         ("reference/size-limits.md", "log-limits", log_limits()),
         (
@@ -340,25 +352,16 @@ fn generated_tables_are_up_to_date() {
             assertion_limits(),
         ),
         ("reference/target-files.md", "placeholders", placeholders()),
-        ("guide/verdicts.md", "exit-codes", exit_codes()),
+        ("reference/verdicts.md", "exit-codes", exit_codes()),
     ] {
         let (text, marker) = (read(page), format!("<!-- generated: {name} -->\n"));
         let (before, rest) = text.split_once(&marker).expect(&marker);
         let old: String = leading_table(rest).collect();
-        if old != table && overwrite {
-            let text = [before, &marker, &table, &rest[old.len()..]].concat();
-            // Other tests read the page concurrently, so replace it atomically.
-            let path = root().join("docs").join(page);
-            fs::write(path.with_extension("new"), text).expect(page);
-            fs::rename(path.with_extension("new"), path).expect(page);
-        } else if old != table {
-            stale.push(format!("{name} in docs/{page}"));
-        }
+        update(
+            page,
+            &[before, &marker, &table, &rest[old.len()..]].concat(),
+        );
     }
-    none(
-        "run `DOCS=overwrite cargo test --test tidy` to update",
-        stale,
-    );
 }
 
 /// Asserts that the checked tables on `page` have exactly one row for each name.
@@ -394,7 +397,7 @@ fn checked_tables_have_one_row_per_name() {
         MODELS.iter().map(|m| m.name),
     );
     assert_rows(
-        "guide/checking-histories.md",
+        "reference/history-formats.md",
         "formats",
         FORMATS.iter().map(|f| f.name),
     );
@@ -450,47 +453,4 @@ fn every_client_operation_is_documented() {
         }
     }
     none("missing in docs/reference/clients.md", missing);
-}
-
-/// The anchor that GitHub gives a heading.
-fn anchor(heading: &str) -> String {
-    let mut anchor = heading.trim_start_matches(['#', ' ']).to_lowercase();
-    anchor.retain(|c| c.is_alphanumeric() || " -_".contains(c));
-    anchor.replace(' ', "-")
-}
-
-#[test]
-fn links_resolve_and_the_readme_lists_every_page() {
-    let mut pages = Vec::new();
-    for folder in ["", "guide", "reference", "results"] {
-        let entries = fs::read_dir(root().join("docs").join(folder)).expect(folder);
-        pages.extend(entries.map(|entry| PathBuf::from(folder).join(entry.unwrap().file_name())));
-    }
-    pages.retain(|page| page.extension().is_some_and(|ending| ending == "md"));
-    let readme = read("../README.md");
-    let mut broken = Vec::new();
-    for page in &pages {
-        if !readme.contains(&format!("](docs/{})", page.display())) {
-            broken.push(format!("README.md has no link to {}", page.display()));
-        }
-    }
-    pages.extend(["../README.md", "../CHANGELOG.md", "../ARCHITECTURE.md"].map(PathBuf::from));
-    for page in pages.iter().map(|page| root().join("docs").join(page)) {
-        for rest in fs::read_to_string(&page).unwrap().split("](").skip(1) {
-            let link = rest.split(')').next().unwrap_or_default();
-            let (file, section) = link.split_once('#').unwrap_or((link, ""));
-            let path = match file {
-                "" => page.clone(),
-                file => page.with_file_name(file),
-            };
-            let text = fs::read_to_string(&path).unwrap_or_default();
-            let mut headings = text.lines().filter(|line| line.starts_with('#'));
-            let found = path.exists()
-                && (section.is_empty() || headings.any(|line| anchor(line) == section));
-            if !found && !link.contains("://") {
-                broken.push(format!("{}: {link}", page.display()));
-            }
-        }
-    }
-    none("broken links", broken);
 }
