@@ -22,4 +22,5 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Allow plain users to create namespaces
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
