@@ -25,7 +25,7 @@ use faultbench_checkers::registry::{MODELS, ModelKind};
 use faultbench_stores::protocol;
 use faultbench_workloads::WORKLOADS;
 
-use super::{none, root};
+use super::{effects, none, root};
 
 pub fn read(page: &str) -> String {
     fs::read_to_string(root().join("docs").join(page)).expect(page)
@@ -342,6 +342,11 @@ fn generated_tables_are_up_to_date() {
             built_in_targets(),
         ),
         ("reference/consistency-models.md", "claims", claims()),
+        (
+            "reference/faults.md",
+            "effects",
+            table(effects::HEADER, merged(effects::rows())),
+        ),
         ("reference/platforms.md", "backends", backends()),
         ("reference/platforms.md", "fabrics", fabrics()),
         ("reference/size-limits.md", "run-limits", run_limits()),

@@ -14,6 +14,7 @@ use super::{is_test, none, sources};
 const READ: &[(&str, &str)] = &[
     ("FAULTBENCH_KERNEL", "The kernel for virtual time. By default, faultbench looks beside its own program, and then in its cache."),
     ("FAULTBENCH_BIN", "The program that `faultbench::Run` starts [from `cargo test`](extending.md#from-cargo-test), if it is not on `PATH`."),
+    ("FAULTBENCH_SECRET_NAME", "The value of the [secret](runs.md#secrets) `{secret:name}`. Write the name in capitals, with `_` for `-`."),
     ("COMPOSE_PROFILES", "The profiles to enable in a compose file, unless the target file names some."),
     ("COMPOSE_PROJECT_NAME", "The name of a compose project, as in Docker Compose."),
     ("NO_COLOR", "Turns colours off."),
