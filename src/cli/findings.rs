@@ -17,7 +17,7 @@ use crate::verdict::Exit;
 /// Reproduce known results for real databases, and print the command behind each result
 ///
 /// Some databases lose acknowledged writes; others keep their guarantees. The results are listed in
-/// docs/results/findings.md. Install each database first, or pass the path of its binary with
+/// docs/examples/findings.md. Install each database first, or pass the path of its binary with
 /// --versions.
 #[derive(Args)]
 #[command(after_help = "\
@@ -26,7 +26,7 @@ Examples:
   faultbench findings --only galera
   faultbench findings --only etcd --seeds 1-20 --resume
   faultbench findings --only etcd --versions etcd=./etcd-3.4.23,./etcd-3.5.1
-  faultbench findings --only 'postgres register' --page docs/results/findings.md
+  faultbench findings --only 'postgres register' --page docs/examples/findings.md
 
 With --versions, the summary shows which versions changed a result.
 

@@ -1,6 +1,6 @@
 //! The one judge of gates and campaigns: a pure function from runs and a policy to the exit code,
 //! the table, the findings and the runs that are still needed. The order of the runs does not
-//! matter, and no message is read. `docs/reference/judging.md` has the rules.
+//! matter, and no message is read. `docs/reference/verdicts.md` has the rules.
 
 mod excuses;
 mod findings;

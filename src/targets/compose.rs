@@ -1,5 +1,5 @@
 //! Reads a compose file as `docker compose` does, and turns its services into the `role` tables of
-//! a target file. See `docs/guide/compose.md`.
+//! a target file. See `docs/reference/compose.md`.
 //!
 //! The file is parsed ([`yaml`]), interpolated ([`variables`]), read service by service
 //! ([`service`]), and grouped into [`roles`].

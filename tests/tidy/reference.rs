@@ -78,7 +78,7 @@ fn commands() -> Vec<(String, Command)> {
 fn markdown(text: Option<impl ToString>) -> String {
     let text = text.map(|it| it.to_string()).unwrap_or_default();
     let parts = text.split('`').enumerate().map(|(n, part)| match n % 2 {
-        0 => ["\\", "<", "*", "~", "["]
+        0 => ["\\", "<", "*", "~"]
             .iter()
             .fold(part.to_owned(), |part, sign| {
                 part.replace(sign, &format!("\\{sign}"))
@@ -101,7 +101,11 @@ fn row(arg: &Arg) -> String {
         let mut values = arg.get_possible_values();
         values.retain(|it| !it.is_hide_set());
         if !values.is_empty() && !arg.is_hide_possible_values_set() {
-            text += &format!(" Values: {}.", code(values.iter().map(|it| it.get_name())));
+            let values = values.iter().map(|it| match it.get_help() {
+                None => code([it.get_name()]),
+                help => format!("`{}` ({})", it.get_name(), markdown(help)),
+            });
+            text += &format!(" Values: {}.", Vec::from_iter(values).join(", "));
         }
         let defaults = arg.get_default_values();
         if !defaults.is_empty() && !arg.is_hide_default_value_set() {

@@ -1,5 +1,5 @@
 //! The faults, maintenance, checks and workloads that a target file defines. See
-//! `docs/guide/extending.md`.
+//! `docs/reference/extending.md`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A model that is an external program. `docs/guide/extending.md` describes the protocol.
+//! A model that is an external program. `docs/reference/extending.md` describes the protocol.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
