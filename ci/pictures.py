@@ -3,7 +3,7 @@
 
     ci/pictures.py target/release/faultbench
 
-Needs chromium. If installed, pngquant shrinks the PNG to a third.
+Needs chromium. If installed, pngquant shrinks the PNG.
 """
 
 import fcntl
@@ -95,7 +95,7 @@ def screenshot(page, picture):
         shot = [*command, f"--screenshot={picture}", page.as_uri()]
         subprocess.run(shot, check=True, stderr=subprocess.DEVNULL)
     if shutil.which("pngquant"):
-        squeeze = ["pngquant", "--force", "--skip-if-larger", "--output", picture, "64", picture]
+        squeeze = ["pngquant", "--force", "--skip-if-larger", "--output", picture, "256", picture]
         subprocess.run(squeeze, check=False)
 
 
