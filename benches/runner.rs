@@ -72,6 +72,7 @@ fn plan() -> Plan {
         whole_disk: false,
         disk_model: Default::default(),
         sequel: false,
+        skips_restarts: false,
         bursts: Vec::new(),
         virtual_time: None,
         concurrency: 10,

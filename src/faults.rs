@@ -20,6 +20,7 @@ pub mod in_place;
 mod kill;
 pub mod link;
 mod link_fault;
+pub(crate) mod lookup;
 mod lose_disk;
 pub mod loss;
 pub mod membership;

@@ -140,6 +140,10 @@ pub struct Setting {
     /// New plans have this for a lone node, and with `--sequel`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sequel: bool,
+    /// The post-recovery check leaves out its restarts. A rerun uses this to tell whether a failure
+    /// needs them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_restarts: bool,
     /// The run happens in a deterministic user-mode Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,

@@ -101,6 +101,7 @@ impl FinishedRun {
             symptoms,
             failed_states: failures.states,
             restarted_ns: self.facts.restarted_ns(),
+            restart_was_unclean: self.facts.sequel.as_ref().is_some_and(|it| it.was_unclean),
             cpu_ms: None,
             first_update_ns: self.facts.first_update_ns,
             setting,

@@ -184,6 +184,7 @@ impl TestOptions {
             whole_disk: false,
             disk_model: Default::default(),
             sequel: false,
+            skips_restarts: false,
             bursts: Vec::new(),
             virtual_time: None,
             asked: Vec::new(),

@@ -121,18 +121,8 @@ impl SeriesOptions {
 
     /// Starts a series in which each run that is kept gets its page; see [`Series::start`].
     pub fn start(&self, like: &[Plan], options: Options) -> Result<Series, Failure> {
-        self.start_with(like, options, self.jobs)
-    }
-
-    /// Like [`Self::start`], with another number of runs at once.
-    pub fn start_with(
-        &self,
-        like: &[Plan],
-        options: Options,
-        jobs: Option<usize>,
-    ) -> Result<Series, Failure> {
         warn_of_compose_files(like);
-        Ok(publishing(Series::start(like, options, jobs)?))
+        Ok(publishing(Series::start(like, options, self.jobs)?))
     }
 
     /// Each run gets a worker even if they take turns, so that a deadline can end it.

@@ -3,13 +3,10 @@
 //! Each family declares its [`Effects`] in its own file, for each mode. Other modules ask these,
 //! and never a family's name. There is no default, so a new family has to answer every question.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 
-use super::request::Request;
 pub use super::testbed::StartMode;
-use super::{Action, Family, KILL, POWER, POWER_CLEAN, ROLLING_RESTART, custom, declarations};
+use super::{Family, KILL, POWER, ROLLING_RESTART};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Effects {
@@ -118,7 +115,7 @@ pub struct Declaration {
     /// By mode. An entry for `MODE=STRENGTH` goes before that of its mode.
     pub effects: &'static [(&'static str, Effects)],
     /// Whether reports and known findings treat the entries as different faults.
-    has_separate_modes: bool,
+    pub(super) has_separate_modes: bool,
 }
 
 impl Declaration {
@@ -149,54 +146,9 @@ impl Declaration {
         self.has_separate_modes = true;
         self
     }
-
-    /// `None` for a target's own fault, even if it has the name of a built-in one.
-    fn of(family: &Family) -> Option<&'static Declaration> {
-        declarations().find(|it| it.family.name == family.name && !custom::is_own(family))
-    }
-
-    /// The entry for a fault in `--nemesis` syntax. If that names no mode, it is the first.
-    fn entry(&self, fault: &str) -> &(&'static str, Effects) {
-        let mode = fault.split_once(':').map_or("", |(_, mode)| mode);
-        let is_named = |(name, _): &&(&str, Effects)| {
-            let rest = mode.strip_prefix(name);
-            rest.is_some_and(|it| it.is_empty() || it.starts_with([':', '=', ' ']))
-        };
-        self.effects
-            .iter()
-            .find(is_named)
-            .unwrap_or(&self.effects[0])
-    }
-}
-
-/// The name of a fault in titles and in known findings.
-pub(crate) fn word(action: &dyn Action) -> String {
-    let family = action.family();
-    match (action.crash_states(), Declaration::of(family)) {
-        (Some(states), _) => states.variant.power_cut().family().to_owned(),
-        (None, Some(it)) if it.has_separate_modes => {
-            format!("{}:{}", family.name, it.entry(&action.to_string()).0)
-        }
-        _ => family.name.to_owned(),
-    }
 }
 
 impl Effects {
-    /// `fault` is of this family, and in `--nemesis` syntax.
-    pub(super) fn of(family: &Family, fault: &str) -> Effects {
-        Declaration::of(family).map_or(custom::EFFECTS, |it| it.entry(fault).1)
-    }
-
-    /// For a fault that a stored run names, by its family alone or in `--nemesis` syntax.
-    pub fn named(fault: &str) -> Effects {
-        let fault = fault.split(' ').next().unwrap_or_default();
-        let name = fault.split([':', '=']).next().unwrap_or_default();
-        match declarations().find(|it| it.family.name == name) {
-            Some(it) if !custom::yields(fault) => it.entry(fault).1,
-            _ => custom::EFFECTS,
-        }
-    }
-
     /// Whether it ends the processes of a running node, and starts them again.
     pub fn restarts(self) -> bool {
         matches!(self.process, Process::Stopped | Process::Killed)
@@ -304,17 +256,6 @@ impl Milder {
     /// harsher one only if the user does.
     pub(crate) fn is_a_mode(self) -> bool {
         self == Milder::CleanPower
-    }
-
-    pub(super) fn action(self) -> Arc<dyn Action> {
-        let request = match self {
-            Milder::Power | Milder::CleanPower => Request::of(&POWER).in_mode(&POWER_CLEAN),
-            Milder::Kill => Request::of(&KILL),
-            Milder::RollingRestart => Request::of(&ROLLING_RESTART),
-        };
-        request
-            .only_action()
-            .expect("none of these faults has a strength")
     }
 }
 

@@ -23,7 +23,7 @@ use super::in_place::{InPlace, Members};
 use super::link_fault::LinkFault;
 use super::places::{Aim, Places};
 use super::plain::Plain;
-use super::{Action, FAMILIES, Family, Fault, Mode, Outage, Scope, Strength, yields};
+use super::{Action, Family, Fault, Mode, Outage, Scope, Strength, yields};
 use crate::text::names::{self, same};
 use crate::topology::Topology;
 

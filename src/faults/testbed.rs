@@ -169,6 +169,12 @@ pub trait Restarts: Sync {
     /// evidence, or `None` if the node was down.
     fn stop(&self, node: NodeId) -> Result<Option<String>, String>;
 
+    /// Whether the node's last stop was no better than a kill, because it does not handle SIGTERM
+    /// or took too long.
+    fn was_ended_by_signal(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Like [`Processes::start`], but first sets the start mode. Later restarts use the same mode.
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String>;
 

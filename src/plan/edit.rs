@@ -50,6 +50,8 @@ pub(crate) fn is_only_hit(plan: &Plan) -> bool {
 }
 
 pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
+    // A rerun has the post-recovery check without the faults that called for it.
+    let keeps_check = !plan.may_have_sequel();
     let mut plan = Plan {
         faults: faults.to_vec(),
         ..plan.clone()
@@ -60,7 +62,7 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
             .any(|fault| fault.kind.as_ref() == Some(asked))
     };
     plan.setting.nemesis.retain(is_used);
-    plan.setting.sequel &= plan.may_have_sequel();
+    plan.setting.sequel &= keeps_check || plan.may_have_sequel();
     ending_with_its_last_event(plan)
 }
 

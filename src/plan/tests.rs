@@ -33,6 +33,7 @@ pub(crate) fn setting() -> Setting {
         whole_disk: false,
         disk_model: Default::default(),
         sequel: false,
+        skips_restarts: false,
         bursts: Vec::new(),
         virtual_time: None,
         concurrency: 10,

@@ -6,8 +6,8 @@ use crate::faults::trigger::{Event, Trigger};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
 
-/// The calls, the other faults and all times stay as they are, except where a fault has waited for
-/// an error that is now gone.
+/// The calls, the other faults, the post-recovery check and all times stay as they are, except
+/// where a fault has waited for an error that is now gone.
 pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
     if removals.is_empty() {
         return plan;
@@ -30,9 +30,9 @@ pub(super) fn without(plan: Plan, removals: &[Removal]) -> Plan {
     edited.setting.time_limit_ms = plan.setting.time_limit_ms;
     edited.setting.asked.clear();
     edited.setting.sequel = plan.setting.sequel;
-    edited.setting.sequel &= removals
+    edited.setting.skips_restarts |= removals
         .iter()
-        .all(|it| it.fault != Unplanned::SequelRestart.id());
+        .any(|it| it.fault == Unplanned::SequelRestart.id());
     edited
 }
 
@@ -92,6 +92,22 @@ mod tests {
         let faults = without(plan, &removals).faults;
         let triggers = faults.into_iter().filter_map(|it| it.when);
         triggers.map(|it| it.event.to_string()).collect()
+    }
+
+    #[test]
+    fn a_rerun_keeps_all_other_work() {
+        let schedule = "strict-power:torn=7 at 1s for 100ms";
+        let spec = RunSpec::parse(&["-t", "etcd", "-n", "1", "--schedule", schedule]).unwrap();
+        let plan = spec.plan(1).unwrap();
+        let rerun = |fault, leaves| without(plan.clone(), &[Removal { fault, leaves }]);
+        let cut = plan.faults[0].id;
+        let torn = rerun(cut, Some(crate::faults::effects::Milder::Power));
+        assert_eq!(torn.faults[0].fault.action.to_string(), "power:torn=7");
+        for (fault, skips_restarts) in [(cut, false), (Unplanned::SequelRestart.id(), true)] {
+            let Plan { setting, ops, .. } = rerun(fault, None);
+            assert!(setting.sequel && ops == plan.ops);
+            assert_eq!(setting.skips_restarts, skips_restarts);
+        }
     }
 
     #[test]

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use toml::Value;
 
 use crate::faults::crash_states::Flaw;
-use crate::faults::effects::{self, Data, Process};
+use crate::faults::effects::{Data, Process};
+use crate::faults::lookup;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::plan::schedule::PlannedFault;
@@ -71,7 +72,7 @@ pub fn names_of(planned: &PlannedFault) -> Vec<String> {
             .map(|it| it.variant.power_cut().to_string()),
     );
     if effects.data == Data::Unsynced {
-        names.push(effects::word(&**action));
+        names.push(lookup::word(&**action));
     }
     if effects.process != Process::MayExit {
         let included = effects.includes.iter().filter(|it| !it.is_a_mode());

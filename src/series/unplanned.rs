@@ -27,7 +27,7 @@ impl Unplanned {
     pub fn can_happen_in(self, plan: &Plan) -> bool {
         let mut actions = plan.faults.iter().map(|it| &it.fault.action);
         match self {
-            Unplanned::SequelRestart => plan.setting.sequel,
+            Unplanned::SequelRestart => plan.setting.sequel && !plan.setting.skips_restarts,
             Unplanned::StateKill => actions.any(|it| it.crash_states().is_some()),
         }
     }

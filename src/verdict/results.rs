@@ -64,6 +64,9 @@ pub struct Results {
     /// When the node was first down in the sequel, on the history's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restarted_ns: Option<i64>,
+    /// Whether that restart was a kill, because the node did not shut down on SIGTERM.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) restart_was_unclean: bool,
     /// When the first update after the setup was acknowledged, on the history's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_update_ns: Option<i64>,

@@ -7,7 +7,7 @@ use faultbench::faults::{FAMILIES, crash_states, declarations};
 use super::{is_test, none, sources};
 
 /// These may compare or list the names of families.
-const EXEMPT: [&str; 11] = [
+const EXEMPT: [&str; 12] = [
     "src/faults",
     // Old formats and names.
     "src/compat",
@@ -23,6 +23,7 @@ const EXEMPT: [&str; 11] = [
     // The same words mean something else here.
     "src/report/html/harness_events.rs",
     "src/plan/script/entry.rs",
+    "src/cli/campaign.rs",
 ];
 
 /// Whether the line compares something with a family's name, or is part of a list of such names.

@@ -74,6 +74,8 @@ impl Exit {
 
 #[derive(Default)]
 pub struct State {
+    /// When the node was last stopped or killed, one of its processes did not exit by itself.
+    pub was_ended_by_signal: bool,
     name: String,
     /// Running processes, in the order of the target file.
     processes: Vec<Option<Process>>,
@@ -272,6 +274,7 @@ impl State {
     /// Kills all remaining processes and describes how they exited; `None` if the node was down.
     pub fn kill(&mut self) -> Result<Option<String>, String> {
         (self.paused, self.ending) = (false, false);
+        self.was_ended_by_signal = false;
         let (node, mut observed) = (&self.name, Vec::new());
         for process in &mut self.processes {
             let Some(mut process) = process.take() else {
@@ -279,6 +282,7 @@ impl State {
             };
             let killed = process.kill();
             let killed = killed.map_err(|error| format!("cannot stop {node}: {error}"))?;
+            self.was_ended_by_signal |= killed.status.code().is_none();
             let others = match killed.processes.saturating_sub(1) {
                 0 => String::new(),
                 others => format!(" and {others} more"),

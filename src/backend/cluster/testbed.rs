@@ -246,6 +246,10 @@ impl Restarts for Cluster {
         Ok(stopped)
     }
 
+    fn was_ended_by_signal(&self, node: NodeId) -> bool {
+        self.members[node.0].lock().was_ended_by_signal
+    }
+
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String> {
         let mut state = self.members[node.0].lock();
         state.mode = mode;

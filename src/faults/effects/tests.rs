@@ -2,15 +2,17 @@
 
 use std::cell::Cell;
 use std::fmt;
+use std::sync::Arc;
 
 use faultbench_checkers::history::events::LOCAL_FAULTS;
 
 use super::*;
 use crate::faults::evidence::Injection;
 use crate::faults::in_place::{self, InPlace};
+use crate::faults::request::Request;
 use crate::faults::selector::SelectedNodes;
 use crate::faults::testbed::Testbed;
-use crate::faults::{Mode, Outage, Scope, Strength};
+use crate::faults::{Action, Mode, Outage, Scope, Strength, custom, declarations};
 use crate::seed::Seed;
 use crate::topology::Topology;
 

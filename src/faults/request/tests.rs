@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::faults::FAMILIES;
 use crate::faults::selector::NodeSelector;
 use crate::seed::Seed;
 use crate::topology::Role;

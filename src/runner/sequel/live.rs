@@ -30,6 +30,9 @@ const UNSERVED_UPDATES_MAX: u32 = 6;
 pub(crate) struct Taken {
     /// A moment in each restart at which its node was down.
     pub down_ns: Vec<i64>,
+    /// In one of them, a signal has ended a node that did not shut down.
+    #[serde(default)]
+    pub was_unclean: bool,
     /// The maintenance that has succeeded.
     pub maintenance: Vec<String>,
     /// The updates that were not sent, because the ones before them were not served.
@@ -115,10 +118,11 @@ pub(in crate::runner) async fn take(
     };
     // Each state of a recorded cluster gets the sequel. The run only shows that the nodes recover
     // from their own files, which tells the failure of a state from that of a copy.
-    let steps = match context.plan.records_a_cluster() {
+    let mut steps = match context.plan.records_a_cluster() {
         true => vec![Step::Restart, Step::Recovered],
         false => sequel.steps(),
     };
+    steps.retain(|it| *it != Step::Restart || !context.plan.setting.skips_restarts);
     let outcome = live.take_all(&steps, facts, issued).await;
     context.recorder.mark_calls_final(false);
     live.taken.end_ns = context.time_ns(Instant::now());
@@ -174,7 +178,7 @@ impl Live<'_> {
     async fn take_all(&mut self, steps: &[Step], facts: &mut RunFacts, issued: u64) -> StepOutcome {
         let context = self.context;
         let is_cluster = context.topology.size() > 1;
-        for step in steps {
+        for (at, step) in steps.iter().enumerate() {
             if context.stop.is_requested() {
                 return StepOutcome::Interrupted;
             }
@@ -186,7 +190,7 @@ impl Live<'_> {
                 }
             }
             let outcome = match step {
-                Step::Recovered if is_cluster && !self.taken.down_ns.is_empty() => {
+                Step::Recovered if is_cluster && at > 0 => {
                     compare_nodes(context, facts, issued).await
                 }
                 Step::Recovered | Step::Read(_) if is_cluster => continue,
@@ -306,6 +310,7 @@ impl Live<'_> {
         let restarts = self.testbed.restarts()?;
         let began_ns = self.context.time_ns(Instant::now());
         blocking(|| restarts.stop(node))?;
+        self.taken.was_unclean |= restarts.was_ended_by_signal(node);
         self.note_down(began_ns);
         // A meter from before the stop would subtract the times of the old processes.
         let system = &*self.context.system;

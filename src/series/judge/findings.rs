@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::reruns::Odds;
-use super::ruling::{Need, Sighting, Standing};
+use super::ruling::{Need, Odds, Sighting, Standing};
 use super::run::Run;
 use crate::faults::crash_states::Flaw;
 use crate::verdict::Symptom;

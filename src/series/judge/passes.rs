@@ -150,6 +150,7 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
     });
     let mut decided = 0;
     let mut undecided = Vec::new();
+    let mut without_effect = BTreeSet::new();
     for at in last_tries {
         let run = &runs[at];
         let is_aimed = policy.guard.is_some() && demand_aims(runs, at, policy, judgement);
@@ -167,6 +168,17 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
         judgement
             .needs
             .extend(lack.map(|lack| Need::Retry { run: at, lack }));
+        // A search insists on a fault that has had no effect, such as a CPU limit on an idle store.
+        // The table says so, and these tries must not outvote the runs with other faults.
+        let words = BTreeSet::from_iter(run.facts.faults.iter().map(|it| &it.word));
+        let had_no_effect = run.facts.lack == Some(Lack::Fault) && run.counts.faults == 0;
+        if policy.is_search
+            && run.purpose == Purpose::Test
+            && had_no_effect
+            && !without_effect.insert(words)
+        {
+            continue;
+        }
         // A store need not serve under a fault that it has not promised to survive.
         let mut injected = run
             .facts

@@ -11,11 +11,9 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
-
 use super::findings::Finding;
 use super::policy::Policy;
-use super::ruling::{Need, Sighting, Standing};
+use super::ruling::{Need, Odds, Sighting, Standing};
 use super::run::{Contrast, Failure, Purpose, Removal, Run};
 use crate::verdict::Symptom;
 
@@ -35,14 +33,6 @@ pub(super) struct Reruns<'a> {
     policy: &'a Policy<'a>,
     /// In the order of their keys.
     tries: BTreeMap<&'a Contrast, Vec<usize>>,
-}
-
-/// What the reruns of one plan say about the cause of an expected failure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub(crate) struct Odds {
-    pub failed_with_fault: usize,
-    pub passed_with_fault: usize,
-    pub passed_without_fault: usize,
 }
 
 impl Odds {

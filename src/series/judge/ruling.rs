@@ -1,5 +1,7 @@
 //! What the judge says of single failures, and of missing evidence.
 
+use serde::Serialize;
+
 use super::minimum::Shortfall;
 use super::run::{Contrast, Failure, Fault, Lack, Removal};
 use crate::verdict::Exit;
@@ -22,6 +24,14 @@ pub(crate) struct Sighting {
     pub removals: Vec<Vec<Removal>>,
     /// The contrast runs that would say more.
     pub needs: Vec<Need>,
+}
+
+/// What the reruns of one plan say about the cause of an expected failure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct Odds {
+    pub failed_with_fault: usize,
+    pub passed_with_fault: usize,
+    pub passed_without_fault: usize,
 }
 
 /// The worst first.

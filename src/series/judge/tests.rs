@@ -4,6 +4,7 @@
 mod excuses;
 mod findings;
 mod passes;
+mod replays;
 mod reruns;
 
 use super::*;

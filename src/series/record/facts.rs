@@ -6,7 +6,7 @@ use faultbench_checkers::check::suite::HUNG;
 use super::Record;
 use crate::faults::KILL;
 use crate::faults::crash_states::Flaw;
-use crate::faults::effects::{self};
+use crate::faults::lookup;
 use crate::faults::trigger::START_UP;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
@@ -122,7 +122,7 @@ fn blame_kills(failures: &mut [Failure], faults: &mut Vec<Fault>, planned: &[Pla
 fn word_of(planned: &PlannedFault) -> String {
     match planned.is_at_start_up() {
         true => START_UP.to_owned(),
-        false => effects::word(&*planned.fault.action),
+        false => lookup::word(&*planned.fault.action),
     }
 }
 
@@ -179,6 +179,18 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
     fault
 }
 
+/// The restart in the post-recovery check.
+fn restart_of(results: &Results) -> Fault {
+    if results.restarts_by_killing_all() {
+        return Unplanned::SequelRestart.as_fault_of(&KILL);
+    }
+    let mut restart = Unplanned::SequelRestart.fault();
+    restart
+        .names
+        .extend(results.restart_was_unclean.then(|| KILL.name.to_owned()));
+    restart
+}
+
 impl Record {
     fn lack(&self, results: Option<&Results>) -> Option<Lack> {
         match (self.exit(), self.cause) {
@@ -220,10 +232,7 @@ impl Record {
         let restarted_ns = results
             .and_then(|it| it.restarted_ns)
             .filter(|_| !is_killed || kills_all);
-        faults.extend(restarted_ns.map(|_| match kills_all {
-            true => Unplanned::SequelRestart.as_fault_of(&KILL),
-            false => Unplanned::SequelRestart.fault(),
-        }));
+        faults.extend(restarted_ns.and(results).map(restart_of));
         let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results
                 .zip(symptom.as_ref())
@@ -267,6 +276,10 @@ impl Record {
         }
         failures.extend(is_unsound.then(|| failure(None, None)));
         blame_kills(&mut failures, &mut faults, planned);
+        if self.cause == Some(Cause::HostFailed) {
+            // No injected fault explains that.
+            failures.iter_mut().for_each(|it| it.after.clear());
+        }
         Facts {
             failures,
             lack,

@@ -133,6 +133,7 @@ impl RunSpec {
             whole_disk: false,
             disk_model: Default::default(),
             sequel: false,
+            skips_restarts: false,
             bursts: Vec::new(),
             virtual_time: self.virtual_time.clone(),
             concurrency: 1,

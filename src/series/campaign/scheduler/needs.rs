@@ -7,8 +7,9 @@ use crate::series::campaign::cases::space::REPEAT_FACTOR;
 use crate::series::campaign::outcome::memory::Remembered;
 use crate::series::campaign::{Combination, Space, Strategy};
 use crate::series::gate::file::Case;
-use crate::series::judge::{Contrast, Lack, Need};
+use crate::series::judge::{Contrast, Lack, Need, Removal};
 use crate::series::spec::RunSpec;
+use crate::series::unplanned::Unplanned;
 use crate::text::names::joined;
 
 impl Space {
@@ -52,6 +53,12 @@ impl Search<'_> {
                 .clone();
             self.met.insert(need.clone());
             let attempt = match need {
+                Need::Contrast {
+                    run,
+                    contrast,
+                    is_optional: true,
+                    ..
+                } => self.cause_of(run, contrast),
                 Need::Contrast { run, contrast, .. } => self.contrast(run, contrast),
                 Need::Retry { run, lack } => self.retry(run, lack),
                 Need::Replay {
@@ -122,6 +129,22 @@ impl Search<'_> {
         attempt.at = campaign.combinations.len() - 1;
         attempt.without.extend(&contrast.without);
         attempt.contrast = Some(contrast);
+        Some(attempt)
+    }
+
+    /// The rerun of a failure that counts anyway. Without its kill it has no restart either, or the
+    /// same bug would be reported a second time, under `restart`.
+    fn cause_of(&mut self, run: usize, contrast: Contrast) -> Option<Attempt> {
+        let whole = |fault| Removal {
+            fault,
+            leaves: None,
+        };
+        let mut faults = self.of.campaign.evidence[run].facts.faults.iter();
+        let lacks_kill = faults.any(|it| it.is_kill() && contrast.without.contains(&whole(it.id)));
+        let mut attempt = self.contrast(run, contrast)?;
+        attempt
+            .without
+            .extend(lacks_kill.then(|| whole(Unplanned::SequelRestart.id())));
         Some(attempt)
     }
 
