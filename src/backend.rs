@@ -10,7 +10,7 @@ mod crashes;
 pub mod drive;
 mod echoes;
 pub mod guest;
-mod host_watch;
+pub(crate) mod host_watch;
 mod hosts;
 pub mod images;
 pub mod kept;

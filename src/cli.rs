@@ -227,6 +227,12 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
     };
     dispatch(cli.command).unwrap_or_else(|failure| {
         errln!("faultbench: {}", failure.message);
+        #[cfg(can_run)]
+        if failure.exit == Exit::Harness
+            && crate::backend::host_watch::names_lack_of_space(&failure.message)
+        {
+            errln!("this machine's disk is full; free some space, or pass another --store");
+        }
         failure.exit
     })
 }

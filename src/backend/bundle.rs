@@ -188,6 +188,7 @@ pub(crate) fn differences(original: &RunDir, results: &Results) -> Vec<String> {
         .as_ref()
         .zip(results.target_version.as_ref())
         && old != new
+        && *old != crate::text::secret::echoes::masked(new)
     {
         differences.push(format!(
             "the original run had the version `{old}`, and this one has `{new}`"

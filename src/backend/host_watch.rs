@@ -21,15 +21,19 @@ const LOW: Room = Room {
     inodes: 1000,
 };
 const LOG_END_BYTES: u64 = 64 << 10;
-const NO_SPACE: [&str; 5] = [
+const NO_SPACE: [&str; 9] = [
     "no space left",
     "enospc",
     "disk is full",
     "disk quota exceeded",
     "edquot",
+    "disk full",
+    "errno 28",
+    "errno=28",
+    "error 28",
 ];
 
-pub(super) fn names_lack_of_space(text: &str) -> bool {
+pub(crate) fn names_lack_of_space(text: &str) -> bool {
     let text = text.to_lowercase();
     NO_SPACE.iter().any(|it| text.contains(it))
 }

@@ -132,7 +132,12 @@ impl<'a> Running<'a> {
             results.cpu_ms = is_measured.then_some(used.as_millis() as u64);
             amend(results)
         });
-        self.judge(recorded)
+        let dir = self.dir.clone();
+        self.judge(recorded).inspect_err(|_| {
+            if let Some(dir) = &dir {
+                echoes::overwrite(dir, Reach::RecordsAndData);
+            }
+        })
     }
 
     fn overwrite_secrets(&self, reach: Reach) {

@@ -79,6 +79,10 @@ pub(super) async fn finish(
             .steps
             .record(RunStep::FinalUpdates, updated, &context.stop);
     }
+    // The post-recovery check has already run all maintenance.
+    if goes_on(facts) && facts.sequel.is_none() {
+        sequel::maintenance::repeat_failed(context, facts).await;
+    }
     if !facts.has_recovered() {
         facts.overload = facts.overload.take().or(meter.overload(&*context.system));
     }

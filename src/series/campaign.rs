@@ -163,9 +163,8 @@ pub struct Campaign {
     /// The faults that it tries first, and without which it is no pass.
     #[serde(skip)]
     required: Vec<&'static str>,
-    /// The runs that were still in progress when the time limit ended them.
     #[serde(skip)]
-    unfinished: usize,
+    unfinished: Vec<scheduler::unfinished::Unfinished>,
     /// The earlier findings that it does not replay, and passes on as they are.
     #[serde(skip)]
     carried: Vec<memory::Remembered>,

@@ -43,7 +43,7 @@ pub(crate) struct Judgement {
     pub gaps: Vec<Gap>,
     /// The most urgent first.
     pub needs: Vec<Need>,
-    /// The reruns that would confirm the causes of expected failures. A time limit may leave some out.
+    /// The reruns that would confirm the causes of expected failures. Time may not allow all.
     pub confirmations: Vec<Need>,
 }
 

@@ -221,6 +221,12 @@ pub(crate) fn without_arguments(argv: &[String], stand_in: &str) -> Vec<String> 
     change_arguments(argv, |_, word, parts| replaced(word, parts, stand_in))
 }
 
+/// A generated password may begin with a hyphen.
+fn is_flag(word: &str) -> bool {
+    word.starts_with("--")
+        || word.starts_with('-') && (word.contains('=') || !has_random_word(word))
+}
+
 /// `change` gets each word with a name for its secrets, and their places in it.
 fn change_arguments(
     argv: &[String],
@@ -238,7 +244,17 @@ fn change_arguments(
     for word in argv {
         let is_name = |it: &str| it.chars().all(is_in_name);
         let (name, value) = match (flag, word.split_once('=')) {
-            (Some(flag), _) if !word.starts_with('-') && is_secret(flag, word) => (flag, &**word),
+            (Some(flag), _) if !is_flag(word) && is_secret(flag, word) => (flag, &**word),
+            (Some("-u" | "--user"), _) => match word.split_once(':') {
+                Some((_, password))
+                    if names::is_telling(password)
+                        && !password.starts_with("//")
+                        && !word.contains(OPENING) =>
+                {
+                    ("password", password)
+                }
+                _ => ("argument", &**word),
+            },
             // In `PASSWORD=x psql`, which is a script, the value ends at the space.
             (_, Some((name, value)))
                 if is_name(name) && (name.starts_with('-') || !value.contains(' ')) =>

@@ -131,6 +131,8 @@ fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
     let why = match (findings.ok_ops, report) {
         (0, _) if interrupted => "the run was interrupted before any operation succeeded",
         (0, _) => "no operation succeeded: nothing was tested",
+        // The interrupt gets a problem of its own, and explains the rest.
+        _ if interrupted => return None,
         (_, Some(report)) => report.unknown.as_deref()?,
         (_, None) => return None,
     };

@@ -212,6 +212,7 @@ fn no_error_quotes_a_secret() -> Outcome {
         "run project/bad.toml",
         "gate project/bad.toml",
         "run raft password=Pl4ntedStray",
+        "run --with password:Pl4ntedColon",
         "run --plan=plan.json --with password=Pl4ntedBeside",
         "run --with reads=pg://me:Pl4ntedChoice@db",
         "run --with pg://me:Pl4ntedNameless@db",

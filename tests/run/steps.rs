@@ -11,6 +11,7 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     a_late_wait_fails_the_run_of_a_test_that_goes_on,
+    maintenance_that_has_stopped_working_is_tried_again,
     a_disk_is_full_only_if_the_host_says_so,
     a_full_disk_below_a_virtual_one_is_the_hosts,
     a_kill_is_the_hosts_only_if_its_kernel_has_counted_it,
@@ -177,6 +178,36 @@ fn a_library_may_warm_up_on_a_crash_state_but_not_forget() -> Outcome {
             ])
         });
         expect(&run, code, text);
+    }
+    Ok(())
+}
+
+fn maintenance_that_has_stopped_working_is_tried_again() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    fs::write(lab.path("counters.py"), COUNTERS).unwrap();
+    // The command counts its tries in a file. The second one fails in both cases.
+    for (succeeds, state) in [("-ne 2", "done"), ("-eq 1", "failed")] {
+        let count = lab.path(state).display().to_string();
+        let file = format!(
+            "client = 'stdio'\nworkloads = ['monotonic']\n\
+             maintenance.compact.command = ['sh', '-c', 'echo >>$0; test $(wc -l <$0) {succeeds}', '{count}']\n\
+             [[process]]\ncommand = ['python3', '{{dir}}/counters.py', 'keeps']"
+        );
+        fs::write(lab.path("t.toml"), file).unwrap();
+        let run = lab.run(&[
+            "t.toml",
+            "--schedule=compact at 100ms; compact at 2s",
+            "--time-limit=3s",
+            "--rate=50",
+            "--recovery-deadline=5s",
+        ]);
+        let results = run.results();
+        let mut steps = results["steps"].as_array().unwrap().iter();
+        let step = steps.find(|it| it["step"]["kind"] == "maintenance");
+        assert!(
+            step.is_some_and(|it| it["outcome"]["state"] == state),
+            "{run}"
+        );
     }
     Ok(())
 }

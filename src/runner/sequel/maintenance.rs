@@ -1,4 +1,4 @@
-//! Maintenance in the post-recovery check, and who is to blame if it fails.
+//! Maintenance after the recovery, and who is to blame if it fails.
 //!
 //! A node may refuse for a while after a start, so it gets the recovery deadline. The command may
 //! be wrong, so the store is blamed only if the same node has done the same work at another time.
@@ -9,10 +9,10 @@ use tokio::time::Instant;
 
 use crate::faults::blocking;
 use crate::faults::testbed::{FaultStep, Testbed};
-use crate::runner::RunContext;
 use crate::runner::client::MaintainedBy;
 use crate::runner::faults::FaultRecord;
-use crate::runner::steps::{ProblemKind, StepOutcome};
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
+use crate::runner::{RunContext, RunFacts};
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
 
@@ -35,6 +35,44 @@ pub(super) enum Maintained {
         why: String,
     },
     Interrupted,
+}
+
+/// Repeats the maintenance that a node has done during the load, and has failed at its last try. A
+/// fault may explain that try, but not one after the recovery.
+pub(in crate::runner) async fn repeat_failed(context: &RunContext, facts: &mut RunFacts) {
+    let may_refuse = |node| context.disk_report(node).may_refuse_to_run();
+    let (Some(testbed), false) = (
+        context.testbed.as_deref(),
+        context.topology.nodes().any(may_refuse),
+    ) else {
+        return;
+    };
+    for name in context.system.maintenance() {
+        let has_stopped_working = |node: &NodeId| {
+            let own = facts
+                .faults
+                .iter()
+                .filter(|it| it.family == name && it.was_injected() && it.nodes.contains(node));
+            // The record of several nodes counts as observed if any of them has succeeded.
+            own.clone().any(|it| it.observed() && it.nodes.len() == 1)
+                && own
+                    .max_by_key(|it| it.begin_ns)
+                    .is_some_and(|it| !it.observed())
+        };
+        let nodes = Vec::from_iter(context.topology.nodes().filter(has_stopped_working));
+        if !nodes.is_empty() {
+            let work = Maintenance {
+                context,
+                testbed,
+                name,
+            };
+            let outcome = work.outcome(work.on(&nodes).await, &facts.faults).await;
+            let name = name.to_owned();
+            facts
+                .steps
+                .record(RunStep::Maintenance { name }, outcome, &context.stop);
+        }
+    }
 }
 
 impl Maintenance<'_> {

@@ -7,6 +7,7 @@ mod pruning;
 pub(super) mod resume;
 pub(super) mod shrinking;
 mod time;
+pub(super) mod unfinished;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
@@ -34,6 +35,7 @@ use picking::Single;
 use pruning::Pruning;
 use resume::{Earlier, Worker};
 use time::{SHRINKING_SHARE, TimeLeft};
+use unfinished::Unfinished;
 
 /// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
 const FAILED_STARTS_MAX: usize = 3;
@@ -167,37 +169,21 @@ impl<'a> Exploration<'a> {
             draining_since: None,
             broken_in_a_row: 0,
         };
+        let unfinished = Unfinished::all_in(&earlier.journal, &search.of.worker.given);
+        let is_final = earlier.is_final;
         search.resume(earlier);
+        if is_final {
+            search.of.campaign.unfinished = unfinished;
+        } else {
+            search.repeat(unfinished);
+        }
         search
     }
 }
 
 impl Search<'_> {
-    /// A shard that was not interrupted says so by repeating its last line, with a mark.
-    pub(super) fn last_line(&mut self, ending: Ending) -> Option<Record> {
-        let is_due = self.of.campaign.shard.count() > 1
-            && ending != Ending::Interrupted
-            && self.unfinished() == 0;
-        self.last
-            .take()
-            .filter(|_| is_due)
-            .and_then(Worker::mark_end)
-    }
-
-    /// The runs that the time limit has ended, apart from reruns and controls. One may have hung.
-    fn unfinished(&self) -> usize {
-        let abandoned = self.running.iter().filter(|it| self.is_cut_off(it));
-        self.of.campaign.unfinished + abandoned.count()
-    }
-
-    fn is_cut_off(&self, attempt: &Attempt) -> bool {
-        let strategy = self.of.campaign.combinations[attempt.at].strategy;
-        ![Strategy::Contrast, Strategy::Control].contains(&strategy) && self.is_overtime_over()
-    }
-
     /// Takes the ending of the series, which knows only the end of the overtime.
     pub(super) fn end(self, ending: Ending) -> Ending {
-        self.of.campaign.unfinished = self.unfinished();
         let is_late = self.is_time_up
             || self.of.passes.is_none()
                 && self.time_left() < TimeLeft::Enough
@@ -415,11 +401,15 @@ impl Source for Search<'_> {
         let at = self.position(&ran.record);
         let attempt = self.running.remove(at);
         if ran.is_void() {
-            self.of.campaign.unfinished += usize::from(self.is_cut_off(&attempt));
+            self.note_unfinished(&attempt);
             self.ledger.end(attempt.at, 0.0, false);
             self.prune(&ran.record);
             return Ok(ControlFlow::Continue(()));
         }
+        self.of
+            .campaign
+            .unfinished
+            .retain(|it| !it.is(&attempt.case.name, attempt.seed));
         let seen = Seen::from(self.note(&attempt, &ran));
         self.last = Some(ran.record.clone());
         let run = Record {

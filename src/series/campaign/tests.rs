@@ -78,7 +78,7 @@ fn a_control_neither_accuses_nor_clears_the_target() {
     assert_eq!(search(&mut night, &[loss(&[])]).exit(), Exit::Safety);
     night.journal.retain(|it| it.case.starts_with("sync=off"));
     expect(
-        &night.merge(),
+        &night.merge_as_ended(),
         Exit::Coverage,
         &["sync=off failed, as expected"],
     );
@@ -160,7 +160,8 @@ fn kills_and_partitions_come_first_and_a_pass_needs_both() {
         let mut night = Night::new(3, &[]);
         night.selection.strategies = strategies;
         night.search(&store, runs(2));
-        expect(&night.merge(), Exit::Valid, &[]);
+        expect(&night.merge(), Exit::Coverage, &["was interrupted"]);
+        expect(&night.merge_as_ended(), Exit::Valid, &[]);
         night.journal.retain(|it| !it.faults.contains("kill"));
         expect(&night.merge(), Exit::Coverage, &["Not tested: kill"]);
     }
@@ -201,7 +202,7 @@ fn a_promise_is_tested_next_or_is_not_covered() {
         "all nodes promised barely tested (1 fault in 1 run)",
         "valid. Not tested: slow CPU",
     ];
-    expect(&night.merge(), Exit::Valid, &texts);
+    expect(&night.merge_as_ended(), Exit::Valid, &texts);
     let mut night = Night::new(1, &["power"]);
     night.excluded = vec!["power"];
     let texts = [
@@ -220,7 +221,7 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
     let store = Store::new(vec![loss(&["power"])], 0.0, 1);
     night.search(&store, runs(2));
     expect(
-        &night.merge(),
+        &night.merge_as_ended(),
         Exit::Coverage,
         &["(cause open)", "the cause is open"],
     );
@@ -239,6 +240,37 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
             "The cause is not confirmed for 1 expected finding",
         ],
     );
+}
+
+#[test]
+fn a_run_that_was_cut_off_is_repeated_before_a_pass() {
+    let store = Store::new(Vec::new(), 0.0, 1);
+    for strategy in [Strategy::Swarm, Strategy::Single] {
+        let mut night = Night::new(1, &[]);
+        night.selection.strategies = vec![strategy];
+        night.search(&store, Process { jobs: 2, ..runs(3) });
+        let without_time = Process {
+            time_limit_s: 0,
+            ..runs(9)
+        };
+        expect(
+            &night.search(&store, without_time),
+            Exit::Coverage,
+            &["Not finished: 1 run"],
+        );
+        expect(
+            &night.merge_as_ended(),
+            Exit::Coverage,
+            &["Not finished: 1 run"],
+        );
+        night.search(&store, runs(1));
+        expect(
+            &night.search(&store, without_time),
+            Exit::Valid,
+            &["4 runs"],
+        );
+        expect(&night.merge(), Exit::Valid, &["4 runs"]);
+    }
 }
 
 #[test]

@@ -53,6 +53,8 @@ pub struct GateRun<'a> {
 struct Conducted<'a, 'b> {
     gate: GateRun<'a>,
     runs: Box<dyn Iterator<Item = (&'b Case, u64)> + 'b>,
+    /// The runs that a complete gate needs, and that have not begun.
+    later_runs: usize,
     /// The cases of the runs in progress.
     started: VecDeque<&'b Case>,
     /// Number of unexpected runs per (case, kind of result).
@@ -73,6 +75,7 @@ impl GateRun<'_> {
         let mut conducted = Conducted {
             gate: self,
             runs: Box::new(runs.flat_map(|case| case.seeds.iter().map(move |seed| (case, seed)))),
+            later_runs: cases.iter().map(|it| it.seeds.count().unwrap_or(1)).sum(),
             started: VecDeque::new(),
             kinds: HashMap::new(),
             new: Vec::new(),
@@ -122,11 +125,15 @@ impl Source for Conducted<'_, '_> {
     fn next(&mut self) -> Option<Job> {
         let (case, seed) = self.runs.next()?;
         self.started.push_back(case);
+        self.later_runs = self.later_runs.saturating_sub(1);
+        let later_runs = self.later_runs;
         Some(tries::followed_up(
             (self.gate.job)(case, seed),
             case.clone(),
             self.gate.records.get(case, seed),
-            self.gate.until,
+            self.gate
+                .until
+                .map(|until| tries::TimeLeft { until, later_runs }),
         ))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::aims::Aiming;
 use crate::backend;
@@ -16,13 +16,36 @@ use crate::series::{Job, Ran, contrast};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 
+/// Each later run may need this many runs' time, with the reruns that it cannot do without.
+const RUNS_PER_LATER_RUN: f64 = 3.0;
+
+/// What a gate's time limit leaves for confirming the cause of a known finding.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct TimeLeft {
+    pub until: Instant,
+    /// The runs that the gate has yet to begin.
+    pub later_runs: usize,
+}
+
+impl TimeLeft {
+    /// Leaves later runs the time that they would need if they were as long as this one. Since
+    /// they may be longer, that is at least half of the rest.
+    fn to_confirm(self, now: Instant, run_s: f64) -> Duration {
+        let left_s = self.until.saturating_duration_since(now).as_secs_f64();
+        let reserved_s = match self.later_runs {
+            0 => 0.0,
+            runs => (runs as f64 * RUNS_PER_LATER_RUN * run_s).max(left_s / 2.0),
+        };
+        Duration::try_from_secs_f64(left_s - reserved_s - run_s).unwrap_or_default()
+    }
+}
+
 /// `earlier` is the journal's record of the run. It is continued if an excuse lacks evidence.
-/// After `until`, only the runs that the verdict cannot do without are made.
 pub(super) fn followed_up(
     mut job: Job,
     case: Case,
     earlier: Option<&Record>,
-    until: Option<Instant>,
+    time: Option<TimeLeft>,
 ) -> Job {
     let is_open = |it: &&Record| {
         let judgement = case.expectation.judge(it);
@@ -30,6 +53,8 @@ pub(super) fn followed_up(
     };
     job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {
+        let now = Instant::now();
+        let until = time.map(|it| now + it.to_confirm(now, first.record.seconds));
         let mut seed = Seed::new(&case, first, tries);
         while seed.next(until).and_then(|need| seed.meet(need)).is_some() {}
         seed.ran
@@ -69,7 +94,8 @@ impl<'a> Seed<'a> {
         }
     }
 
-    /// `None` once a failure counts, since no run could change that.
+    /// `None` once a failure counts, since no run could change that. After `until`, only the runs
+    /// that the verdict cannot do without are made.
     fn next(&mut self, until: Option<Instant>) -> Option<Need> {
         self.void_if_unfinished();
         let judgement = self.case.expectation.judge(&self.ran.record);

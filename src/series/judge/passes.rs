@@ -102,6 +102,13 @@ fn demand_reads(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>, judgemen
         };
         let has_read =
             |it: &Run| (it.has_verdict() || policy.is_passed_by(it)) && !it.was_left_unread();
+        // A case that expects a crash needs no read, but it does need a whole run.
+        let is_cut_short = it.standing == Standing::Expected && run.facts.was_interrupted;
+        if is_cut_short {
+            return !runs
+                .iter()
+                .any(|it| is_like(it) && it.has_verdict() && !it.facts.was_interrupted);
+        }
         matches!(it.standing, Standing::Known(_))
             && !matches!(run.purpose, Purpose::Contrast(_))
             && run.was_left_unread()

@@ -2,12 +2,12 @@
 //!
 //! A failure that shows in one run of twenty will most likely miss any single rerun, whatever its
 //! cause. So the plan also runs again with the fault, until it has failed twice more, and each of
-//! those runs that passes calls for three more without the fault.
+//! those runs that passes calls for four more without the fault.
 //!
 //! For example, a store that never syncs fails both reruns with the power cut, and two passes
 //! without it settle the cause. If it takes seven reruns to fail twice, five have passed, and
-//! 2 + 3 × 5 must pass without the cut. A failure that does not need the cut has three times as
-//! many chances there, so both repeats come with the cut in only about one case of sixteen.
+//! 2 + 4 × 5 must pass without the cut. A failure that does not need the cut has four times as
+//! many chances there, so both repeats come with the cut in only about one case of 25.
 
 use std::collections::BTreeMap;
 
@@ -24,9 +24,9 @@ const REPEATS_MIN: usize = 2;
 /// The reruns that must pass without the fault, if the failure shows each time with it.
 pub(super) const PASSES_MIN: usize = 2;
 /// So many more must pass for each rerun that has passed with the fault.
-const PASSES_PER_MISS: usize = 3;
+const PASSES_PER_MISS: usize = 4;
 /// The most reruns that pass with a fault, and the most without it.
-const PASSES_MAX: usize = 40;
+const PASSES_MAX: usize = 50;
 
 pub(super) struct Reruns<'a> {
     runs: &'a [Run],

@@ -62,7 +62,7 @@ fn has_refused(results: &Results) -> bool {
         .any(|it| results.disk_reactions.contains(it))
 }
 
-/// Whether the store has served after its faults, or on some crash states, and its data was checked.
+/// Whether the store has served after its faults, or on some crash states, and was checked.
 fn was_checked(results: &Results) -> bool {
     let verdict = &results.verdict;
     match &results.crash_states {
@@ -179,6 +179,19 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
     fault
 }
 
+/// When the post-recovery check restarted a node, if that counts as a fault. A restart adds nothing
+/// to a kill, but a kill of all nodes does.
+fn restarted_ns(results: &Results, faults: &[Fault]) -> Option<i64> {
+    let is_killed = faults
+        .iter()
+        .any(|it| it.reach > Reach::Skipped && it.kills());
+    if is_killed && !results.restarts_by_killing_all() {
+        None
+    } else {
+        results.restarted_ns
+    }
+}
+
 /// The restart in the post-recovery check.
 fn restart_of(results: &Results) -> Fault {
     if results.restarts_by_killing_all() {
@@ -224,14 +237,7 @@ impl Record {
     /// The facts of a run with these faults in its plan.
     pub(crate) fn work_out(&self, planned: &[PlannedFault], results: Option<&Results>) -> Facts {
         let mut faults = Vec::from_iter(planned.iter().map(|it| fault_of(it, self, results)));
-        let is_killed = faults
-            .iter()
-            .any(|it| it.reach > Reach::Skipped && it.kills());
-        // A restart adds nothing to a kill, but a kill of all nodes does.
-        let kills_all = results.is_some_and(Results::restarts_by_killing_all);
-        let restarted_ns = results
-            .and_then(|it| it.restarted_ns)
-            .filter(|_| !is_killed || kills_all);
+        let restarted_ns = results.and_then(|it| restarted_ns(it, &faults));
         faults.extend(restarted_ns.and(results).map(restart_of));
         let failure = |symptom: Option<Symptom>, flaw: Option<Flaw>| {
             let shown_ns = results

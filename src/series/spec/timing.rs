@@ -37,8 +37,8 @@ impl RunSpec {
         }
     }
 
-    /// In a fault of this length, the store should fail over. Random faults get a wide margin, since
-    /// a gate can try them again at a greater length.
+    /// In a fault of this length, the store should fail over. Random faults get a wide margin,
+    /// since a gate can try them again at a greater length.
     pub(crate) fn ample_fault_ms(&self, target: &Description) -> u64 {
         let is_declared = !self.notices_of(target).is_zero();
         let failover_ms = if is_declared { self.failover_ms(target) } else { USUAL_DETECTION_MS };

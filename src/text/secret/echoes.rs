@@ -41,6 +41,8 @@ fn add(value: &str, shown: &str) {
     let spellings = [
         value.to_owned(),
         as_in_json(value),
+        // As Python prints it.
+        value.replace('\\', r"\\").replace('\'', r"\'"),
         utf8_percent_encode(value, ESCAPED_IN_URLS).to_string(),
         percent_decode_str(value).decode_utf8_lossy().into_owned(),
     ];

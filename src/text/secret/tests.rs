@@ -87,6 +87,24 @@ fn the_secrets_of_a_command_are_hidden() {
 }
 
 #[test]
+fn a_password_may_follow_a_user_or_begin_with_a_hyphen() {
+    let argv = [
+        "t",
+        "-u",
+        "me:Aft3rTheUser",
+        "--password",
+        "-Hyph3nFirst",
+        "-u",
+        "10:10",
+    ];
+    let shown = hide_arguments(&argv.map(String::from)).join(" ");
+    assert_eq!(
+        filled(&shown, |_| Some("§".to_owned())),
+        "t -u me:§ --password § -u 10:10"
+    );
+}
+
+#[test]
 fn an_echo_is_masked_wherever_the_text_is_cut() {
     let shown = hide_option("echo-password", "Ech0\"ed&Value");
     let text = "a Ech0\"ed&Value Ech0\\\"ed&Value Ech0%22ed%26Value E";

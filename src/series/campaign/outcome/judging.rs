@@ -40,7 +40,7 @@ impl Campaign {
             retries_max: RETRIES_MAX,
             is_search: true,
             is_incomplete: self.is_interrupted
-                || self.unfinished > 0
+                || !self.unfinished.is_empty()
                 || !self.interrupted_shards.is_empty()
                 || !self.undone().is_empty(),
             ..Policy::default()
@@ -184,7 +184,7 @@ impl Campaign {
                 "run",
             ),
             (undecided.count() > 0).then(|| "Too few runs had a verdict".to_owned()),
-            some("The time limit has cut off", self.unfinished, "run"),
+            some("Not finished:", self.unfinished.len(), "run"),
             some(
                 "The cause is not confirmed for",
                 self.judgement.unconfirmed().count(),
@@ -210,6 +210,11 @@ impl Campaign {
         };
         let why = self.stopped.get_or_insert_with(|| why.to_owned());
         self.notes.insert(format!("Stopped: {why}"));
+        if ending == Ending::TimeIsUp && !self.unfinished.is_empty() {
+            let note =
+                "The store may have hung in a run that did not finish. --resume repeats it first.";
+            self.notes.insert(note.to_owned());
+        }
         self.learn_from_smallest_plans();
         self.judge();
         if let Some(untested) = names::joined(&self.untested()) {

@@ -73,8 +73,8 @@ impl Search<'_> {
         }
     }
 
-    /// A rerun that helps to confirm the cause of an expected failure. `is_idle` says that the search
-    /// has nothing else to do.
+    /// A rerun that helps to confirm the cause of an expected failure. `is_idle` says that the
+    /// search has nothing else to do.
     pub(super) fn confirmation(&mut self, is_idle: bool) -> Option<Attempt> {
         let needs = self.of.campaign.judgement.confirmations.clone();
         if needs.is_empty() || !self.has_time_to_confirm(is_idle) {

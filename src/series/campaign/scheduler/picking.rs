@@ -121,6 +121,10 @@ impl<'s> Search<'s> {
             next.case.seeds.has(it.seed)
                 && next.runs.iter().all(|run| run.seed != it.seed)
                 && !campaign.is_settled(next)
+                && !campaign
+                    .unfinished
+                    .iter()
+                    .any(|run| run.is(&next.case.name, it.seed))
         })?;
         let combination = &mut campaign.combinations[at];
         combination.picked.clone_from(&choice.path);

@@ -34,7 +34,13 @@ pub struct Worker {
     /// Whether it has done all its work with this run; `None` for an older version.
     #[serde(default)]
     has_ended: Option<bool>,
+    /// It marks its end even if it is the only shard, which an older version did not.
+    #[serde(default)]
+    marks_end_alone: bool,
 }
+
+/// The field of a search's last [`Note`] that lists its unfinished runs.
+pub(super) const UNFINISHED: &str = "unfinished";
 
 /// What a campaign adds to a run's line in the journal, which is all that a pod sends home.
 #[derive(Serialize, Deserialize)]
@@ -63,6 +69,7 @@ impl Worker {
             shard: campaign.shard,
             build,
             has_ended: Some(false),
+            marks_end_alone: true,
             given: space.given.args(),
             excluded: space.excluded.iter().map(ToString::to_string).collect(),
         }
@@ -95,7 +102,15 @@ impl Earlier {
     ) -> Result<Earlier, String> {
         let mut seen = BTreeSet::new();
         let is_marked = |run: &Record| Worker::of(run).is_some_and(|it| it.has_ended == Some(true));
-        journal.sort_by_cached_key(|it| (it.started.clone(), !is_marked(it)));
+        let unfinished = |run: &Record| Some(run.campaign.as_ref()?[UNFINISHED].as_array()?.len());
+        // Of a line that was repeated, the one that says most comes first, and stays.
+        journal.sort_by_cached_key(|it| {
+            (
+                it.started.clone(),
+                !is_marked(it),
+                std::cmp::Reverse(unfinished(it)),
+            )
+        });
         journal.retain_mut(|run| {
             let dir = run
                 .place()
@@ -143,8 +158,9 @@ impl Earlier {
                 .filter_map(|it| it.has_ended)
                 .max()
         };
+        let marks_end = count > 1 || workers.iter().any(|it| it.marks_end_alone);
         Shard::all(count)
-            .filter(|it| count > 1 && has_ended(it) == Some(false))
+            .filter(|it| marks_end && has_ended(it) == Some(false))
             .collect()
     }
 

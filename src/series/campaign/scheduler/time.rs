@@ -15,6 +15,8 @@ const OVERTIME: Duration = Duration::from_secs(45);
 /// While the search has other work, it confirms causes only until reruns have this share of its
 /// runs' time.
 const RERUNS_SHARE_MAX: f64 = 1.0 / 3.0;
+/// The same, if the failure in doubt is a lost write or a wrong answer.
+const RERUNS_SHARE_FOR_DATA_MAX: f64 = 0.5;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimeLeft {
@@ -44,7 +46,7 @@ impl Search<'_> {
         self.of.time_limit + self.of.time_limit / 10 + OVERTIME
     }
 
-    pub(super) fn is_overtime_over(&self) -> bool {
+    fn is_overtime_over(&self) -> bool {
         (self.elapsed)() >= self.time_with_overtime()
     }
 
@@ -68,7 +70,12 @@ impl Search<'_> {
             .filter(|it| it.contrast.is_some())
             .map(|it| it.seconds)
             .sum();
-        (is_idle || reruns_s < RERUNS_SHARE_MAX * all_s)
+        let mut doubts = self.of.campaign.judgement.unconfirmed();
+        let share_max = match doubts.all(|it| it.symptom.is_outage()) {
+            true => RERUNS_SHARE_MAX,
+            false => RERUNS_SHARE_FOR_DATA_MAX,
+        };
+        (is_idle || reruns_s < share_max * all_s)
             && self.time_left() > TimeLeft::None
             && (self.elapsed)() < 2 * self.of.time_limit
     }

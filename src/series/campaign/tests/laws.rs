@@ -217,11 +217,10 @@ fn spend_nights(team: &Team, conducts: &[Conduct]) {
         for (at, run) in night.journal.iter_mut().rev().enumerate() {
             let note = run.campaign.as_mut().unwrap();
             note["worker"]["shard"] = format!("{}/3", at % 3 + 1).into();
-            note["worker"]["has_ended"] = true.into();
             note["after_s"] = (at % 3).into();
         }
         let saved = night.saved.clone();
-        let merged = night.merge();
+        let merged = night.merge_as_ended();
         night.saved = saved;
         assert_eq!(ruling(&merged), ruling(&campaign));
         assert!(!is_whole || merged.exit() == campaign.exit());

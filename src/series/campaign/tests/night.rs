@@ -155,6 +155,16 @@ impl Night {
         campaign
     }
 
+    /// Merges as if the time limit, and no interrupt, had ended each search.
+    pub fn merge_as_ended(&mut self) -> Campaign {
+        self.journal = self
+            .journal
+            .drain(..)
+            .filter_map(Worker::mark_end)
+            .collect();
+        self.merge()
+    }
+
     pub fn merge(&mut self) -> Campaign {
         let earlier = Earlier::new(self.journal.clone(), Vec::new(), Path::new("")).unwrap();
         self.explore(Process::default(), |exploration| {

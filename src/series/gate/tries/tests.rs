@@ -56,6 +56,18 @@ fn the_retry_of_a_finding_that_has_become_known_replaces_it() {
     assert_eq!(Summary::of(&cases, &journal).exit(), Exit::Valid);
 }
 
+#[test]
+fn confirming_a_cause_leaves_time_for_the_later_runs() {
+    let now = std::time::Instant::now();
+    let until = now + std::time::Duration::from_secs(60);
+    let seconds = |later_runs| {
+        super::TimeLeft { until, later_runs }
+            .to_confirm(now, 5.0)
+            .as_secs()
+    };
+    assert_eq!([0, 1, 3, 9].map(seconds), [55, 25, 10, 0]);
+}
+
 proptest! {
     #![proptest_config(model::config(100))]
 

@@ -49,11 +49,11 @@ fn a_rarer_failure_gets_more_reruns() {
     for (policy, every, counts, is_confirmed, exit) in [
         (search, 1, [2, 0, 2], true, Exit::Valid),
         (gate, 1, [2, 0, 2], true, Exit::Valid),
-        (search, 3, [2, 4, 14], true, Exit::Valid),
-        (search, 7, [2, 12, 38], true, Exit::Valid),
-        (search, 30, [0, 13, 40], false, Exit::Valid),
-        (gate, 30, [1, 29, 40], false, Exit::Valid),
-        (gate, 99, [0, 40, 40], false, Exit::Coverage),
+        (search, 3, [2, 4, 18], true, Exit::Valid),
+        (search, 7, [2, 12, 50], true, Exit::Valid),
+        (search, 30, [0, 13, 50], false, Exit::Valid),
+        (gate, 30, [1, 29, 50], false, Exit::Valid),
+        (gate, 99, [0, 50, 50], false, Exit::Coverage),
     ] {
         let judgement = with_all_reruns(policy, |nth, has_cut| has_cut && nth % every == 0);
         let odds = judgement.findings[0].odds.unwrap();
@@ -152,7 +152,11 @@ fn a_known_loss_in_an_interrupted_run_passes_only_after_a_whole_run() {
     let known = Known::parse("[[known]]\nsymptoms = ['lost']\nfaults = []\nwhy = 'x'").unwrap();
     let mut interrupted = run("kill !lost");
     interrupted.facts.was_interrupted = true;
-    for policy in [promising(&[]), gate(&[])] {
+    let expecting = Policy {
+        expected: named("lost"),
+        ..gate(&[])
+    };
+    for policy in [promising(&[]), gate(&[]), expecting] {
         let policy = Policy {
             known: &known.0,
             ..policy
