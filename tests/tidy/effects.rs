@@ -41,7 +41,7 @@ fn decides_by_name(line: &str) -> bool {
                     let Some((before, after)) = line.trim().split_once(name) else {
                         return false;
                     };
-                    ["== ", "!= ", "contains(", "contains(&", "| ", "= [", "= &["]
+                    ["== ", "!= ", "contains(", "contains(&", " | ", "= [", "= &["]
                         .iter()
                         .any(|it| before.ends_with(it))
                         && !after.starts_with(']')
