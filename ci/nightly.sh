@@ -51,6 +51,7 @@ check_laws() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED"
     FAULTBENCH_MODEL_CASES=5000 cargo test --locked --release --lib keep_the_laws
+    FAULTBENCH_MODEL_CASES=100 cargo test --locked --release --lib a_rare_bug -- --ignored --nocapture
 }
 
 check_fuzz() {
