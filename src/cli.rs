@@ -213,8 +213,11 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() => {
             // The message may quote an argument, whose secret is then known and masked.
+            let words = Vec::from_iter(args.iter().map(|it| it.display().to_string()));
+            secret::hide_arguments(&words);
+            // The mistake may be a colon in the place of `=`.
             secret::hide_arguments(&Vec::from_iter(
-                args.iter().map(|it| it.display().to_string()),
+                words.iter().map(|it| it.replacen(':', "=", 1)),
             ));
             errln!("{}", error.render().ansi().to_string().trim_end());
             return Exit::Usage;

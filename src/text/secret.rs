@@ -163,11 +163,9 @@ fn is_secret(name: &str, value: &str) -> bool {
     let is_count = value.len() < SECRET_DIGITS_MIN && value.bytes().all(|it| it.is_ascii_digit());
     let is_named = is_secret_name(name) && !name.starts_with("--no-")
         || may_be_secret_name(name) && has_random_word(value) && !value.contains("://");
+    let is_path = || value.contains('/') && Path::new(value).exists();
     (is_named || echoes::is_known(value))
-        && !is_count
-        && !forms::is_switch(value)
-        && !value.contains(OPENING)
-        && !(value.contains('/') && Path::new(value).exists())
+        && !(is_count || forms::is_switch(value) || value.contains(OPENING) || is_path())
 }
 
 fn parts_of_value(name: &str, value: &str) -> Vec<Range<usize>> {

@@ -12,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_late_wait_fails_the_run_of_a_test_that_goes_on,
     maintenance_that_has_stopped_working_is_tried_again,
+    a_time_limit_ends_the_crash_states_of_a_gate_without_a_pass,
     a_disk_is_full_only_if_the_host_says_so,
     a_full_disk_below_a_virtual_one_is_the_hosts,
     a_kill_is_the_hosts_only_if_its_kernel_has_counted_it,
@@ -209,5 +210,30 @@ fn maintenance_that_has_stopped_working_is_tried_again() -> Outcome {
             "{run}"
         );
     }
+    Ok(())
+}
+
+fn a_time_limit_ends_the_crash_states_of_a_gate_without_a_pass() -> Outcome {
+    with_disks()?;
+    let lab = real::lab(&["python3"])?;
+    let slow = COUNTERS.replace("log.close()", "log.close(); os.system('sleep 1')");
+    let target = "client = 'stdio'\nworkloads = ['monotonic']\n\
+                  [[process]]\ncommand = ['python3', '{dir}/counters.py', 'keeps']";
+    let gate = "[[case]]\ntarget = 't.toml'\nschedule = 'crash-states=9999'\n\
+                time-limit = '3s'\nrate = 50\nseeds = 1";
+    for (name, text) in [
+        ("counters.py", &*slow),
+        ("t.toml", target),
+        ("gate.toml", gate),
+    ] {
+        fs::write(lab.path(name), text).unwrap();
+    }
+    let run = lab.faultbench(&["gate", "gate.toml", "--time-limit=8s"]);
+    expect(&run, 4, "stopped with 1 left");
+    assert_eq!(
+        lab.latest_results()["crash_states"]["ran_out_of_time"],
+        true,
+        "{run}"
+    );
     Ok(())
 }

@@ -41,9 +41,17 @@ fn decides_by_name(line: &str) -> bool {
                     let Some((before, after)) = line.trim().split_once(name) else {
                         return false;
                     };
-                    ["== ", "!= ", "contains(", "contains(&", " | ", "= [", "= &["]
-                        .iter()
-                        .any(|it| before.ends_with(it))
+                    [
+                        "== ",
+                        "!= ",
+                        "contains(",
+                        "contains(&",
+                        " | ",
+                        "= [",
+                        "= &[",
+                    ]
+                    .iter()
+                    .any(|it| before.ends_with(it))
                         && !after.starts_with(']')
                         || [" =>", " |", " ==", "].contains"]
                             .iter()

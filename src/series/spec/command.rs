@@ -49,12 +49,6 @@ impl Given {
             .filter(|it| it.name == "with")
             .flat_map(|it| &mut it.value)
         {
-            if !pair.contains('=')
-                && let Some((name, value)) = pair.split_once([':', ' '])
-            {
-                // The error for the missing `=` will quote it.
-                secrets::hide_option(target, name, value.trim());
-            }
             let (name, value) = pair.split_once('=').unwrap_or_default();
             let shown = secrets::hide_option(target, name.trim(), value.trim());
             if shown != value.trim() {
