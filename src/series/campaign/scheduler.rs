@@ -371,9 +371,10 @@ impl Source for Search<'_> {
         if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
             return None;
         }
+        let has_only_reruns = self.running.iter().all(|it| it.contrast.is_some());
         let mut attempt = self
             .next_attempt()
-            .or_else(|| self.confirmation(self.running.is_empty()))?;
+            .or_else(|| self.confirmation(has_only_reruns))?;
         self.of.headroom.iter_mut().for_each(Headroom::note_start);
         let path = &self.of.campaign.combinations[attempt.at].picked;
         self.ledger.begin(attempt.at, path);
