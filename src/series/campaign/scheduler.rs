@@ -35,7 +35,6 @@ use picking::Single;
 use pruning::Pruning;
 use resume::{Earlier, Worker};
 use time::{SHRINKING_SHARE, TimeLeft};
-use unfinished::Unfinished;
 
 /// A campaign stops if no operation has succeeded in this many runs. One slow start is not enough.
 const FAILED_STARTS_MAX: usize = 3;
@@ -169,14 +168,7 @@ impl<'a> Exploration<'a> {
             draining_since: None,
             broken_in_a_row: 0,
         };
-        let unfinished = Unfinished::all_in(&earlier.journal, &search.of.worker.given);
-        let is_final = earlier.is_final;
-        search.resume(earlier);
-        if is_final {
-            search.of.campaign.unfinished = unfinished;
-        } else {
-            search.repeat(unfinished);
-        }
+        search.go_on_from(earlier);
         search
     }
 }

@@ -1,9 +1,11 @@
 //! The runs that an interrupt or the time limit has cut off. The store may have hung in one, so the
 //! journal lists them, and a campaign is no pass until each has been made again.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use super::resume::{UNFINISHED, Worker};
+use super::resume::{Earlier, UNFINISHED, Worker};
 use super::{Attempt, Search};
 use crate::series::Ending;
 use crate::series::campaign::{Combination, Strategy};
@@ -26,15 +28,15 @@ impl Unfinished {
         self.case == case && self.seed == seed
     }
 
-    /// Those that a journal lists for these options, and has no run of.
-    pub(super) fn all_in(journal: &[Record], given: &[String]) -> Vec<Unfinished> {
+    /// Those that a journal lists, and has no run of.
+    fn all_in(journal: &[Record]) -> Vec<Unfinished> {
         let lists = journal
             .iter()
             .filter_map(|it| it.campaign.as_ref()?.get(UNFINISHED));
         let mut all = Vec::<Unfinished>::new();
         for run in lists.flat_map(Vec::<Unfinished>::deserialize).flatten() {
             let is_made = journal.iter().any(|it| run.is(&it.case, it.seed));
-            if run.given == given && !is_made && !all.iter().any(|it| run.is(&it.case, it.seed)) {
+            if !is_made && !all.iter().any(|it| run.is(&it.case, it.seed)) {
                 all.push(run);
             }
         }
@@ -69,9 +71,28 @@ impl Search<'_> {
         }
     }
 
+    /// Takes in the earlier runs. If those with some options count, so do the unfinished ones, even
+    /// if the options are now spelled differently.
+    pub(super) fn go_on_from(&mut self, earlier: Earlier) {
+        let mut unfinished = Unfinished::all_in(&earlier.journal);
+        let options = |run: &Record| Some((run.key(), Worker::of(run)?.given));
+        let given = BTreeMap::from_iter(earlier.journal.iter().filter_map(options));
+        let is_final = earlier.is_final;
+        self.resume(earlier);
+        unfinished.retain(|it| {
+            let mut runs = self.of.campaign.runs();
+            it.given == self.of.worker.given
+                || runs.any(|run| given.get(&run.key()) == Some(&it.given))
+        });
+        if !is_final {
+            self.repeat(&unfinished);
+        }
+        self.of.campaign.unfinished = unfinished;
+    }
+
     /// Puts these runs before all new ones.
-    pub(super) fn repeat(&mut self, unfinished: Vec<Unfinished>) {
-        for run in &unfinished {
+    fn repeat(&mut self, unfinished: &[Unfinished]) {
+        for run in unfinished {
             let all = &mut self.of.campaign.combinations;
             let at = all
                 .iter()
@@ -91,7 +112,6 @@ impl Search<'_> {
             let attempt = at.map(|at| self.attempt(at, run.seed, None));
             self.due.extend(attempt);
         }
-        self.of.campaign.unfinished = unfinished;
     }
 
     /// A search ends its journal by repeating the last line, with its unfinished runs or with a
