@@ -134,7 +134,7 @@ fn a_campaign_keeps_no_data_of_an_interrupted_run() -> Outcome {
 
 fn a_setup_that_lacks_its_program_is_not_tried_again() -> Outcome {
     let lab = Lab::new()?;
-    let setup = "[[process.setup]]\ncommand = [\"sh\", \"-c\", \"no-such-tool --now\"]";
+    let setup = "[[process.setup]]\ncommand = [\"sh\", \"-c\", \"./no-such-tool --now\"]";
     let run = start(&lab, "exec sleep 1000", setup, &[NO_DEADLINE]);
     assert_eq!(run.code, Some(3), "{run}");
     assert_eq!(occurrences(&run, "no-such-tool: not found"), 1, "{run}");
