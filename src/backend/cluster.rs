@@ -328,8 +328,9 @@ impl Cluster {
         Ok(killed)
     }
 
-    pub fn stop(&self) {
-        self.run_stop_commands();
+    /// Returns the result of the target's `stop` command, if it has one.
+    pub fn stop(&self) -> Option<Result<(), String>> {
+        let stop_command = self.run_stop_commands();
         for node in self.all() {
             if let Err(error) = self.kill_node(node) {
                 tracing::warn!("{error}");
@@ -343,6 +344,7 @@ impl Cluster {
         self.sdk.finish();
         shared_memory::clear();
         drop(self.log_watch.lock().take());
+        stop_command
     }
 }
 
@@ -391,15 +393,14 @@ impl Deployment for Cluster {
         // The nodes are stopped one by one, which their assertions need not expect.
         self.sdk.catch_up();
         self.sdk.inbox.close();
-        if !self.is_kept.load(Ordering::Relaxed) {
-            self.stop();
-        }
+        let stop_command = if self.is_kept.load(Ordering::Relaxed) { None } else { self.stop() };
         let first = crashes.first().map(|it| it.output.clone());
         Ending {
             noticed: crashes.iter().map(member::Crash::as_noticed).collect(),
             failure_output: first.unwrap_or_else(|| self.failed_start.lock().clone()),
             crashes: crashes.into_iter().map(|it| it.message).collect(),
             damage: None,
+            stop_command,
         }
     }
 }

@@ -95,6 +95,8 @@ pub struct Ending {
     pub failure_output: FailureOutput,
     /// What the harness has left in a bad state, such as hosts that need repairs.
     pub damage: Option<String>,
+    /// The result of the target's `stop` command, if it has run.
+    pub(crate) stop_command: Option<Result<(), String>>,
 }
 
 /// Runs the plan and writes its history to `file`. Without a file, returns the history.
@@ -138,12 +140,25 @@ pub fn drive(
         noticed,
         failure_output,
         damage,
+        stop_command,
     } = nodes.finish();
     // The first crash is already the reason why start-up failed, and the others repeat it.
     if facts.steps.problems().any(|it| crashes.contains(&it.text)) {
         crashes.clear();
     }
-    let mut harness = Vec::from_iter(damage);
+    if let Some(result) = stop_command {
+        // It runs after all evidence is in, so its failure can hide nothing.
+        let outcome = result.map_or_else(
+            |reason| StepOutcome::Inconclusive { reason },
+            |()| StepOutcome::Done,
+        );
+        facts.steps.record(RunStep::StopCommand, outcome, stop);
+    }
+    if let Some(damage) = damage {
+        let outcome = StepOutcome::failed(ProblemKind::Harness, damage);
+        facts.steps.record(RunStep::Teardown, outcome, stop);
+    }
+    let mut harness = Vec::new();
     let recorder = reached.context.as_ref().map(|context| &context.recorder);
     let recorder = recorder.or(reached.recorder.as_ref());
     if let Some(Err(error)) = recorder.map(Recorder::close) {

@@ -50,7 +50,9 @@ impl Keeper {
 
 impl Drop for Kept {
     fn drop(&mut self) {
-        self.cluster.stop();
+        if let Some(Err(error)) = self.cluster.stop() {
+            tracing::warn!("the stop command failed: {error}");
+        }
         echoes::overwrite(&self.dir, Reach::RecordsAndData);
     }
 }

@@ -37,6 +37,8 @@ pub(crate) enum RunStep {
     },
     FinalUpdates,
     CrashStates,
+    /// The target's `stop` command.
+    StopCommand,
     /// The backend has released its nodes, and handed over the history.
     Teardown,
     /// A kind that a later version added.
@@ -145,6 +147,7 @@ impl fmt::Display for RunStep {
             RunStep::Maintenance { name } => return write!(f, "the maintenance `{name}`"),
             RunStep::FinalUpdates => "the final updates",
             RunStep::CrashStates => "the crash states",
+            RunStep::StopCommand => "the stop command",
             RunStep::Teardown => "the teardown",
             RunStep::Other => "a step",
         })
@@ -241,7 +244,7 @@ impl Steps {
     }
 
     /// Holds the list against the whole plan, of which the runner may have known only a part.
-    /// Nothing else records the teardown, so no list is complete without this.
+    /// Nothing else records the teardown as done, so no list is complete without this.
     pub fn close(&mut self, plan: &Plan, stop: &Stop) {
         for planned in &plan.faults {
             self.expect(RunStep::of_fault(planned));
@@ -249,7 +252,12 @@ impl Steps {
         if plan.setting.sequel {
             self.expect(RunStep::PostRecoveryCheck);
         }
-        self.record(RunStep::Teardown, StepOutcome::Done, stop);
+        if self
+            .iter()
+            .any(|it| it == (&RunStep::Teardown, &StepOutcome::Missing))
+        {
+            self.record(RunStep::Teardown, StepOutcome::Done, stop);
+        }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&RunStep, &StepOutcome)> {

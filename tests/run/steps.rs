@@ -11,6 +11,7 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     a_late_wait_fails_the_run_of_a_test_that_goes_on,
+    a_stop_command_that_fails_is_reported_and_still_runs_on_every_node,
     maintenance_that_has_stopped_working_is_tried_again,
     a_time_limit_ends_the_crash_states_of_a_gate_without_a_pass,
     a_disk_is_full_only_if_the_host_says_so,
@@ -47,6 +48,36 @@ fn a_late_wait_fails_the_run_of_a_test_that_goes_on() -> Outcome {
         4,
         "wait 1 of the test failed",
     );
+    Ok(())
+}
+
+fn a_stop_command_that_fails_is_reported_and_still_runs_on_every_node() -> Outcome {
+    let lab = Lab::new()?;
+    target(&lab, "touch {dir}/ready; exec sleep 600", "");
+    let text = fs::read_to_string(lab.path("t.toml")).unwrap();
+    for (code, state) in [(0, "done"), (7, "inconclusive")] {
+        let stop = format!("nodes = 2\nstop = ['sh', '-c', 'echo >>{{dir}}/{state}; exit {code}']");
+        fs::write(lab.path("t.toml"), text.replace("nodes = 1", &stop)).unwrap();
+        let run = lab.faultbench(&[
+            "run",
+            "t.toml",
+            "--seed=1",
+            "--",
+            "faultbench",
+            "fault",
+            "kill:n1 for 100ms",
+        ]);
+        expect(
+            &run,
+            0,
+            if code == 0 { "valid" } else { "the stop command failed" },
+        );
+        let results = run.results();
+        let mut steps = results["steps"].as_array().unwrap().iter();
+        let step = steps.find(|it| it["step"]["kind"] == "stop-command");
+        assert_eq!(step.unwrap()["outcome"]["state"], state);
+        assert_eq!(fs::read_to_string(lab.path(state)).unwrap(), "\n\n");
+    }
     Ok(())
 }
 

@@ -419,9 +419,10 @@ impl Cluster {
             .try_for_each(|node| self.task(node, argv)?.run().map_err(|failed| failed.why))
     }
 
-    pub(super) fn run_stop_commands(&self) {
-        if let Err(error) = self.run_everywhere(&self.target.description.stop) {
-            tracing::warn!("the stop command failed: {error}");
-        }
+    /// A failure on one node does not keep the others from cleaning up.
+    pub(super) fn run_stop_commands(&self) -> Option<Result<(), String>> {
+        let argv = Some(&self.target.description.stop).filter(|it| !it.is_empty())?;
+        let run = |node| self.task(node, argv)?.run().map_err(|failed| failed.why);
+        self.topology.servers().map(run).reduce(Result::and)
     }
 }

@@ -225,9 +225,8 @@ impl Deployment for Hosts {
 
     fn finish(&self) -> Ending {
         let restored = on_each(&self.hosts, |host| self.check_restored(host));
-        if let Err(error) = self.run_everywhere(&self.target.description.stop) {
-            tracing::warn!("the stop command failed: {error}");
-        }
+        let stop = &self.target.description.stop;
+        let stop_command = (!stop.is_empty()).then(|| self.run_everywhere(stop));
         self.hosts.iter().for_each(Host::disconnect);
         let stores = self.stores.iter();
         let crashes = stores.flat_map(|store| lock(store).crashes.clone());
@@ -236,6 +235,7 @@ impl Deployment for Hosts {
             crashes: crashes.collect(),
             failure_output: Default::default(),
             damage: restored.err(),
+            stop_command,
         }
     }
 }

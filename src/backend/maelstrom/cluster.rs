@@ -112,6 +112,7 @@ impl Deployment for Cluster {
             crashes: Vec::new(),
             failure_output: Default::default(),
             damage: None,
+            stop_command: None,
         }
     }
 }

@@ -156,6 +156,7 @@ impl Deployment for Cluster {
             failure_output: FailureOutput::of(first.map(str::to_owned).collect()),
             crashes: crashes.into_iter().map(describe).collect(),
             damage: None,
+            stop_command: None,
         }
     }
 }

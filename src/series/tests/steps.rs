@@ -153,8 +153,8 @@ proptest! {
                 prop_assert!(!merged_and_resumed(judged).contains(&Exit::Valid), "{told}");
             }
         }
-        // A store may refuse operations during the load, and nodes are released in any case.
-        prop_assert_eq!(unbroken, [RunStep::Load, RunStep::Teardown].into());
+        // A store may refuse operations during the load.
+        prop_assert_eq!(unbroken, [RunStep::Load].into());
     }
 }
 

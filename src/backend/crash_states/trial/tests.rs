@@ -8,6 +8,7 @@ fn ending(has_crashed: bool, output: &[&str]) -> Ending {
         noticed: Vec::new(),
         failure_output: FailureOutput::of(output.iter().map(ToString::to_string).collect()),
         damage: None,
+        stop_command: None,
     }
 }
 

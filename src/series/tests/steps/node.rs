@@ -151,6 +151,7 @@ impl Deployment for Node {
             noticed: Vec::new(),
             failure_output: Default::default(),
             damage: self.take(Request::Finish).err(),
+            stop_command: None,
         }
     }
 }
