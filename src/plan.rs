@@ -4,6 +4,7 @@
 //! a plan. Each run saves its plan to a file, which `faultbench replay` can run again.
 
 pub mod burst;
+pub(crate) mod digest;
 mod draw;
 pub mod edit;
 pub mod file;

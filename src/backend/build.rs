@@ -12,9 +12,10 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-use super::{RunError, images};
+use super::{RunError, echoes, images};
 use crate::plan::Setting;
-pub(crate) use crate::plan::manifest::digest;
+pub(crate) use crate::plan::digest::digest;
+use crate::plan::digest::{FileDigest, secret_digest};
 use crate::targets::{self, Target};
 use crate::text::secret;
 use named::Named;
@@ -24,9 +25,6 @@ use named::Named;
 const HASHED_BYTES_MAX: u64 = 512 << 20;
 const SAMPLE_BYTES: u64 = 64 << 10;
 const HASHED_ENTRIES_MAX: usize = 10_000;
-/// The hexadecimal digits that are kept of a secret's digest. They show a change, but far too many
-/// passwords share them to tell which one it was.
-pub(super) const SECRET_DIGEST_CHARS: usize = 4;
 
 pub(super) struct Build {
     /// The user's own files, which a run's directory may copy.
@@ -39,7 +37,7 @@ pub(super) struct Build {
 
 /// The digests of files that were already read.
 #[derive(Default)]
-pub(crate) struct Digests(BTreeMap<PathBuf, String>);
+pub(crate) struct Digests(BTreeMap<PathBuf, FileDigest>);
 
 impl Build {
     pub fn of(setting: &Setting, target: Option<&Target>) -> Build {
@@ -79,7 +77,7 @@ impl Build {
     }
 
     /// The digest of each file. A directory with too many files to list has one for them all.
-    pub fn digests(&self, known: &mut Digests) -> BTreeMap<PathBuf, String> {
+    pub fn digests(&self, known: &mut Digests) -> BTreeMap<PathBuf, FileDigest> {
         let mut bytes_left = HASHED_BYTES_MAX;
         let mut all = BTreeMap::new();
         for path in self
@@ -93,7 +91,9 @@ impl Build {
                     known.whole(path)
                 } else if path.is_dir() {
                     let (files, _) = named::below(path, HASHED_ENTRIES_MAX);
-                    combined(files.iter().map(|it| known.within(it, &mut bytes_left)))
+                    of_all(&Vec::from_iter(
+                        files.iter().map(|it| known.within(it, &mut bytes_left)),
+                    ))
                 } else {
                     known.within(path, &mut bytes_left)
                 }
@@ -110,15 +110,23 @@ fn combined(parts: impl Iterator<Item = String>) -> String {
     )
 }
 
+fn of_all(files: &[FileDigest]) -> FileDigest {
+    FileDigest {
+        whole: combined(files.iter().map(|it| it.whole.clone())),
+        public: combined(files.iter().map(|it| it.public.clone())),
+        secrets: files.iter().flat_map(|it| it.secrets.clone()).collect(),
+    }
+}
+
 impl Digests {
-    fn whole(&mut self, path: &Path) -> String {
+    fn whole(&mut self, path: &Path) -> FileDigest {
         self.0
             .entry(path.to_owned())
-            .or_insert_with(|| digest(path))
+            .or_insert_with(|| FileDigest::of(path))
             .clone()
     }
 
-    fn within(&mut self, path: &Path, bytes_left: &mut u64) -> String {
+    fn within(&mut self, path: &Path, bytes_left: &mut u64) -> FileDigest {
         let bytes = path.metadata().map_or(0, |it| it.len());
         if bytes <= SAMPLE_BYTES.max(*bytes_left) {
             *bytes_left = bytes_left.saturating_sub(bytes);
@@ -134,24 +142,39 @@ impl Digests {
                 hasher.update(sample);
             }
         }
-        format!("{:x}", hasher.finalize())
+        FileDigest::without_secrets(format!("{:x}", hasher.finalize()))
     }
 
-    /// A digest of the files and the secrets of a setting. Options name a
-    /// secret only by its placeholder, so nothing else would show that it has changed.
-    pub(crate) fn of_build(&mut self, setting: &Setting, target: &Target) -> String {
-        let files = Build::of(setting, Some(target)).digests(self).into_values();
+    pub(crate) fn identify(&mut self, setting: &Setting) -> Result<Identity, RunError> {
+        let commands = self.of_commands(setting)?;
+        let target = targets::build(setting).map_err(RunError::Refused)?;
+        let files = Vec::from_iter(
+            Build::of(setting, Some(&target))
+                .digests(self)
+                .into_values(),
+        );
+        let all = of_all(&files);
+        // Options name a secret only by its placeholder, so nothing else would show a change.
         let text = setting.given_text();
-        let secrets = secret::all_in(&text)
-            .map(|it| format!("{it}{:.SECRET_DIGEST_CHARS$x}", Sha256::digest(it.expose())));
-        combined(files.chain(secrets))
+        let given = Vec::from_iter(
+            secret::all_in(&text).map(|it| format!("{it}{}", secret_digest(it.expose()))),
+        );
+        let of_files = files.iter().filter(|it| !it.secrets.is_empty());
+        let of_files = of_files.map(|it| format!("{}{}", it.public, it.secrets.concat()));
+        let wholes = files.iter().map(|it| it.whole.clone());
+        Ok(Identity {
+            has_secrets: commands.whole != commands.public || all.whole != all.public,
+            files: combined([commands.public, all.public].into_iter()),
+            secrets: combined(of_files.chain(given.clone())),
+            earlier: [commands.whole, combined(wholes.chain(given))],
+        })
     }
 
-    /// A digest of the target file, its images, and the files in its commands. It is the only one
-    /// that the journals of earlier versions have, so its parts must stay as they are.
-    pub(crate) fn of_commands(&mut self, setting: &Setting) -> Result<String, RunError> {
+    /// A digest of the target file, its images, and the files in its commands.
+    fn of_commands(&mut self, setting: &Setting) -> Result<FileDigest, RunError> {
         let mut setting = setting.clone();
         images::pin(&mut setting).map_err(RunError::Refused)?;
+        echoes::learn(&setting);
         let target = targets::build(&setting).map_err(RunError::Refused)?;
         let mut files = target.files();
         files.extend(
@@ -163,28 +186,72 @@ impl Digests {
         files.extend(target.description.composed.iter().map(|it| it.file.clone()));
         files.extend((!target.is_built_in).then(|| PathBuf::from(setting.target)));
         let images = setting.images.into_values().filter_map(|it| it.digest);
-        Ok(combined(
-            files.iter().map(|it| self.whole(it)).chain(images),
-        ))
+        let files = files.iter().map(|it| self.whole(it));
+        Ok(of_all(&Vec::from_iter(
+            files.chain(images.map(FileDigest::without_secrets)),
+        )))
     }
 }
 
 /// Identifies the target file, its programs, their scripts and its images, wherever they are.
-pub fn build_of(setting: &Setting) -> Result<String, RunError> {
-    let mut digests = Digests::default();
-    let of_commands = digests.of_commands(setting)?;
-    let target = targets::build(setting).map_err(RunError::Refused)?;
-    Ok(format!(
-        "{of_commands}-{}",
-        digests.of_build(setting, &target)
-    ))
+pub(crate) struct Identity {
+    /// What the journals of earlier versions have, so the parts of both must stay as they are.
+    earlier: [String; 2],
+    /// Whether `earlier` would confirm a guess of a secret in a file.
+    has_secrets: bool,
+    files: String,
+    secrets: String,
 }
 
-/// Whether these results of [`build_of`] are of one build. Those of earlier versions have only the
-/// first of its two digests.
+/// Where an [`Identity`] goes, which decides how much of it is left out.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    /// It is only compared with a stored one.
+    Comparison,
+    Journal,
+    /// A run's directory is meant to be published.
+    Run,
+}
+
+impl Identity {
+    pub fn of(setting: &Setting) -> Result<Identity, RunError> {
+        Digests::default().identify(setting)
+    }
+
+    /// A digest that is left out is empty.
+    pub fn digests(&self, purpose: Purpose) -> [&str; 4] {
+        match purpose {
+            Purpose::Run => ["", "", &self.files, ""],
+            Purpose::Journal if self.has_secrets => ["", "", &self.files, &self.secrets],
+            _ => [
+                &self.earlier[0],
+                &self.earlier[1],
+                &self.files,
+                &self.secrets,
+            ],
+        }
+    }
+
+    pub fn text(&self, purpose: Purpose) -> String {
+        self.digests(purpose).join("-")
+    }
+
+    /// Whether this or an earlier version has stored this [`Identity::text`] for the same build.
+    pub fn matches(&self, stored: &String) -> bool {
+        are_one_build([stored, &self.text(Purpose::Comparison)])
+    }
+}
+
+/// What a campaign's journal says of its build.
+pub fn build_of(setting: &Setting) -> Result<String, RunError> {
+    Ok(Identity::of(setting)?.text(Purpose::Journal))
+}
+
+/// Whether these results of [`Identity::text`] agree in each digest that two of them have.
 pub(crate) fn are_one_build<'a>(all: impl IntoIterator<Item = &'a String>) -> bool {
     let mut first = BTreeMap::new();
-    let mut digests = all.into_iter().flat_map(|it| it.split('-').enumerate());
+    let digests = all.into_iter().flat_map(|it| it.split('-').enumerate());
+    let mut digests = digests.filter(|(_, digest)| !digest.is_empty());
     digests.all(|(at, digest)| *first.entry(at).or_insert(digest) == digest)
 }
 
@@ -249,6 +316,46 @@ mod tests {
         }
         assert_eq!(build_of(&setting).unwrap(), before);
         let earlier = combined(["t/t.toml", "t/start.sh"].iter().map(|it| digest(&at(it))));
-        assert!(are_one_build([&earlier, &before]));
+        assert!(Identity::of(&setting).unwrap().matches(&earlier));
+    }
+
+    #[test]
+    fn no_stored_digest_singles_out_a_password() {
+        let home = tempfile::tempdir().unwrap();
+        let at = |name: &str| home.path().canonicalize().unwrap().join(name);
+        let target = "client = 'stdio'\nworkloads = ['set']\n[[process]]\ncommand = ['sh', '{dir}/start.sh']";
+        fs::write(at("t.toml"), target).unwrap();
+        let stored = |in_text: &str, alone: &str| {
+            fs::write(
+                at("start.sh"),
+                format!("PASSWORD={in_text}\ncat ./a.conf ./.login"),
+            )
+            .unwrap();
+            fs::write(at("a.conf"), format!("port = 1\npassword = {in_text}\n")).unwrap();
+            fs::write(at(".login"), alone).unwrap();
+            let spec = RunSpec::parse(&[format!("--target={}", at("t.toml").display())]);
+            let setting = spec.unwrap().setting(1).unwrap();
+            let manifest = bundle::copy_build(&RunDir::open(&at("run")), &setting).unwrap();
+            assert!(bundle::changed_files(&manifest, &setting).is_empty());
+            let identity = Identity::of(&setting).unwrap();
+            let run = serde_json::json!([manifest, identity.text(Purpose::Run)]);
+            (run, identity.text(Purpose::Journal))
+        };
+        fs::create_dir(at("run")).unwrap();
+        let alike = |start: &str| {
+            let mut seen = BTreeMap::new();
+            let mut all = (0..).map(|it| format!("{start}{it}"));
+            all.find_map(|it| Some([seen.insert(secret_digest(&it), it.clone())?, it]))
+                .unwrap()
+        };
+        let (in_text, alone) = (alike("Xq7-first"), alike("Xq7-second"));
+        let (run, journal) = stored(&in_text[0], &alone[0]);
+        assert_eq!(
+            stored(&in_text[1], &alone[1]),
+            (run.clone(), journal.clone())
+        );
+        let (other_run, other_journal) = stored("Xq7-another", &alone[0]);
+        assert_eq!(other_run, run);
+        assert!(!are_one_build([&other_journal, &journal]));
     }
 }

@@ -2,7 +2,6 @@
 //! in a replay.
 
 mod driver;
-mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,13 +9,17 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use sha2::{Digest, Sha256};
+
 use super::build::named::Named;
-use super::build::{Build, Digests, SECRET_DIGEST_CHARS};
+use super::build::{Build, Digests};
 use super::echoes::{self, Reach};
 use crate::plan::Setting;
-use crate::plan::manifest::{COPIES, LeftOut, MANIFEST, Manifest, Omission, digest};
+use crate::plan::digest::{FileDigest, digest};
+use crate::plan::manifest::{COPIES, LeftOut, MANIFEST, Manifest, Omission};
 use crate::targets;
 use crate::text::file::replace;
+use crate::text::secret::files;
 use crate::text::secret::syntax::Syntax;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
@@ -56,15 +59,11 @@ pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, St
     let copied = copy(&build.named, &copies, setting, &mut manifest);
     copied.map_err(|error| cannot_write(&copies, &error))?;
     let mut others = BTreeMap::new();
-    for (path, mut hash) in build.digests(&mut Digests::default()) {
+    for (path, FileDigest { public: hash, .. }) in build.digests(&mut Digests::default()) {
         let below = path.strip_prefix(&manifest.root).unwrap_or(&path);
         if build.programs.contains(&path) {
             manifest.programs.insert(path, hash);
         } else if !manifest.files.contains_key(below) {
-            // It was read and yet not copied, so it may be no more than a password.
-            if build.named.files.get(&path).is_some_and(Result::is_ok) {
-                hash.truncate(SECRET_DIGEST_CHARS);
-            }
             others.insert(path.display().to_string(), hash);
         }
     }
@@ -76,13 +75,13 @@ pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, St
 }
 
 /// What the copy of a file has, or why there is none.
-fn cleaned(named: &Named, path: &Path) -> Result<secrets::Cleaned, String> {
+fn cleaned(named: &Named, path: &Path) -> Result<files::Cleaned, String> {
     if named.secrets.contains(path) {
-        return Err(secrets::NAMED_AS_SECRET.to_owned());
+        return Err(files::NAMED_AS_SECRET.to_owned());
     }
     let bytes = named.files[path].as_ref()?;
-    secrets::check_place(path, &named.bases)?;
-    secrets::clean(path, bytes)
+    files::check_place(path, &named.bases)?;
+    files::clean(path, bytes)
 }
 
 fn copy(
@@ -113,10 +112,11 @@ fn copy(
                 what: format!("{what}, line {line}"),
                 why: format!(
                     "it had a password or token, which is now `{}`",
-                    secrets::STAND_IN
+                    files::STAND_IN
                 ),
                 kind: Omission::Other,
             }));
+        let original = format!("{:x}", Sha256::digest(&cleaned.bytes));
         if is_target {
             cleaned.bytes = without_own_dir(path, &String::from_utf8_lossy(&cleaned.bytes)).into();
         }
@@ -128,7 +128,7 @@ fn copy(
             .mode(mode)
             .open(&copy)?;
         file.write_all(&cleaned.bytes)?;
-        let [original, own] = [path, &copy].map(|it| digest(it));
+        let own = digest(&copy);
         manifest
             .changed_copies
             .extend((own != original).then(|| (below.clone(), own)));
@@ -207,17 +207,16 @@ pub(crate) fn differences(original: &RunDir, results: &Results) -> Vec<String> {
 
 /// The programs and files of a run that the manifest does not know.
 pub(super) fn changed_files(then: &Manifest, setting: &Setting) -> Vec<String> {
+    echoes::learn(setting);
     let target = targets::build(setting).ok();
     let build = Build::of(setting, target.as_ref()).without_faultbench();
     let known = [&then.programs, &then.files, &then.changed_copies].into_iter();
     let known = BTreeSet::from_iter(known.flat_map(BTreeMap::values));
-    let is_other = |path: &Path, hash: &str| match &then.other_files {
+    let is_other = |path: &Path, hash: &FileDigest| match &then.other_files {
         Some(others) => {
             // The reader of a finding has to supply secrets of their own.
             let mut supplied = then.left_out.iter().filter(|it| it.kind == Omission::File);
-            others
-                .values()
-                .any(|it| hash.starts_with(it) && (hash == it || it.len() == SECRET_DIGEST_CHARS))
+            others.values().any(|it| hash.matches(it))
                 || !build.programs.contains(path)
                     && supplied.any(|it| path.ends_with(Path::new(COPIES).join(&it.what)))
         }
@@ -234,7 +233,7 @@ pub(super) fn changed_files(then: &Manifest, setting: &Setting) -> Vec<String> {
     let now = build.digests(&mut Digests::default());
     let changed = now
         .iter()
-        .filter(|(path, hash)| !known.contains(hash) && !is_other(path, hash));
+        .filter(|(path, hash)| !known.iter().any(|it| hash.matches(it)) && !is_other(path, hash));
     changed
         .map(|(path, _)| path.display().to_string())
         .collect()

@@ -15,13 +15,13 @@ use super::series::{OutputOptions, SeriesOptions};
 use super::shrink::Shrinking;
 use super::{CommandResult, Failure, matrix};
 use crate::backend;
-use crate::backend::build::are_one_build;
+use crate::backend::build::{Identity, Purpose};
 use crate::backend::guest::forks::Forks;
 use crate::host::machine::Headroom;
 use crate::report::campaign::status::StatusLine;
 use crate::report::{campaign as report, progress};
 use crate::series::campaign::{
-    Campaign, Earlier, Exploration, Memory, Selection, Shrinker, Space, Strategy, Worker, build_of,
+    Campaign, Earlier, Exploration, Memory, Selection, Shrinker, Space, Strategy, Worker,
     usual_jobs,
 };
 use crate::series::gate::file::Case;
@@ -201,13 +201,13 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         campaign.notes.iter().for_each(|note| outln!("{note}"));
         return Ok(Exit::Valid);
     }
-    let build = build_of(&campaign.combinations[0].case.outline()?.setting)?;
+    let build = Identity::of(&campaign.combinations[0].case.outline()?.setting)?;
     let resumes = args.resume && home.folder.path().exists();
     let mut earlier = resumes.then(|| home.earlier(&selection)).transpose()?;
     let journal = earlier.iter().flat_map(|it| &it.journal);
     if journal
         .filter_map(Worker::of)
-        .any(|it| !are_one_build([&it.build, &build]))
+        .any(|it| !build.matches(&it.build))
     {
         earlier = None;
         args.recall(&mut selection, &home, false)?;
@@ -220,7 +220,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
     let start = Start {
         selection: &selection,
         home: &home,
-        build,
+        build: build.text(Purpose::Journal),
         earlier,
     };
     args.search(start, &mut campaign, space)?;

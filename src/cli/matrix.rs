@@ -213,7 +213,7 @@ fn is_unchanged(folder: &Folder, cases: &[Case]) -> io::Result<bool> {
     let records = Reader::all(folder)?;
     let is_unchanged = cases.iter().all(|case| {
         let earlier = records.of(case).into_iter().map(|it| &it.builds);
-        Builds::agree(earlier.chain([&case.builds]))
+        Builds::agree(earlier.chain([&case.compared_builds]))
     });
     if !is_unchanged {
         errln!(

@@ -1,14 +1,13 @@
 //! What a run's directory holds of its target, so that its plan also runs in another place.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::Setting;
+use super::digest::FileDigest;
 
 pub(crate) const MANIFEST: &str = "manifest.json";
 /// The folder with the copies.
@@ -23,14 +22,13 @@ pub(crate) struct Manifest {
     pub run: PathBuf,
     /// The directory that [`COPIES`] stands for.
     pub root: PathBuf,
-    /// The SHA-256 of each file that was copied, by its path below `root`.
+    /// The SHA-256 of each file that was copied, without its secrets, by its path below `root`.
     pub files: BTreeMap<PathBuf, String>,
-    /// That of each copy that differs from its file, as by a password that was left out.
+    /// That of each copy that differs from its file.
     pub changed_copies: BTreeMap<PathBuf, String>,
-    /// The SHA-256 of each program, by its path.
+    /// The [`FileDigest::public`] of each program, by its path.
     pub programs: BTreeMap<PathBuf, String>,
-    /// That of each other file of the build, or its start if the file may be a secret. Earlier
-    /// versions have no such list.
+    /// That of each other file of the build. Earlier versions have no such list.
     pub other_files: Option<BTreeMap<String, String>>,
     pub left_out: Vec<LeftOut>,
     /// The nodes' data files in which a secret was overwritten, by their paths in the run.
@@ -56,15 +54,6 @@ pub(crate) enum Omission {
     File,
     #[default]
     Other,
-}
-
-/// A program that only its owner can read is known by its size.
-pub(crate) fn digest(path: &Path) -> String {
-    let mut hasher = Sha256::new();
-    match File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher)) {
-        Ok(_) => format!("{:x}", hasher.finalize()),
-        Err(_) => path.metadata().map_or(0, |it| it.len()).to_string(),
-    }
 }
 
 impl Manifest {
@@ -108,7 +97,7 @@ impl Manifest {
             return self
                 .files
                 .iter()
-                .any(|(file, hash)| digest(&original(file)) != *hash)
+                .any(|(file, hash)| !FileDigest::of(&original(file)).matches(hash))
                 || self
                     .whole_files_left_out()
                     .any(|it| !self.root.join(&it.what).exists());
@@ -169,7 +158,7 @@ mod tests {
         let manifest = Manifest {
             run: own.clone(),
             root: root.clone(),
-            files: [("t.toml".into(), digest(&original))].into(),
+            files: [("t.toml".into(), FileDigest::of(&original).public)].into(),
             ..Manifest::default()
         };
         let is_copy = |run: &Path| {

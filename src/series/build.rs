@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::gate::file::Case;
-use crate::backend::build::{Digests, digest};
+use crate::backend::build::{Digests, Purpose, digest};
 use crate::plan::Plan;
-use crate::targets;
 
 /// Gives each case what it tests. A target that cannot be built has no digest; its runs say why.
 pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
@@ -29,20 +28,34 @@ pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
                 .map(|it| [&it.model, &it.generator]),
             setting.suite.as_ref().map(|it| &it.dir)
         ]);
-        let keys = [target, own].map(|it| it.to_string());
-        known
-            .entry(keys[0].clone())
-            .or_insert_with(|| files.of_commands(setting).ok());
-        known
-            .entry(keys[1].clone())
-            .or_insert_with(|| Some(files.of_build(setting, &targets::build(setting).ok()?)));
-        let digests = &mut case.builds.0;
-        digests.extend(
-            keys.iter()
-                .filter_map(|it| Some((it.clone(), known[it].clone()?))),
-        );
-        if let Some(plan) = &case.spec.file {
-            digests.insert(plan.display().to_string(), digest(plan));
+        let keys = [
+            target.to_string(),
+            own.to_string(),
+            format!("files of {own}"),
+            format!("secrets of {own}"),
+        ];
+        let identity = known
+            .entry(own.to_string())
+            .or_insert_with(|| files.identify(setting).ok());
+        let plan = case
+            .spec
+            .file
+            .as_ref()
+            .map(|it| (it.display().to_string(), digest(it)));
+        for (builds, purpose) in [
+            (&mut case.builds, Purpose::Journal),
+            (&mut case.compared_builds, Purpose::Comparison),
+        ] {
+            let digests = identity
+                .iter()
+                .flat_map(|it| it.digests(purpose))
+                .map(str::to_owned);
+            let digests = keys
+                .iter()
+                .cloned()
+                .zip(digests)
+                .filter(|(_, it)| !it.is_empty());
+            builds.0.extend(digests.chain(plan.clone()));
         }
     }
 }

@@ -5,6 +5,7 @@
 //! they could show. [`exposed`] puts the values back for the programs that need them.
 
 pub(crate) mod echoes;
+pub(crate) mod files;
 pub(crate) mod forms;
 pub(crate) mod names;
 pub(crate) mod stored;

@@ -9,11 +9,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
 use crate::plan::Setting;
+use crate::plan::digest::FILE_BYTES_MAX;
 use crate::targets::{Target, programs};
 use crate::text::secret::names::{is_in_name, is_secret_name};
 use crate::text::secret::syntax::Syntax;
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
 const ALL_BYTES_MAX: usize = 16 << 20;
 /// A directory with more entries below it is left out as a whole.
 const DIRECTORY_ENTRIES_MAX: usize = 200;

@@ -5,11 +5,11 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::secrets::STAND_IN;
 use crate::plan::Setting;
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::targets::Target;
 use crate::text::secret;
+use crate::text::secret::files::STAND_IN;
 use crate::text::shell::quote;
 use crate::topology::node::NodeId;
 use crate::verdict::run_dir::{REQUESTS, RunDir, cannot_write};

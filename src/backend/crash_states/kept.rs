@@ -15,7 +15,7 @@ use super::found::Found;
 use super::snapshot::{Restored, Snapshot, Start};
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
-use crate::backend::build::{are_one_build, build_of};
+use crate::backend::build::{Identity, Purpose};
 use crate::backend::bundle::changed_files;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::fate::{self, FileStep};
@@ -83,7 +83,9 @@ pub fn in_results(of: &Recording, found: &[Found]) -> Vec<FailedState> {
 }
 
 pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
-    let build = found.first().and_then(|_| build_of(&of.plan.setting).ok());
+    let build = found
+        .first()
+        .and_then(|_| Some(Identity::of(&of.plan.setting).ok()?.text(Purpose::Run)));
     for (number, it) in (1..).zip(found) {
         let dir = folder(of, &of.dir, NodeId(0), number);
         let kept = Kept {
@@ -188,8 +190,8 @@ async fn try_one(
         None => kept
             .build
             .as_ref()
-            .zip(build_of(setting).ok())
-            .is_some_and(|(then, now)| are_one_build([then, &now])),
+            .zip(Identity::of(setting).ok())
+            .is_some_and(|(then, now)| now.matches(then)),
     };
     if !is_same || kept.version != of.version {
         return Err("was left out, since another build of the store has written it".to_owned());

@@ -56,6 +56,9 @@ pub struct Case {
     /// What its runs test, once the gate has begun.
     #[serde(skip)]
     pub(crate) builds: Builds,
+    /// The same, with the digests that only earlier versions stored.
+    #[serde(skip)]
+    pub(crate) compared_builds: Builds,
     /// An optional explanation of the expected result.
     pub about: String,
 }
@@ -72,6 +75,7 @@ impl Case {
             expectation: Expectation::default(),
             is_part: false,
             builds: Builds::default(),
+            compared_builds: Builds::default(),
             about: String::new(),
         }
     }
@@ -236,6 +240,7 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
                 expectation: expectation.clone(),
                 is_part: false,
                 builds: Builds::default(),
+                compared_builds: Builds::default(),
                 about: raw.about.clone(),
             });
         }

@@ -4,20 +4,21 @@
 //! doubt, the whole file is left out.
 
 use std::ops::Range;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use memchr::memmem;
 
-use crate::text::secret::echoes::{self, FILE_SECRETS_MAX};
-use crate::text::secret::forms::{self, LINE_BYTES_MAX};
-use crate::text::secret::names::{has_random_word, is_in_name, is_secret_name, may_be_secret_name};
-use crate::text::secret::spliced;
-use crate::text::secret::syntax::{Literals, Syntax};
+use super::echoes::{self, FILE_SECRETS_MAX};
+use super::forms::{self, LINE_BYTES_MAX};
+use super::names::{has_random_word, is_in_name, is_secret_name, may_be_secret_name};
+use super::spliced;
+use super::syntax::{Literals, Syntax};
 
 /// Takes the place of every secret, so that a server and its clients still agree.
-pub(super) const STAND_IN: &str = "left-out";
-pub(super) const NAMED_AS_SECRET: &str =
+pub(crate) const STAND_IN: &str = "left-out";
+pub(crate) const NAMED_AS_SECRET: &str =
     "it is named as a key, a secret or a file of environment values";
 
 const KEY_EXTENSIONS: [&str; 8] = [
@@ -50,7 +51,8 @@ const TOKEN_PREFIXES: [&str; 9] = [
 
 /// An error says why the file must stay behind. The directories that lead to one of `bases` may be
 /// hidden or private, as a home directory is.
-pub(super) fn check_place(path: &Path, bases: &[PathBuf]) -> Result<(), String> {
+#[cfg(unix)]
+pub(crate) fn check_place(path: &Path, bases: &[PathBuf]) -> Result<(), String> {
     let real = |it: &Path| it.canonicalize().unwrap_or_else(|_| it.to_owned());
     let bases = Vec::from_iter(bases.iter().flat_map(|it| [it.clone(), real(it)]));
     for path in [path, &real(path)] {
@@ -78,7 +80,7 @@ pub(super) fn check_place(path: &Path, bases: &[PathBuf]) -> Result<(), String> 
     Ok(())
 }
 
-fn check_name(path: &Path) -> Result<(), String> {
+pub(crate) fn check_name(path: &Path) -> Result<(), String> {
     let name = path
         .file_name()
         .unwrap_or_default()
@@ -104,20 +106,23 @@ fn check_name(path: &Path) -> Result<(), String> {
     }
 }
 
-pub(super) struct Cleaned {
+pub(crate) struct Cleaned {
     pub bytes: Vec<u8>,
     /// The numbers of the lines that have changed.
     pub lines: Vec<usize>,
+    /// The secrets that were replaced.
+    pub values: Vec<String>,
 }
 
 /// An error says why the file must stay behind.
-pub(super) fn clean(path: &Path, bytes: &[u8]) -> Result<Cleaned, String> {
+pub(crate) fn clean(path: &Path, bytes: &[u8]) -> Result<Cleaned, String> {
     let known = echoes::find(bytes).into_iter().filter(|it| !it.is_phrase);
     let known = Vec::from_iter(known.map(|it| it.range));
     if bytes.starts_with(b"\x7fELF") && known.is_empty() {
         return Ok(Cleaned {
             bytes: bytes.to_vec(),
             lines: Vec::new(),
+            values: Vec::new(),
         });
     }
     let text = str::from_utf8(bytes).ok().filter(|it| !it.contains('\0'));
@@ -151,12 +156,14 @@ pub(super) fn clean(path: &Path, bytes: &[u8]) -> Result<Cleaned, String> {
     }
     let mut lines = Vec::from_iter(secrets.iter().map(|it| line(text, it.start)));
     lines.dedup();
+    let values = Vec::from_iter(secrets.iter().map(|it| text[it.clone()].to_owned()));
     let text = spliced(text, secrets.into_iter().map(|it| (it, STAND_IN)));
     match doubt(syntax, &text) {
         Some(at) => Err(format!("line {} may have a secret", line(&text, at))),
         None => Ok(Cleaned {
             bytes: text.into_bytes(),
             lines,
+            values,
         }),
     }
 }

@@ -1,0 +1,85 @@
+//! Digests of the user's files that do not give away the secrets in them.
+//!
+//! Whoever has a file's SHA-256, and a copy that lacks only the password, can test guesses.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+use sha2::{Digest, Sha256};
+
+use crate::text::secret::files;
+
+/// A larger file is neither copied nor searched for secrets.
+pub(crate) const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The hexadecimal digits that are kept of a secret's digest. They show a change, but far too many
+/// passwords share them to tell which one it was.
+const SECRET_DIGEST_CHARS: usize = 4;
+
+#[derive(Clone)]
+pub(crate) struct FileDigest {
+    /// The SHA-256, which earlier versions stored for every file.
+    pub whole: String,
+    /// The SHA-256 of the file without its secrets. If they cannot be taken out, the whole file
+    /// counts as a secret.
+    pub public: String,
+    /// The [`secret_digest`] of each secret that was taken out.
+    pub secrets: Vec<String>,
+}
+
+/// A program that only its owner can read is known by its size.
+pub(crate) fn digest(path: &Path) -> String {
+    let mut hasher = Sha256::new();
+    match File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher)) {
+        Ok(_) => format!("{:x}", hasher.finalize()),
+        Err(_) => path.metadata().map_or(0, |it| it.len()).to_string(),
+    }
+}
+
+pub(crate) fn secret_digest(secret: impl AsRef<[u8]>) -> String {
+    format!("{:.SECRET_DIGEST_CHARS$x}", Sha256::digest(secret))
+}
+
+impl FileDigest {
+    pub fn without_secrets(whole: String) -> FileDigest {
+        FileDigest {
+            public: whole.clone(),
+            whole,
+            secrets: Vec::new(),
+        }
+    }
+
+    /// Does not depend on the file's mode, which may differ between the shards of a gate.
+    pub fn of(path: &Path) -> FileDigest {
+        let mut digest = FileDigest::without_secrets(digest(path));
+        let is_small = path
+            .metadata()
+            .is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
+        let Some(Ok(bytes)) = is_small.then(|| fs::read(path)) else {
+            return digest;
+        };
+        let is_text = !bytes.contains(&0);
+        // It may be a password and nothing else.
+        let is_one_line = is_text && !bytes.is_empty() && !bytes.trim_ascii().contains(&b'\n');
+        let is_secret = match files::clean(path, &bytes) {
+            Ok(cleaned) if !cleaned.values.is_empty() => {
+                digest.public = format!("{:x}", Sha256::digest(cleaned.bytes));
+                digest.secrets = cleaned.values.iter().map(secret_digest).collect();
+                false
+            }
+            Ok(_) => is_one_line,
+            Err(_) => is_text,
+        };
+        if is_secret || files::check_name(path).is_err() {
+            digest.public.truncate(SECRET_DIGEST_CHARS);
+        }
+        digest
+    }
+
+    /// Whether this or an earlier version has stored this digest for the file.
+    pub fn matches(&self, stored: &str) -> bool {
+        stored == self.public
+            || stored == self.whole
+            || Some(stored) == self.whole.get(..SECRET_DIGEST_CHARS)
+    }
+}
