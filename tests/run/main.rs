@@ -68,6 +68,7 @@ mod saboteurs;
 mod schema;
 #[cfg(target_os = "linux")]
 mod secrets;
+#[cfg(target_os = "linux")]
 mod selftest;
 #[cfg(target_os = "linux")]
 mod shrink;
