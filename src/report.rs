@@ -21,6 +21,7 @@ pub mod layout;
 pub mod logs;
 pub mod markup;
 pub mod messages;
+mod next_steps;
 pub mod outage;
 pub mod probe;
 pub mod progress;

@@ -56,3 +56,5 @@ pub mod testing;
 pub mod transactions;
 
 pub use history::{Op, OpType, Process, Value};
+#[doc(hidden)]
+pub use invariants::bank::{Bank, FUNCTIONS as BANK_FUNCTIONS};

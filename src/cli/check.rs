@@ -214,7 +214,10 @@ fn check(
     let history = file.source(Some(&progress))?;
     let mut analysis = analyse_source(&history, &request)?;
     own_run::require_complete(file.path(), &mut analysis);
-    let mut collector = args.html.as_ref().map(|_| Collector::default());
+    let mut collector = args
+        .html
+        .as_ref()
+        .map(|_| Collector::for_report(&analysis.report));
     if let Some(collector) = &mut collector {
         analysis.replay(&history, &request, &mut |op, paired| {
             collector.push(op, paired)

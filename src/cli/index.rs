@@ -6,12 +6,12 @@ use clap::Args;
 
 use super::store_dir::StoreDir;
 use super::{CommandResult, Failure};
-use crate::report::index::{self, Place};
+use crate::report::index::{self, Place, campaigns};
 use crate::text::file::replace;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::listing;
 
-/// Write a static HTML index of all saved runs, with links to their report pages
+/// Write a static HTML index of all campaigns and runs, with links to their reports
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -35,6 +35,7 @@ pub fn main(args: &IndexArgs) -> CommandResult {
         .canonicalize()
         .map_err(|error| failed(&args.store, &error))?;
     let runs = listing::runs(&store).map_err(|error| failed(&store, &error))?;
+    let campaigns = campaigns::list(&store);
     let folder = match args.html.parent() {
         Some(folder) if folder != Path::new("") => folder,
         _ => Path::new("."),
@@ -46,8 +47,13 @@ pub fn main(args: &IndexArgs) -> CommandResult {
         store: &relative_url(&folder, &store),
         is_served: false,
     };
-    replace(&args.html, index::page(&runs, &place)).map_err(|error| failed(&args.html, &error))?;
-    outln!("{} in {}", index::title(&runs), args.html.display());
+    replace(&args.html, index::page(&runs, &campaigns, &place))
+        .map_err(|error| failed(&args.html, &error))?;
+    outln!(
+        "{} in {}",
+        index::title(&runs, &campaigns),
+        args.html.display()
+    );
     Ok(Exit::Valid)
 }
 

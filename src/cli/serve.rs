@@ -10,7 +10,7 @@ use super::{CommandResult, Failure};
 use crate::report::serve::serve;
 use crate::verdict::Exit;
 
-/// Browse, search and compare runs in a web browser, including runs in progress
+/// Browse campaigns and runs in a web browser, including runs in progress
 ///
 /// Serves only files in the --store directory. By default, only this machine can connect.
 #[derive(Args)]

@@ -4,7 +4,9 @@
 //! visible part of the timeline. The page makes no network requests. Its `Content-Security-Policy`
 //! allows only the embedded script.
 
+mod axis;
 pub mod collect;
+mod conflict;
 mod data;
 pub mod failures;
 mod files;
@@ -18,6 +20,7 @@ pub mod picture;
 pub mod setup;
 pub mod survey;
 pub mod texts;
+pub mod totals;
 mod tracks;
 mod window;
 pub(crate) mod words;
@@ -217,10 +220,12 @@ fn sized(story: &PageContent<'_>, picture: &Picture, calls_max: usize, bytes_max
 fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> String {
     let title = texts::clipped(&story.title, SOURCE_CHARS_MAX);
     let sentence = texts::clipped(&story.sentence, STORY_CHARS_MAX);
+    let (heading, rest) = sentence.split_once(". ").unwrap_or((&sentence, ""));
     let (word, class) = story.word();
     let body = html! {
         header {
-            h1 { span.verdict.(class) { (word) } " " bdi { (sentence) } }
+            h1 { span.verdict.(class) { (word) } " " bdi { (words::with_code(heading)) } }
+            @if !rest.is_empty() { p.lead { (words::with_code(rest.trim_end_matches('.'))) "." } }
             (words::notes("problems", &problems(story)))
             @if let Some(setting) = story.setting { (setup::table(setting, story.run)) }
         }
@@ -229,6 +234,8 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
             @if let Some(report) = story.report {
                 (words::findings(picture, report, story.explanations))
             }
+            @if let Some(run) = story.run { (words::next_steps(run)) }
+            @if let Some(totals) = &picture.totals { (totals.section(picture)) }
             @if let Some(run) = story.run { (files::section(&run.failed_states)) }
             // `fill_section` fills these later.
             @for id in ["why", "smallest", "smallest-messages", "messages"] { section id=(id) {} }
@@ -281,8 +288,8 @@ fn left_out(picture: &Picture, window: &Window) -> Vec<String> {
         return Vec::new();
     }
     vec![format!(
-        "The timeline shows {held} of {} calls to keep the page small. Hatched areas mark the \
-         omitted calls.",
+        "The timeline shows {held} of {} operations to keep the page small. Hatched areas mark the \
+         omitted ones.",
         picture.calls
     )]
 }

@@ -1,10 +1,13 @@
-//! The index page of stored runs: a verdict matrix, a searchable list, a comparison of two runs,
-//! and trends.
+//! The index page of a results directory: its campaigns, a verdict matrix, a searchable list of
+//! runs, a comparison of two runs, and trends.
+
+pub mod campaigns;
 
 use std::collections::BTreeMap;
 
 use maud::{Markup, PreEscaped, html};
 
+use self::campaigns::Listed;
 use super::html::{STYLE, class, texts::clipped};
 pub use super::markup::encoded;
 use super::markup::{self, document, scripts, table};
@@ -28,7 +31,7 @@ const HEAD: [&str; 9] = [
     "Seed",
     "longest outage",
     "p99",
-    "served",
+    "time served",
 ];
 const OWN_STYLE: &str = include_str!("index/index.css");
 const SCRIPT: &str = include_str!("index/index.js");
@@ -42,14 +45,15 @@ pub struct Place<'a> {
 }
 
 /// Renders the index page. `runs` must be sorted newest first.
-pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
+pub fn page(runs: &[Entry], campaigns: &[Listed], place: &Place<'_>) -> String {
     let shown = &runs[..runs.len().min(RUNS_MAX)];
-    let (title, older) = (title(runs), runs.len() - shown.len());
+    let (title, older) = (title(runs, campaigns), runs.len() - shown.len());
     let data = serde_json::to_string(shown).expect("entries are plain data");
     let body = html! {
         header { h1 { (title) } }
         main {
-            (matrix(shown))
+            (campaigns::section(campaigns, place))
+            @if campaigns.is_empty() || !runs.is_empty() { (matrix(shown)) }
             section id="runs" aria-labelledby="runs-head" {
                 h2 id="runs-head" { "Runs" }
                 (PreEscaped(include_str!("index/tools.html")))
@@ -62,9 +66,13 @@ pub fn page(runs: &[Entry], place: &Place<'_>) -> String {
     document(&title, &[STYLE, OWN_STYLE], body)
 }
 
-/// Formats the number of runs, as in `1 run` or `500 runs`.
-pub fn title(runs: &[Entry]) -> String {
-    counted(runs.len(), "run")
+/// Says what the page lists, as in `1 run` or `2 campaigns and 500 runs`.
+pub fn title(runs: &[Entry], campaigns: &[Listed]) -> String {
+    let runs = counted(runs.len(), "run");
+    match campaigns.len() {
+        0 => runs,
+        count => format!("{} and {runs}", counted(count, "campaign")),
+    }
 }
 
 /// The state's label and CSS class.
@@ -119,7 +127,8 @@ fn matrix(runs: &[Entry]) -> Markup {
         markup::row(format!("{system}, {workload}"), head[1..].iter().map(cell))
     });
     html! {
-        section id="matrix" aria-label="Systems by faults" {
+        section id="matrix" {
+            h2 { "Verdicts by fault" }
             (table(None, &head, rows))
             @if hidden > 0 { p { "… and " (hidden) " more kinds of faults; see the list below" } }
         }

@@ -20,9 +20,17 @@ pub struct Text {
     text: String,
     /// The byte ranges that are never wrapped.
     whole: Vec<Range<usize>>,
+    /// Where the lines begin that [`Text::command`] added.
+    commands: Vec<usize>,
 }
 
 impl Text {
+    /// Like [`field`], for a long command. It is wrapped between options, as a shell allows.
+    pub fn command(&mut self, name: &str, command: &str) {
+        self.commands.push(self.text.len());
+        self.copyable(name, [command]);
+    }
+
     /// Like [`fields`], for commands and paths. They stay on one line, so that users can copy them.
     pub fn copyable(&mut self, name: &str, lines: impl IntoIterator<Item = impl AsRef<str>>) {
         let start = self.text.len();
@@ -35,7 +43,7 @@ impl From<String> for Text {
     fn from(text: String) -> Text {
         Text {
             text,
-            whole: Vec::new(),
+            ..Text::default()
         }
     }
 }
@@ -78,7 +86,9 @@ fn fit(text: &Text, width: usize) -> String {
     let mut out = String::with_capacity(text.len() + text.len() / 8);
     let mut at = 0;
     for line in text.split_terminator('\n') {
-        if text.whole.iter().any(|range| range.contains(&at)) {
+        if text.commands.contains(&at) {
+            wrap_command(&mut out, line, width);
+        } else if text.whole.iter().any(|range| range.contains(&at)) {
             out.push_str(line);
         } else {
             wrap(&mut out, line, width);
@@ -89,16 +99,36 @@ fn fit(text: &Text, width: usize) -> String {
     out
 }
 
+/// Appends a command, and continues it with a backslash before an option that does not fit.
+fn wrap_command(out: &mut String, line: &str, width: usize) {
+    const CONTINUED: &str = " \\";
+    let (mut column, mut is_quoted) = (0, false);
+    for (n, part) in line.split(" --").enumerate() {
+        let part = if n == 0 { part.to_owned() } else { format!(" --{part}") };
+        if n > 0 && !is_quoted && column + columns(&part) + CONTINUED.len() > width {
+            column = INDENT + 1;
+            let _ = write!(out, "{CONTINUED}\n{:column$}", "");
+        }
+        out.push_str(&part);
+        column += columns(&part);
+        is_quoted ^= part.replace(r"'\''", "").matches('\'').count() % 2 == 1;
+    }
+}
+
+/// The width of a text. Escape sequences have none.
+fn columns(text: &str) -> usize {
+    anstream::adapter::strip_str(text)
+        .to_string()
+        .chars()
+        .count()
+}
+
 /// Appends `line`, wrapped at `width` columns. Never splits a word.
 fn wrap(out: &mut String, line: &str, width: usize) {
     let indent = if line.starts_with(' ') { INDENT } else { 0 };
     let mut column = 0;
     for (n, word) in line.split(' ').enumerate() {
-        // Escape sequences have no width.
-        let length = anstream::adapter::strip_str(word)
-            .to_string()
-            .chars()
-            .count();
+        let length = columns(word);
         let is_first = n == 0;
         if !is_first && column > INDENT && column + 1 + length > width {
             out.push('\n');
@@ -116,6 +146,14 @@ fn wrap(out: &mut String, line: &str, width: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_is_continued_only_outside_quotes() {
+        let mut out = String::new();
+        wrap_command(&mut out, r"run 'it'\''s --quoted' --seed 1", 10);
+        let lines = Vec::from_iter(out.lines().map(str::trim));
+        assert_eq!(lines, [r"run 'it'\''s --quoted' \", "--seed 1"]);
+    }
 
     #[test]
     fn only_copyable_lines_stay_whole() {

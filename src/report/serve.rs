@@ -1,7 +1,7 @@
 //! Serves the runs in a store directory over HTTP.
 //!
-//! Log contents and file names come from the nodes and cannot be trusted. Of a run's files, only
-//! the report page is served as HTML. To prevent DNS rebinding, a server on a loopback address
+//! Log contents and file names come from the nodes and cannot be trusted. Only the report pages of
+//! runs and campaigns are served as HTML. To prevent DNS rebinding, a server on a loopback address
 //! accepts only loopback names in the `Host` header.
 
 mod archive;
@@ -29,7 +29,7 @@ use tokio::net::TcpListener;
 
 use self::files::Found;
 use self::live::Live;
-use crate::report::index::{self, Place};
+use crate::report::index::{self, Place, campaigns};
 use crate::verdict::run_dir::listing;
 
 type Body = UnsyncBoxBody<Bytes, io::Error>;
@@ -104,9 +104,10 @@ impl Served {
         };
         match found {
             Ok(Ok(answer)) => answer,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
-                plain_text(StatusCode::NOT_FOUND, "no such file in the store")
-            }
+            Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => plain_text(
+                StatusCode::NOT_FOUND,
+                "no such file in the results directory",
+            ),
             Ok(Err(error)) => failed(&error),
             Err(error) => failed(&error),
         }
@@ -118,7 +119,8 @@ impl Served {
                 store: "",
                 is_served: true,
             };
-            return Ok(page(index::page(&listing::runs(&self.store)?, &place)));
+            let (runs, campaigns) = (listing::runs(&self.store)?, campaigns::list(&self.store));
+            return Ok(page(index::page(&runs, &campaigns, &place)));
         }
         match files::find(&self.store, path)? {
             Found::Folder(_) if !path.ends_with('/') => {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use faultbench_checkers::check::suite::Prefix;
+use faultbench_checkers::statistics::availability::Availability;
 use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
 
 use super::outage;
@@ -21,11 +22,10 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
         (0, _) => "no requests".to_owned(),
         (invoked, _) if all.is_lower_bound => format!("all {invoked} calls served"),
         (invoked, 0) => format!("{} of {invoked} calls served", all.served),
-        // Never round up to 100 %.
         (invoked, _) => format!(
-            "served {:.1} % of the time; the remaining time went to calls that failed or timed \
-             out ({} of {invoked})",
-            (100.0 * all.share()).min(99.9),
+            "served {} of the time; the rest went to operations that failed or timed out \
+             ({} of {invoked})",
+            percent(all),
             invoked - all.served
         ),
     };
@@ -48,6 +48,12 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
         }
     }
     lines
+}
+
+/// The share that was served. It is never rounded up to 100 %.
+pub fn percent(of: &Availability) -> String {
+    let most = if of.is_lower_bound { 100.0 } else { 99.9 };
+    format!("{:.1} %", (100.0 * of.share()).min(most))
 }
 
 /// How often each test command of a suite passed.

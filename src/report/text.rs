@@ -9,7 +9,7 @@ use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{Text, counted, field, fields};
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{assertions, explanation, logs, service};
+use super::{assertions, explanation, logs, next_steps, service};
 pub use crate::compat::text::*;
 use crate::faults::crash_states::FAMILY;
 use crate::plan::Setting;
@@ -98,7 +98,7 @@ fn summarize(results: &Results, in_full: bool) -> Text {
         field(&mut out, "warning", warning);
     }
     out.push('\n');
-    next_steps(&mut out, results);
+    next_steps::write(&mut out, results);
     out
 }
 
@@ -119,40 +119,6 @@ fn crash_states(out: &mut Text, results: &Results) {
             .join("data");
         out.copyable("its files", [data.to_string_lossy()]);
     }
-}
-
-fn next_steps(out: &mut Text, results: &Results) {
-    let has_calls = results.setting.program.is_none();
-    if results.verdict.exit() == Exit::Safety && results.setting.origin.is_none() && has_calls {
-        let shrink = format!("faultbench shrink {}", quote(&results.dir));
-        out.copyable(
-            "next",
-            [format!(
-                "{shrink}  {DIM}# finds the smallest failing test{DIM:#}"
-            )],
-        );
-    }
-    let has_failed = matches!(results.verdict.exit(), Exit::Safety | Exit::Liveness);
-    if has_failed && results.virtual_time.is_some() && results.times_ms.load > 0 {
-        let (run, note) = (quote(&results.dir), "finds the moment of the failure");
-        out.copyable(
-            "why",
-            [format!("faultbench why {run}  {DIM}# {note}{DIM:#}")],
-        );
-    }
-    let first = results.explanations.first();
-    if !first
-        .map_or(&results.unusual_lines, |it| &it.unusual_lines)
-        .is_empty()
-    {
-        let logs = format!("faultbench logs {} --finding 1", quote(&results.dir));
-        out.copyable("logs", [logs]);
-    }
-    let issue = RunDir::open(Path::new(&results.dir)).issue();
-    out.copyable("to report", issue.exists().then(|| issue.to_string_lossy()));
-    out.copyable("again", [again(&results.setting, &results.dir)]);
-    let page = RunDir::open(Path::new(&results.dir)).page();
-    out.copyable("page", [page.to_string_lossy()]);
 }
 
 /// The unusual lines of a liveness failure, except those that its problems quote.

@@ -17,6 +17,13 @@ pub(crate) fn replace(path: &Path, bytes: impl AsRef<[u8]>) -> io::Result<()> {
     replacement.finish()
 }
 
+/// The results directory of a command without `--results-dir`.
+pub(crate) fn default_results_dir() -> PathBuf {
+    std::env::var_os("FAULTBENCH_STORE")
+        .unwrap_or("store".into())
+        .into()
+}
+
 /// The next contents of a file. If it is dropped before [`Replacement::finish`], nothing changes.
 ///
 /// The file keeps its mode and the symbolic links that lead to it. What cannot be replaced is

@@ -24,9 +24,17 @@ pub fn quote(arg: &str) -> String {
 /// A path as a user would type it: quoted, and relative if it is below the working directory.
 #[cfg(can_run)]
 pub fn typed_path(path: impl AsRef<std::path::Path>) -> String {
+    quote(&relative(path))
+}
+
+/// A path without the working directory, if it is below that.
+pub(crate) fn relative(path: impl AsRef<std::path::Path>) -> String {
     let path = path.as_ref();
     let here = std::env::current_dir().unwrap_or_default();
-    quote(&path.strip_prefix(here).unwrap_or(path).to_string_lossy())
+    path.strip_prefix(here)
+        .unwrap_or(path)
+        .display()
+        .to_string()
 }
 
 /// The output limit for a check or custom fault command that runs on a local node.

@@ -14,6 +14,9 @@ use crate::trials::{Outcome, Skipped, Test, tests};
 pub const TESTS: &[Test] = tests![
     pages_are_self_contained,
     the_operations_of_a_finding_are_listed_and_drawn,
+    a_finding_is_drawn_with_its_fault,
+    every_wrong_read_of_a_bank_is_marked,
+    the_summary_says_latest_only_if_that_names_the_run,
     one_page_is_for_one_history,
     a_store_is_served_and_nothing_else,
     [slow]
@@ -83,13 +86,81 @@ fn pages_are_self_contained() -> Outcome {
 fn the_operations_of_a_finding_are_listed_and_drawn() -> Outcome {
     let dir = TempDir::new().expect("a directory");
     let (_, page) = page_of("fixtures/histories/register-stale-read.jsonl", &dir);
-    assert!(page.contains("Operations 1 3 5 <button"));
+    assert!(page.contains("Indices in the history: 1 3 5<"));
     assert!(page.contains("though 2 had replaced that value"));
     let mut rows = page.split_inclusive("</tr>");
     let wrong = rows.find(|row| row.starts_with("<tr class=\"wrong\""));
     assert!(wrong.unwrap().ends_with("<td>1</td></tr>"), "{wrong:?}");
     assert!(page.contains("<code>nonlinearizable</code>: A single copy"));
     assert!(page.contains(r#""ops":[0,1,2],"about":2,"#));
+    Ok(())
+}
+
+fn between<'a>(text: &'a str, begin: &str, end: &str) -> &'a str {
+    let (_, rest) = text.split_once(begin).expect(begin);
+    rest.split_once(end).expect(end).0
+}
+
+fn a_finding_is_drawn_with_its_fault() -> Outcome {
+    let dir = TempDir::new().expect("a directory");
+    let history = dir.path().join("paused.jsonl");
+    std::fs::write(&history, paused()).expect("a file");
+    let (_, page) = page_of(history.to_str().expect("a UTF-8 path"), &dir);
+    let figure = between(&page, "<figure", "</figure>");
+    for label in ["pause n1, 1.00–1.90 s", "write 4 to key", "on n1"] {
+        assert!(figure.contains(label), "no {label:?} in {figure}");
+    }
+    assert!(between(figure, "<g class=\"wrong\">", "</g>").contains("→ 4"));
+    assert!(!between(&page, "<header>", "</header>").contains('`'));
+    Ok(())
+}
+
+/// The history has no times. One read has the right total, but a negative balance.
+fn every_wrong_read_of_a_bank_is_marked() -> Outcome {
+    let dir = TempDir::new().expect("a directory");
+    let mut text = String::new();
+    let reads = [(5, 5), (4, 5), (4, 7), (-1, 11), (3, 5), (4, 6)];
+    let reads = reads.map(|(a, b)| ("read", format!("{{0 {a} 1 {b}}}")));
+    let transfer = ("transfer", "{:from 0 :to 1 :amount 1}".to_owned());
+    for (f, value) in reads.into_iter().chain([transfer]) {
+        let asked = if f == "read" { "nil" } else { &value };
+        text += &format!("{{:process 0 :type :invoke :f :{f} :value {asked}}}\n");
+        text += &format!("{{:process 0 :type :ok :f :{f} :value {value}}}\n");
+    }
+    let history = dir.path().join("bank.edn");
+    std::fs::write(&history, text).expect("a file");
+    let (_, page) = page_of(history.to_str().expect("a UTF-8 path"), &dir);
+    let marks = |class| {
+        between(&page, &format!("class=\"{class}\" d="), ">")
+            .matches('M')
+            .count()
+    };
+    assert_eq!((marks("dots"), marks("crosses")), (2, 4));
+    assert!(page.contains("expected 10") && page.contains("4 of 6 reads"));
+    assert!(page.contains(r#""alike":[2,4]"#));
+    assert!(between(&page, "<figure", "</figure>").contains(">op 3<"));
+    Ok(())
+}
+
+fn the_summary_says_latest_only_if_that_names_the_run() -> Outcome {
+    let dir = TempDir::new().expect("a directory");
+    for (results, name) in [("store", "latest "), ("other", "other/raft-bank/")] {
+        let output = Command::new(env!("CARGO_BIN_EXE_faultbench"))
+            .args("sim --bug split-transfer --nodes 1 --time-limit 2s --seed 1".split(' '))
+            .args(["--results-dir", results])
+            .env_remove("FAULTBENCH_STORE")
+            .current_dir(&dir)
+            .output();
+        let told = String::from_utf8(output.expect("faultbench runs").stdout).expect("text");
+        assert!(
+            told.contains(&format!("faultbench shrink {name}")),
+            "{told}"
+        );
+        let page = dir.path().join(between(&told, "\n  page ", "\n").trim());
+        let page = std::fs::read_to_string(page).expect("a page");
+        assert!(page.contains(&format!("faultbench shrink {results}/raft-bank/")));
+        assert!(page.contains("Red crosses"));
+    }
     Ok(())
 }
 
@@ -274,14 +345,14 @@ fn a_reader_finds_errors_faults_and_calls() -> Outcome {
         "longest outage899 ms",
         "filtered: &quot;x&quot;: read 4",
         "zoomed: true",
-        "calls per second",
+        "operations per second",
     ] {
         assert!(steps.contains(told), "no {told:?} in {steps:.2000}");
     }
     Ok(())
 }
 
-/// A store directory with one aborted run that has a report page.
+/// A store directory with one aborted run and one campaign, each with a report page.
 fn store_of_one(dir: &TempDir) -> PathBuf {
     let store = dir.path().join("store");
     let run = store.join("raft-register/20260101T000000Z-7");
@@ -294,6 +365,13 @@ fn store_of_one(dir: &TempDir) -> PathBuf {
     std::fs::write(run.join("plan.json"), plan.stdout).expect("a file");
     let (page, _) = page_of("fixtures/histories/register-stale-read.jsonl", dir);
     std::fs::rename(page, run.join("report.html")).expect("the page moves");
+    let campaign = store.join("gate/campaign-retry");
+    std::fs::create_dir_all(&campaign).expect("a directory");
+    let report = root().join("fixtures/released/76957e23/store/gate/campaign-retry/report.json");
+    std::fs::copy(report, campaign.join("report.json")).expect("a copy");
+    for page in ["report.html", "other.html"] {
+        std::fs::write(campaign.join(page), "<p>").expect("a file");
+    }
     store
 }
 
@@ -311,6 +389,7 @@ fn a_link_of_the_list_leads_to_the_page_of_its_run() -> Outcome {
     assert!(index.expect("faultbench runs").success());
     let text = std::fs::read_to_string(&list).expect("a page");
     assert!(text.contains("aborted"), "{text}");
+    assert!(text.contains("href=\"store/gate/campaign-retry/report.html\""));
     let acts = r##"
         const find = document.getElementById("find");
         find.value = "raft seed-that-is-not-there";
@@ -319,7 +398,7 @@ fn a_link_of_the_list_leads_to_the_page_of_its_run() -> Outcome {
         if (left === 0) document.querySelector("#list th a").click();
     "##;
     let dom = drawn(&list, acts)?;
-    assert!(dom.contains("Jump to first error"), "{dom:.3000}");
+    assert!(dom.contains("Jump to first finding"), "{dom:.3000}");
     Ok(())
 }
 
@@ -351,7 +430,16 @@ fn a_store_is_served_and_nothing_else() -> Outcome {
     let text =
         |host: &str, path: &str| String::from_utf8_lossy(&answer(&server, host, path)).into_owned();
     let answers = [
-        (text(&server, "/"), "1 run"),
+        (text(&server, "/"), "1 campaign and 1 run"),
+        (
+            text(&server, "/"),
+            "href=\"gate/campaign-retry/report.html\"",
+        ),
+        (
+            text(&server, "/gate/campaign-retry/report.html"),
+            "text/html",
+        ),
+        (text(&server, "/gate/campaign-retry/other.html"), "sandbox"),
         (text(&server, &format!("{run}/report.html")), "<canvas"),
         (text(&server, &format!("{run}/plan.json")), "sandbox"),
         (text(&server, "/../../etc/passwd"), "404"),

@@ -49,6 +49,8 @@ pub struct Bank {
     worst: i128,
     /// The total of the last complete read.
     last_total: i128,
+    /// See [`Bank::judged_read`].
+    judged: Option<(i128, Vec<&'static str>)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,7 +122,14 @@ impl Bank {
             found: Kept::default(),
             worst: 0,
             last_total: 0,
+            judged: None,
         }
+    }
+
+    /// If the last event completed a read that was judged, that read's total and its anomalies.
+    pub fn judged_read(&self) -> Option<(i128, &[&'static str])> {
+        let (total, anomalies) = self.judged.as_ref()?;
+        Some((*total, anomalies))
     }
 
     fn begin(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
@@ -177,6 +186,7 @@ impl Bank {
             self.reads_before_opening += 1;
             return;
         }
+        self.judged = Some((balances.total(), Vec::new()));
         if self.other_fields.len() < FIELDS_LISTED_MAX {
             self.other_fields
                 .extend(balances.other_fields.iter().cloned());
@@ -260,6 +270,9 @@ impl Bank {
         what: String,
         mut details: serde_json::Value,
     ) {
+        if let Some((_, anomalies)) = &mut self.judged {
+            anomalies.push(anomaly);
+        }
         self.found.add(anomaly, || {
             details["read"] = balances.json();
             let at = Moment::of(op);
@@ -282,6 +295,7 @@ impl Bank {
 
 impl Checker for Bank {
     fn take(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        self.judged = None;
         if let Some(key) = &op.key {
             let problem = format!("a bank operation has the independent key {key}");
             let expected = "one bank, without independent keys";

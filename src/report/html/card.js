@@ -12,9 +12,9 @@ function element(name, said, className) {
 }
 
 const WORDS = {
-  ok: "ok", fail: "fail: did not take effect",
-  info: "info: unknown outcome",
-  open: "never completed: unknown outcome",
+  ok: "ok", fail: "failed: did not take effect",
+  info: "unknown: may have taken effect",
+  open: "unknown: never completed",
 };
 
 function fields(row) {
@@ -28,7 +28,7 @@ function fields(row) {
   add("f", text(ops.f[row]));
   add("invoked with", ops.value[row] === NONE ? "nil" : text(ops.value[row]));
   add("completed with", text(ops.result[row]));
-  add("type", WORDS[outcome]);
+  add("outcome", WORDS[outcome]);
   add("error", text(ops.error[row]));
   add("index", completed
     ? `${ops.invoke[row]} – ${ops.invoke[row] + ops.complete[row]}` : String(ops.invoke[row]));
@@ -58,7 +58,8 @@ function fillCard(title, fields) {
 function describeCall(row) {
   fillCard(label(row, true), fields(row));
   for (const failure of failuresOf.get(row) ?? []) {
-    const cannot = failure.about === row ? "cannot be explained" : "part of the evidence";
+    const cannot = failure.about === row ? "cannot be explained"
+      : failure.ops.includes(row) ? "part of the evidence" : "has the same anomaly";
     card.append(element("div", `finding ${failure.number + 1}: ${cannot}`, "error"));
     if (failure.about === row && failure.states.length) {
       card.append(element("div", `possible prior states: ${failure.states.join(" or ")}`, "error"));
@@ -83,7 +84,7 @@ function describeMoment(at) {
     const counts = countKinds(group.from, group.to).map((count, kind) => [count, KINDS[kind]]);
     const said = counts.filter(([count]) => count).map(([count, kind]) =>
       `${(count / seconds).toPrecision(3)} ${kind}`);
-    list.push(["calls per second", said.join(", ") || "none"]);
+    list.push(["operations per second", said.join(", ") || "none"]);
     const found = quantiles(QUANTILES.map(([part]) => part), group.from, group.to);
     const shown = (bucket, n) => `${QUANTILES[n][1]} ${stretch(latencyOf(Math.floor(bucket)))}`;
     if (found) list.push(["latency", found.map(shown).join(", ")]);

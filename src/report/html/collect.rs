@@ -11,6 +11,7 @@ use super::logs::LogPane;
 use super::picture::{Band, Bar, Clock, Fault, Outcome, Picture};
 use super::survey::{Kind, Survey};
 use super::texts::{Texts, clipped};
+use super::totals::TotalsReader;
 use super::tracks::Tracks;
 use super::{failures, lanes, linearizations};
 
@@ -28,9 +29,18 @@ pub struct Collector {
     /// Maps a pending call's number to its bar.
     open: FxHashMap<usize, usize>,
     logs: LogPane,
+    pub(super) totals: Option<TotalsReader>,
 }
 
 impl Collector {
+    /// Creates a collector for a history that has been checked.
+    pub fn for_report(report: &Report) -> Collector {
+        Collector {
+            totals: TotalsReader::of(report),
+            ..Collector::default()
+        }
+    }
+
     /// Creates a collector from the [`Survey`] of an earlier pass over the history.
     pub(super) fn of_survey(survey: Survey) -> Collector {
         Collector {
@@ -50,6 +60,9 @@ impl Collector {
     pub fn push(&mut self, op: &Op, paired: Paired) {
         self.survey.push(op, paired);
         self.detail(op, paired);
+        if let Some(totals) = &mut self.totals {
+            totals.push(op, paired);
+        }
     }
 
     /// Creates or completes a call's bar. The call must already be in the survey.
@@ -150,6 +163,13 @@ impl Collector {
         };
         let lanes = lanes::assign(&mut self.bars, &self.texts);
         let failures = report.map(|report| failures::of(report, &self.bars));
+        let (mut failures, totals) = (
+            failures.unwrap_or_default(),
+            self.totals.map(|it| it.totals),
+        );
+        if let Some(totals) = &totals {
+            failures::add_wrong_reads(&mut failures, totals, &self.bars);
+        }
         let linearizations = report.map(|report| linearizations::of(report, &self.bars));
         // `telling` picks notable calls by number. The numbers match bar positions only if every
         // call has a bar.
@@ -173,7 +193,8 @@ impl Collector {
             texts: self.texts,
             leaders: self.survey.sightings.leaders,
             clocks: self.survey.sightings.clocks,
-            failures: failures.unwrap_or_default(),
+            failures,
+            totals,
             linearizations: linearizations.unwrap_or_default(),
         }
     }

@@ -70,7 +70,7 @@ const shown = failures.filter((failure) => failure.ops.length > 0);
 /** Maps a call's row to the failures that include it. */
 const failuresOf = new Map();
 for (const failure of shown) {
-  for (const row of failure.ops) {
+  for (const row of [...failure.ops, ...failure.alike]) {
     failuresOf.set(row, [...(failuresOf.get(row) ?? []), failure]);
   }
 }

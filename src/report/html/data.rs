@@ -106,6 +106,7 @@ struct FailureData<'a> {
     /// The finding's operations, as indices into the columns.
     ops: Vec<u32>,
     about: Option<u32>,
+    alike: Vec<u32>,
     states: &'a [String],
 }
 
@@ -314,6 +315,7 @@ impl<'a> Encoder<'a> {
                 .filter_map(|row| self.row(*row))
                 .collect(),
             about: failure.about.and_then(|row| self.row(row)),
+            alike: Vec::from_iter(failure.alike.iter().filter_map(|row| self.row(*row))),
             states: &failure.states,
         };
         self.picture.failures.iter().map(failure).collect()

@@ -95,6 +95,7 @@ function draw() {
     drawPoints();
     drawChosen();
     drawFailing();
+    if (view.failure) labelThinBars(view.failure);
   });
   drawHead();
   drawTracks();
@@ -183,7 +184,7 @@ function drawGap(gap) {
   }
   pen.stroke();
   pen.restore();
-  const said = `${gap.count.toLocaleString("en")} calls omitted`;
+  const said = `${gap.count.toLocaleString("en")} operations omitted`;
   if (at[1] > 40) onBackground(said, at[0] + 6, size.head + 14, at[1] - 12);
 }
 
@@ -312,6 +313,7 @@ function fading(left, right, full) {
 
 /** Redraws the calls of findings on top, with a minimum width. */
 function drawFailing() {
+  const taken = new Set();
   for (const [row, of] of failuresOf) {
     if (!isShown(row)) continue;
     const current = of.includes(view.failure);
@@ -321,6 +323,10 @@ function drawFailing() {
     const y = laneY(ops.lane[row]);
     const about = of.some((failure) => failure.about === row);
     const width = Math.max(right - left, 4);
+    // A bank may have thousands of wrong reads. Thin ones on the same pixel are drawn once.
+    const pixel = Math.round(left) * lanes.length + ops.lane[row];
+    if (width === 4 && !about && taken.has(pixel)) continue;
+    taken.add(pixel);
     if (right - left < 6) {
       pen.fillStyle = colour.error;
       pen.fillRect(left, y + 3, width, size.row - 6);
@@ -330,6 +336,21 @@ function drawFailing() {
     pen.strokeRect(left, y + 3.5, width, size.row - 7);
     pen.lineWidth = 1;
     if (about) marker(left + Math.min(width, 12) / 2, y);
+  }
+}
+
+/** A bar below this width in pixels has no room for its label. */
+const THIN = 60;
+
+/** Labels the thin bars of a finding on their right, up to its next bar in the same lane. */
+function labelThinBars(failure) {
+  for (const row of failure.ops.filter(isShown)) {
+    const [left, right] = extent(row, Infinity);
+    const later = failure.ops.filter((it) => ops.lane[it] === ops.lane[row] && ops.begin[it] > ops.begin[row]);
+    const room = Math.min(size.width, ...later.map((it) => toX(ops.begin[it]))) - right - 16;
+    if (right - left >= THIN || room < THIN) continue;
+    const y = laneY(ops.lane[row]) + size.row / 2;
+    onBackground(label(row, true), right + 10, y, Math.min(room, 4 * THIN));
   }
 }
 

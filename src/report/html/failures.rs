@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 
 use super::picture::{Bar, Failure};
 use super::texts::clipped;
+use super::totals::Totals;
 use crate::report::diagram::cycle::Cycle;
 
 /// The maximum length of a finding's text, which may quote a large value.
@@ -21,6 +22,18 @@ pub fn of(report: &Report, bars: &[Bar]) -> Vec<Failure> {
     let rows = rows(report, bars);
     let failure = |finding: &Finding| failure(finding, &rows);
     report.findings.iter().map(failure).collect()
+}
+
+/// Adds every wrong read of a bank to the failure with its anomaly.
+pub fn add_wrong_reads(failures: &mut [Failure], totals: &Totals, bars: &[Bar]) {
+    for (n, failure) in failures.iter_mut().enumerate() {
+        let wrong = totals.wrong_in(n);
+        for (row, bar) in (0..).zip(bars) {
+            if bar.complete.is_some_and(|it| wrong.contains(&it)) && !failure.ops.contains(&row) {
+                failure.alike.push(row);
+            }
+        }
+    }
 }
 
 /// The sorted indices of all operations cited by findings.
@@ -78,6 +91,7 @@ fn failure(finding: &Finding, rows: &BTreeMap<u64, u32>) -> Failure {
         anomaly: finding.anomaly.to_owned(),
         story: clipped(&finding.summary, STORY_CHARS_MAX),
         ops,
+        alike: Vec::new(),
         about,
         beyond,
         states: states.map_or_else(Vec::new, |states| {

@@ -15,6 +15,7 @@ use serde::Deserialize;
 
 use super::collect::Collector;
 use super::survey::Survey;
+use super::totals::TotalsReader;
 use super::{failures, window};
 
 /// Runs with at most this many calls are shown in full.
@@ -29,11 +30,15 @@ const BLOCK_BYTES: u64 = 1 << 15;
 /// Surveys the saved history of a run, and reads the [`details`].
 pub fn of_run(history: &Path, report: Option<&Report>) -> io::Result<Collector> {
     let (input, mut survey) = (BufReader::new(File::open(history)?), Survey::default());
-    if let Err(error) = survey.read(Box::new(input), "", options(), &mut Pairing::default()) {
+    let (mut totals, pairing) = (report.and_then(TotalsReader::of), &mut Pairing::default());
+    let also = &mut |op: &Op, paired| totals.iter_mut().for_each(|it| it.push(op, paired));
+    if let Err(error) = survey.read_and(Box::new(input), "", options(), pairing, also) {
         // The verdict already reports a damaged history. The page shows the readable part.
         tracing::info!("cannot read the whole history for the report page: {error}");
     }
-    details(survey, history, report)
+    let mut collector = details(survey, history, report)?;
+    collector.totals = totals;
+    Ok(collector)
 }
 
 fn options() -> ReadOptions {

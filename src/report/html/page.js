@@ -31,9 +31,13 @@ function tellFailure() {
   }
 }
 
-byId("first").addEventListener("click", () => go(shown[0]));
-byId("previous").addEventListener("click", () => stepFailure(-1));
-byId("next").addEventListener("click", () => stepFailure(1));
+const STEPS = { first: () => go(shown[0]), previous: () => stepFailure(-1), next: () => stepFailure(1) };
+for (const [id, act] of Object.entries(STEPS)) {
+  byId(id).addEventListener("click", () => {
+    act();
+    scrollToPicture();
+  });
+}
 byId("in").addEventListener("click", () => zoom(1 / 2, chosenMoment()));
 byId("out").addEventListener("click", () => zoom(2, chosenMoment()));
 byId("all").addEventListener("click", () => fly(whole.begin, whole.end));
@@ -54,10 +58,14 @@ document.querySelectorAll("#faults tbody th").forEach((name, n) => {
   name.replaceChildren(button);
 });
 
+function scrollToPicture() {
+  byId("picture").scrollIntoView({ behavior: still.matches ? "auto" : "smooth" });
+}
+
 /** Scrolls to the timeline and focuses it. */
 function comeToPicture() {
   showCard();
-  byId("picture").scrollIntoView({ behavior: still.matches ? "auto" : "smooth" });
+  scrollToPicture();
   canvas.focus({ preventScroll: true });
 }
 
@@ -83,7 +91,7 @@ function offerKeys() {
   broken.delete(NONE);
   const others = [...calls.keys()].filter((key) => !broken.has(key)).slice(0, KEYS_MAX);
   const option = (key) => {
-    const made = element("option", `${text(key)} (${calls.get(key)} calls)`);
+    const made = element("option", `${text(key)} (${calls.get(key)} operations)`);
     made.value = String(key);
     return made;
   };

@@ -5,6 +5,7 @@ use faultbench_checkers::statistics::outages::Outages;
 use super::harness_events::{ClockReading, LeaderInterval};
 use super::logs::LogPane;
 use super::texts::{TextId, Texts};
+use super::totals::Totals;
 use super::tracks::Tracks;
 
 /// A history as a timeline: one bar per call, arranged in rows (lanes), plus faults and findings.
@@ -26,6 +27,8 @@ pub struct Picture {
     pub clocks: Vec<ClockReading>,
     /// `None` if the history has no times.
     pub tracks: Option<Tracks>,
+    /// `None` unless the history is that of a bank.
+    pub totals: Option<Totals>,
     /// Most important first.
     pub failures: Vec<Failure>,
     /// Positions in [`Picture::ops`] of notable calls to show in addition to the failures.
@@ -131,6 +134,8 @@ pub struct Failure {
     pub story: String,
     /// Positions in [`Picture::ops`], in the finding's order.
     pub ops: Vec<u32>,
+    /// Positions of further operations with the same anomaly, which the finding only counts.
+    pub alike: Vec<u32>,
     /// The offending operation, if the checker identified one.
     pub about: Option<u32>,
     /// Indices of the finding's operations that were not collected.

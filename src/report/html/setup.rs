@@ -10,7 +10,7 @@ use crate::report::text;
 use crate::targets::version::number;
 use crate::text::names::counted;
 use crate::verdict::results::Results;
-use crate::verdict::run_dir::RunDir;
+use crate::verdict::run_dir::{RunDir, listing};
 
 /// The files in the run directory that the page links to.
 const FILES: [(&str, &str); 4] = [
@@ -28,7 +28,7 @@ pub fn table(setting: &Setting, run: Option<&Results>) -> Markup {
     let mut rows = vec![
         ("System", system(setting, version)),
         ("Workload", workload(setting)),
-        ("Faults", faults(setting)),
+        ("Faults", listing::fault_kinds(setting)),
         ("Seed", setting.seed.to_string()),
     ];
     if let Some(run) = run {
@@ -71,24 +71,19 @@ fn system(setting: &Setting, version: Option<&str>) -> String {
 }
 
 /// Formats an RFC 3339 time as `2026-01-01 12:00:00 UTC`.
-fn when(started: &str) -> String {
+pub(crate) fn when(started: &str) -> String {
     let seconds = started.split('.').next().unwrap_or(started);
     format!("{} UTC", seconds.trim_end_matches('Z').replace('T', " "))
 }
 
 fn workload(setting: &Setting) -> String {
     format!(
-        "{}, {}, {} calls/s for {} s",
+        "{}, {}, {} operations/s for {} s",
         setting.workload,
         counted(setting.concurrency, "client"),
         setting.rate_per_s,
         setting.time_limit_ms as f64 / 1e3
     )
-}
-
-fn faults(setting: &Setting) -> String {
-    let kinds: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
-    if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
 }
 
 #[cfg(test)]

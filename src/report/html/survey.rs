@@ -137,12 +137,25 @@ impl Survey {
         options: ReadOptions,
         pairing: &mut Pairing,
     ) -> Result<(), ReadError> {
+        self.read_and(input, source, options, pairing, &mut |_, _| {})
+    }
+
+    /// Like [`Survey::read`], and passes each event to `also`.
+    pub(super) fn read_and(
+        &mut self,
+        input: Box<dyn BufRead>,
+        source: &str,
+        options: ReadOptions,
+        pairing: &mut Pairing,
+        also: &mut dyn FnMut(&Op, Paired),
+    ) -> Result<(), ReadError> {
         let mut reader = formats::open(input, source, options)?;
         let mut op = Op::default();
         while reader.next_into(&mut op)? {
             if let Ok(paired) = pairing.place(&op) {
                 pairing.take(&op, paired);
                 self.push(&op, paired);
+                also(&op, paired);
             }
         }
         Ok(())

@@ -137,7 +137,7 @@ fn a_page_keeps_its_limits_and_every_failing_call() {
         let left_out = data["gaps"].as_array().unwrap().iter();
         let left_out: u64 = left_out.map(|gap| gap["count"].as_u64().unwrap()).sum();
         assert_eq!(left_out, 1000 - held as u64);
-        let told = format!("The timeline shows {held} of 1000 calls");
+        let told = format!("The timeline shows {held} of 1000 operations");
         assert!(page.contains(&told));
     }
 }

@@ -19,8 +19,8 @@ const leaderRows = stacked(data.leaders, LEADERS_MAX);
 /** Tracks that have data, from top to bottom. `fit` positions them. */
 const tracks = cells ? [
   { name: "latency", tall: 118, narrow: 92, paint: paintLatency },
-  { name: "calls per second", tall: 54, narrow: 44, paint: paintRate },
-  { name: "served", tall: 30, narrow: 26, paint: paintServed },
+  { name: "ops per second", tall: 54, narrow: 44, paint: paintRate },
+  { name: "outages", tall: 30, narrow: 26, paint: paintServed },
 ] : [];
 if (data.leaders.length) {
   const tall = 16 * (Math.max(...leaderRows) + 1) + 4;
@@ -264,7 +264,6 @@ function paintServed(on, { top, height }) {
     on.fillStyle = colour.ink;
     on.fillText(said, left, upper + tall / 2 + 0.5);
   }
-  return [["100 %", upper + 4]];
 }
 
 function paintLeaders(on, { top }) {

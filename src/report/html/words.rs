@@ -6,6 +6,7 @@ use faultbench_checkers::statistics::availability::Availability;
 use faultbench_checkers::statistics::{FunctionStatistics, Scope, Statistics};
 use maud::{Markup, PreEscaped, html};
 
+use super::conflict;
 use super::failures::STORY_CHARS_MAX;
 use super::picture::{Fault, Picture};
 use super::texts::clipped;
@@ -13,9 +14,11 @@ use crate::report::diagram::lattice::Standing;
 use crate::report::explanation::{self, WRONG};
 use crate::report::layout::counted;
 use crate::report::markup::{row, table};
-use crate::report::outage;
+use crate::report::{next_steps, outage, service};
+use crate::text::shell::relative;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::glossary;
+use crate::verdict::results::Results;
 
 /// The number of findings that are expanded when the page opens.
 const FINDINGS_OPEN: usize = 1;
@@ -44,8 +47,36 @@ pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> Ma
 
 /// A finding's sentence and the table of its operations.
 pub fn explained(explained: &Explanation) -> Markup {
+    html! { (sentence(explained)) (operations(explained)) }
+}
+
+fn sentence(explained: &Explanation) -> Markup {
+    html! { p { strong { (explained.title) } ": " (clipped(&explained.text, STORY_CHARS_MAX)) } }
+}
+
+/// Sets the parts between backticks as code. If they are not in pairs, the text stays as it is.
+pub fn with_code(text: &str) -> Markup {
+    if text.matches('`').count() % 2 == 1 {
+        return html! { (text) };
+    }
     html! {
-        p { strong { (explained.title) } ": " (clipped(&explained.text, STORY_CHARS_MAX)) }
+        @for (n, part) in text.split('`').enumerate() {
+            @if n % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
+/// The commands that help to explain a failed run. A page outlives `latest`, so they use the path.
+pub fn next_steps(run: &Results) -> Markup {
+    html! {
+        @for step in next_steps::of(run, &relative(&run.dir)) {
+            p.next { code { (step.command) } " " (step.purpose) "." }
+        }
+    }
+}
+
+fn operations(explained: &Explanation) -> Markup {
+    html! {
         .table.calls tabindex="0" {
             table {
                 @for (n, row) in explanation::table(&explained.operations).iter().enumerate() {
@@ -60,7 +91,7 @@ pub fn explained(explained: &Explanation) -> Markup {
 
 fn definition(entry: glossary::Entry, example_is: &str) -> Markup {
     html! {
-        p { code { (entry.name) } ": " (entry.definition) " " (example_is) ":" }
+        p { code { (entry.name) } ": " (with_code(entry.definition)) " " (example_is) ":" }
         pre { (entry.example().collect::<Vec<_>>().join("\n")) }
     }
 }
@@ -70,14 +101,20 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
     let bars = failure.ops.iter().map(|row| &picture.ops[*row as usize]);
     html! {
         li {
-            (explained(explanation))
+            (sentence(explanation))
+            .evidence {
+                (conflict::figure(picture, failure, found, explanation))
+                (operations(explanation))
+            }
+            @if let Some(cause) = &explanation.cause {
+                p { strong { "Usual cause" } ": " (with_code(cause)) }
+            }
             (super::logs::unusual(&explanation.unusual_lines))
             details {
                 summary { (found.anomaly) ": definition and proof" }
                 @if let Some(entry) = glossary::anomaly(found.anomaly) {
                     (definition(entry, "Example"))
                 }
-                @if let Some(cause) = &explanation.cause { p { "Usual cause: " (cause) } }
                 @if let Some(proof) = found.proof() {
                     p { "Proof: " (clipped(&proof, STORY_CHARS_MAX)) }
                 }
@@ -85,14 +122,16 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
                     p { "Possible prior states:" @for it in &failure.states { " " code { (it) } } }
                 }
                 @if let Some(svg) = &failure.diagram { (diagram(svg)) }
-            }
-            p.ops {
-                @if !failure.ops.is_empty() || !failure.beyond.is_empty() { "Operations" }
-                @for bar in bars { " " (bar.complete.unwrap_or(bar.invoke)) }
-                @for index in &failure.beyond { " " (index) " (not in the timeline)" }
-                @if !failure.ops.is_empty() {
-                    " " button.show type="button" data-failure=(number) { "Show in the timeline" }
+                @if !failure.ops.is_empty() || !failure.beyond.is_empty() {
+                    p.ops {
+                        "Indices in the history:"
+                        @for bar in bars { " " (bar.complete.unwrap_or(bar.invoke)) }
+                        @for index in &failure.beyond { " " (index) " (not in the timeline)" }
+                    }
                 }
+            }
+            @if !failure.ops.is_empty() {
+                button.show type="button" data-failure=(number) { "Show in the timeline" }
             }
         }
     }
@@ -121,7 +160,7 @@ pub fn lattice(report: &Report) -> Markup {
 pub fn notes(class: &str, notes: &[String]) -> Markup {
     html! {
         @if !notes.is_empty() {
-            ul.(class) { @for note in notes { li { (clipped(note, STORY_CHARS_MAX)) } } }
+            ul.(class) { @for note in notes { li { (with_code(&clipped(note, STORY_CHARS_MAX))) } } }
         }
     }
 }
@@ -133,7 +172,7 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> Markup {
         "from",
         "to",
         "longest outage",
-        "served",
+        "time served",
         "evidence",
     ];
     let served = statistics.map_or(&[][..], |statistics| &statistics.faults);
@@ -166,11 +205,11 @@ pub fn faults(picture: &Picture, statistics: Option<&Statistics>) -> Markup {
     }
 }
 
-/// The share of calls served, e.g. `98.5 % of 120`.
+/// The share of the time in which clients were served, as in the terminal.
 fn share(of: &Availability) -> String {
-    match of.invoked {
+    match of.client_ns {
         0 => unknown(),
-        all => format!("{:.1} % of {all}", 100.0 * of.served as f64 / all as f64),
+        _ => service::percent(of),
     }
 }
 
@@ -195,7 +234,7 @@ pub fn statistics(statistics: &Statistics) -> Markup {
     ];
     html! {
         (functions(&statistics.overall.functions))
-        p { "Availability: " (statistics.overall.availability.text()) }
+        p { "Served: " (statistics.overall.availability.text()) }
         @for (title, named, found) in parts {
             @if !found.is_empty() { details { summary { (title) } (scopes(named, found)) } }
         }
@@ -207,7 +246,7 @@ fn functions(functions: &[FunctionStatistics]) -> Markup {
         "Function",
         "ok",
         "failed",
-        "indefinite",
+        "unknown",
         "per second",
         "p50",
         "p95",
@@ -237,15 +276,7 @@ fn functions(functions: &[FunctionStatistics]) -> Markup {
 }
 
 fn scopes(named: &str, scopes: &[Scope]) -> Markup {
-    let head = [
-        named,
-        "from",
-        "to",
-        "ok",
-        "failed",
-        "indefinite",
-        "available",
-    ];
+    let head = [named, "from", "to", "ok", "failed", "unknown", "served"];
     let rows = scopes.iter().take(SCOPES_MAX).map(|scope| {
         let sum = |count: fn(&FunctionStatistics) -> u64| {
             scope.functions.iter().map(count).sum::<u64>().to_string()

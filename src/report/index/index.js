@@ -15,6 +15,7 @@ const runs = data.map((run, n) => {
   return {
     ...run, word, row: rows[n], look: chip.className.replace("chip ", ""),
     place: `${run.system}${run.version && ` (${run.version})`}, ${run.workload}`,
+    series: `${run.system}, ${run.workload}`,
     text: told.join(" ").toLowerCase(),
   };
 });
@@ -22,13 +23,15 @@ const runs = data.map((run, n) => {
 const FIGURES = {
   outage_ms: ["longest outage", "ms"],
   p99_ms: ["latency (p99 of the slowest function)", "ms"],
-  served_percent: ["calls served", "%"],
+  served_percent: ["share of the time served", "%"],
   recovery_ms: ["recovery time after the last fault", "ms"],
-  calls: ["calls made", ""],
+  calls: ["operations", ""],
 };
 
 const asked = new URLSearchParams(location.hash.slice(1));
-const chosen = { find: "", word: "", place: "", nemesis: "", figure: "outage_ms", one: "", other: "" };
+const chosen = {
+  find: "", word: "", place: "", nemesis: "", figure: "outage_ms", series: "", one: "", other: "",
+};
 for (const name of Object.keys(chosen)) chosen[name] = asked.get(name) ?? chosen[name];
 
 function element(name, said, className) {
@@ -111,29 +114,56 @@ function drawn(name, attributes, said) {
   return made;
 }
 
+/** Offers each system and workload of these runs, and returns the runs of the chosen one. */
+function oneSeries(measured) {
+  const counts = new Map();
+  for (const { series } of measured) counts.set(series, (counts.get(series) ?? 0) + 1);
+  const names = [...counts.keys()].sort((a, b) => counts.get(b) - counts.get(a));
+  const name = counts.has(chosen.series) ? chosen.series : names[0];
+  byId("series").replaceChildren(...names.map((it) => option(it, it)));
+  byId("series").value = name;
+  return measured.filter((run) => run.series === name);
+}
+
+/** The width that a start time needs on the horizontal axis, and that axis's height. */
+const TIME_PIXELS = 150, AXIS_PIXELS = 40;
+
+/** The horizontal axis at the height `y`, with the start times of as many runs as fit. */
+function timeAxis(measured, x, y, width) {
+  const centred = (at, down, said) => drawn("text", { x: at, y: y + down, "text-anchor": "middle" }, said);
+  const parts = [centred(width / 2, AXIS_PIXELS - 4,
+    measured.length ? "runs in the order of their start (UTC)" : "no run has this figure")];
+  let free = 0;
+  measured.forEach((run, n) => {
+    if (x(n) - TIME_PIXELS / 2 < free || x(n) + TIME_PIXELS / 2 > width) return;
+    free = x(n) + TIME_PIXELS / 2;
+    parts.push(drawn("line", { x1: x(n), x2: x(n), y1: y, y2: y + 6, class: "grid" }),
+      centred(x(n), 19, run.started.slice(0, 19).replace("T", " ")));
+  });
+  return parts;
+}
+
 /** Plots one point per run, oldest first. A vertical line marks each version change. */
 function plot(shown) {
-  const measured = shown.filter((run) => run.figures[chosen.figure] !== null).reverse();
-  const [width, height, left, top] = [Math.max(byId("plot").clientWidth, 280), 150, 64, 16];
+  const measured = oneSeries(shown.filter((run) => run.figures[chosen.figure] !== null)).reverse();
+  const [width, height, left, top] = [Math.max(byId("plot").clientWidth, 280), 180, 72, 16];
   const svg = drawn("svg", { width, height, role: "img" });
   svg.append(drawn("title", {}, FIGURES[chosen.figure][0]));
   const figures = measured.map((run) => run.figures[chosen.figure]);
   const most = figures.reduce((a, b) => Math.max(a, b), 0) || 1;
   const x = (n) => left + ((n + 0.5) / Math.max(measured.length, 1)) * (width - left - 8);
-  const y = (figure) => height - 12 - (figure / most) * (height - 12 - top);
+  const y = (figure) => height - AXIS_PIXELS - (figure / most) * (height - AXIS_PIXELS - top);
   for (const figure of [0, most / 2, most]) {
     const said = `${Number(figure.toPrecision(3)).toLocaleString("en")} ${FIGURES[chosen.figure][1]}`;
     svg.append(drawn("line", { x1: left, x2: width, y1: y(figure), y2: y(figure), class: "grid" }),
       drawn("text", { x: left - 6, y: y(figure) + 4, "text-anchor": "end" }, said));
   }
-  const versions = new Map();
+  svg.append(...timeAxis(measured, x, y(0), width));
   let labelled = -Infinity;
   measured.forEach((run, n) => {
-    const before = versions.get(run.system);
-    versions.set(run.system, run.version);
-    if (before !== undefined && before !== run.version) {
+    if (n > 0 && measured[n - 1].version !== run.version) {
       const at = (x(n) + x(n - 1)) / 2;
-      svg.append(drawn("line", { x1: at, x2: at, y1: 0, y2: height, class: "version" }));
+      svg.append(drawn("line", { x1: at, x2: at, y1: 0, y2: y(0), class: "version" }));
       if (at > labelled + LABEL_PIXELS) {
         svg.append(drawn("text", { x: at + 4, y: 10 }, run.version));
         labelled = at;
@@ -178,6 +208,7 @@ byId("figure").append(...Object.entries(FIGURES).map(([name, [said]]) => option(
 byId("find").addEventListener("input", () => show({ find: byId("find").value }));
 byId("verdict").addEventListener("change", () => show({ word: byId("verdict").value }));
 byId("figure").addEventListener("change", () => show({ figure: byId("figure").value }));
+byId("series").addEventListener("change", () => show({ series: byId("series").value }));
 byId("everything").addEventListener("click", () =>
   show({ find: "", word: "", place: "", nemesis: "" }));
 addEventListener("resize", () => plot(runs.filter(isShown)));

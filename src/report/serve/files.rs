@@ -11,6 +11,7 @@ use maud::html;
 use percent_encoding::percent_decode_str;
 
 use super::Body;
+use crate::report::index::campaigns;
 use crate::report::markup::{document, encoded};
 use crate::text::secret::stored;
 use crate::verdict::run_dir::RunDir;
@@ -21,7 +22,7 @@ const ARCHIVE: &str = ".tar.gz";
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Found {
-    /// The page of a run.
+    /// The page of a run or a campaign.
     Page(PathBuf),
     /// The report page of an active run. The page does not exist on disk yet.
     Unwritten(PathBuf),
@@ -66,9 +67,10 @@ pub fn find(store: &Path, path: &str) -> io::Result<Found> {
         return Ok(Found::Unwritten(inside(run.path().to_owned())?));
     }
     let found = inside(wanted.clone())?;
+    let is_page = is_page(&run) || campaigns::name_of_page(store, &found).is_some();
     match fs::metadata(&found)? {
         kind if kind.is_dir() => Ok(Found::Folder(found)),
-        kind if kind.is_file() && is_page(&run) => Ok(Found::Page(found)),
+        kind if kind.is_file() && is_page => Ok(Found::Page(found)),
         kind if kind.is_file() => Ok(Found::File(found)),
         // Never serve special files, such as a node's pipes and sockets.
         _ => Err(nothing()),
@@ -83,8 +85,8 @@ fn decoded(name: &str) -> Option<String> {
 
 /// Picks a media type so that browsers display text files and download other files.
 pub fn media_type(path: &Path) -> &'static str {
-    const TEXT: [&str; 9] = [
-        "log", "json", "jsonl", "tsv", "txt", "toml", "conf", "cnf", "edn",
+    const TEXT: [&str; 10] = [
+        "log", "json", "jsonl", "tsv", "txt", "toml", "conf", "cnf", "edn", "md",
     ];
     let ending = path.extension().and_then(|ending| ending.to_str());
     if ending.is_some_and(|ending| TEXT.contains(&ending)) {

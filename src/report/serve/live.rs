@@ -45,7 +45,10 @@ impl Live {
         };
         let setting = listing::setting(&dir).ok_or(io::ErrorKind::InvalidData)?;
         let title = format!("{} {}", setting.target_name(), setting.workload);
-        let sentence = format!("{title}, {} so far", counted(survey.calls.len(), "call"));
+        let sentence = format!(
+            "{title}, {} so far",
+            counted(survey.calls.len(), "operation")
+        );
         let details = lookup::details(survey, &dir.history(), None)?;
         let details = details.with_logs(LogPane::of(&dir, None));
         Ok(html::page(

@@ -30,7 +30,7 @@ fn file(store: &Path, owner: &Path) -> PathBuf {
 fn kept(path: &Path, name: &str) -> Option<String> {
     let path = path.canonicalize().ok()?;
     // The plan of a regression test is outside its store.
-    let usual = PathBuf::from(std::env::var_os("FAULTBENCH_STORE").unwrap_or("store".into()));
+    let usual = crate::text::file::default_results_dir();
     let stores = path
         .ancestors()
         .chain([&*usual])

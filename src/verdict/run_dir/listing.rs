@@ -1,5 +1,6 @@
 //! Summarizes the runs in a store for the index page.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -155,7 +156,6 @@ impl Entry {
 
     fn with(self, setting: &Setting) -> Entry {
         let name = setting.target_name();
-        let nemesis: Vec<String> = setting.nemesis.iter().map(ToString::to_string).collect();
         let options = setting
             .options
             .iter()
@@ -167,12 +167,20 @@ impl Entry {
                 changes => format!("{name} with {}", changes.join(" ")),
             },
             workload: setting.workload.clone(),
-            nemesis: if nemesis.is_empty() { "none".to_owned() } else { nemesis.join(", ") },
+            nemesis: fault_kinds(setting),
             nodes: setting.nodes,
             seed: setting.seed,
             ..self
         }
     }
+}
+
+/// Names each kind of fault once, however often a schedule repeats it.
+pub(crate) fn fault_kinds(setting: &Setting) -> String {
+    let mut kinds = Vec::from_iter(setting.nemesis.iter().map(ToString::to_string));
+    let mut named = BTreeSet::new();
+    kinds.retain(|kind| named.insert(kind.clone()));
+    if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
 }
 
 impl Figures {

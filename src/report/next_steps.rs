@@ -1,0 +1,91 @@
+//! The commands that follow up on a run, for the terminal and for the run's page.
+
+use std::path::Path;
+
+use super::layout::Text;
+use super::style::DIM;
+use super::text::again;
+use crate::text::file::default_results_dir;
+use crate::text::shell::{quote, relative};
+use crate::verdict::Exit;
+use crate::verdict::results::Results;
+use crate::verdict::run_dir::RunDir;
+
+const LATEST: &str = "latest";
+
+pub struct Step {
+    label: &'static str,
+    pub command: String,
+    /// What the command does, as in "finds the smallest failing test".
+    pub purpose: &'static str,
+}
+
+/// The commands that help to explain a failed run. They call the run `name`.
+pub fn of(results: &Results, name: &str) -> Vec<Step> {
+    let (exit, setting, run) = (results.verdict.exit(), &results.setting, quote(name));
+    let mut steps = Vec::new();
+    let mut add = |label, args: String, purpose| {
+        steps.push(Step {
+            label,
+            command: format!("faultbench {args}"),
+            purpose,
+        });
+    };
+    if exit == Exit::Safety && setting.origin.is_none() && setting.program.is_none() {
+        add(
+            "next",
+            format!("shrink {run}"),
+            "finds the smallest failing test",
+        );
+    }
+    let has_failed = matches!(exit, Exit::Safety | Exit::Liveness);
+    if has_failed && results.virtual_time.is_some() && results.times_ms.load > 0 {
+        add(
+            "why",
+            format!("why {run}"),
+            "finds the moment of the failure",
+        );
+    }
+    let first = results.explanations.first();
+    if !first
+        .map_or(&results.unusual_lines, |it| &it.unusual_lines)
+        .is_empty()
+    {
+        add(
+            "logs",
+            format!("logs {run} --finding 1"),
+            "shows the logs at that time",
+        );
+    }
+    steps
+}
+
+/// Ends the summary of a run. The paths name the run's own directory, so that they still lead to
+/// it after the next run.
+pub fn write(out: &mut Text, results: &Results) {
+    let dir = RunDir::open(Path::new(&results.dir));
+    let path = relative(dir.path());
+    for Step {
+        label,
+        command,
+        purpose,
+    } in of(results, if is_latest(&dir) { LATEST } else { &path })
+    {
+        out.copyable(label, [format!("{command}  {DIM}# {purpose}{DIM:#}")]);
+    }
+    out.command("again", &again(&results.setting, &path));
+    out.copyable(
+        "to report",
+        dir.issue().exists().then(|| relative(dir.issue())),
+    );
+    out.copyable("page", [relative(dir.page())]);
+}
+
+/// Whether `latest` names this run in a command without `--results-dir`.
+fn is_latest(run: &RunDir) -> bool {
+    let latest = RunDir::named(Path::new(LATEST), &default_results_dir());
+    latest
+        .path()
+        .canonicalize()
+        .is_ok_and(|it| it == run.path())
+}
