@@ -81,8 +81,8 @@ runs:
         path: ${{ runner.temp }}/${{ inputs.name }}-shards
         merge-multiple: true
 
-    # All shards must start from one memory, also those of a later attempt.
-    - name: Restore the memory that this run has started from
+    # All shards must start from one saved state, also those of a later attempt.
+    - name: Restore the saved state that this run has started from
       id: start
       if: inputs.campaign != ''
       uses: actions/cache/restore@v5
@@ -98,14 +98,14 @@ runs:
         key: ${{ inputs.name }}-memory-${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: ${{ inputs.name }}-memory-
 
-    - name: Create the memory
+    - name: Create the saved state
       if: inputs.campaign != ''
       shell: bash
       run: mkdir -p "$RUNNER_TEMP/$INPUT_NAME-memory"
       env:
         INPUT_NAME: ${{ inputs.name }}
 
-    - name: Keep the memory that this run starts from
+    - name: Keep the saved state that this run starts from
       if: inputs.campaign != '' && inputs.shard != '' && steps.start.outputs.cache-hit != 'true'
       uses: actions/cache/save@v5
       with:

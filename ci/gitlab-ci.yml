@@ -13,7 +13,7 @@ runs:
   script:
     - faultbench doctor
     - faultbench gate gate.toml --unjudged
-      --shard $CI_NODE_INDEX/$CI_NODE_TOTAL --store part-$CI_NODE_INDEX
+      --shard $CI_NODE_INDEX/$CI_NODE_TOTAL --results-dir part-$CI_NODE_INDEX
   artifacts:
     when: always
     paths: ["part-*"]

@@ -94,7 +94,8 @@ use crate::{
 #[derive(Parser)]
 #[command(name = "faultbench", version = crate::text::version::LONG, about)]
 #[command(max_term_width = 100)]
-#[command(after_help = format!("Examples:{}\n\n{}", examples(), Exit::help()))]
+#[command(after_help = format!("Examples:{}", examples()))]
+#[command(after_long_help = format!("Examples:{}\n\n{}", examples(), Exit::help()))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -115,17 +116,13 @@ fn examples() -> String {
 }
 
 const EXAMPLES: &str = "
+  faultbench doctor
+  faultbench new target mystore.toml
+  faultbench probe mystore.toml
+  faultbench campaign mystore.toml
   faultbench run --workload bank --nemesis partition
-  faultbench run --workload register --nemesis partition,kill,pause --time-limit 60s --seed 7
-  faultbench run --workload bank --bug split-transfer
-  faultbench probe ./mystore.toml
-  faultbench check history.edn --model cas-register
-  faultbench gate gate.toml --junit gate.xml
-  faultbench campaign etcd
-  faultbench selftest
-  faultbench serve
-  faultbench explain write-skew
-  faultbench list";
+  faultbench check history.edn
+  faultbench explain write-skew";
 
 #[derive(Subcommand)]
 enum Command {
@@ -234,7 +231,7 @@ pub fn main(args: impl Iterator<Item = OsString>) -> Exit {
         if failure.exit == Exit::Harness
             && crate::backend::host_watch::names_lack_of_space(&failure.message)
         {
-            errln!("this machine's disk is full; free some space, or pass another --store");
+            errln!("this machine's disk is full; free some space, or pass another --results-dir");
         }
         failure.exit
     })

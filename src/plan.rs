@@ -138,7 +138,7 @@ pub struct Setting {
     #[serde(default, skip_serializing_if = "DiskModel::is_first")]
     pub disk_model: DiskModel,
     /// Each node that has crashed or met an I/O error is used further, and restarted once more.
-    /// New plans have this for a lone node, and with `--sequel`.
+    /// New plans have this for a lone node, and with `--post-recovery-check`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sequel: bool,
     /// The post-recovery check leaves out its restarts. A rerun uses this to tell whether a failure

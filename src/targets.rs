@@ -163,7 +163,7 @@ fn described(setting: &Setting) -> Result<Description, String> {
     if workload.needs_library() && setting.concurrency > 1 {
         let name = &setting.workload;
         return Err(format!(
-            "workload {name} makes one call at a time; remove --concurrency"
+            "workload {name} makes one operation at a time; remove --concurrency"
         ));
     }
     if workload.moves_sessions() {

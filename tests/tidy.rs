@@ -7,6 +7,9 @@ mod effects;
 mod fields;
 #[path = "tidy/findings.rs"]
 mod findings;
+#[cfg(target_os = "linux")]
+#[path = "tidy/help.rs"]
+mod help;
 #[path = "tidy/layers.rs"]
 mod layers;
 #[cfg(target_os = "linux")]

@@ -94,7 +94,8 @@ impl Backend for GuestKernel {
     }
 
     fn check_fabric(&self, fabric: &FabricChoice) -> Result<(), RunError> {
-        let problem = || RunError::Refused("--virtual supports only --fabric user".to_owned());
+        let problem =
+            || RunError::Refused("--virtual supports only --network-mode user".to_owned());
         let is_supported = fabric.backend.is_in_user_space();
         is_supported.then_some(()).ok_or_else(problem)
     }

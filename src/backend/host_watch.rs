@@ -89,7 +89,7 @@ fn below_virtual_disks(run: &FinishedRun) -> Option<String> {
         .iter()
         .find_map(|(_, it)| it.exhausted.as_ref())?;
     Some(format!(
-        "the host failed below a virtual disk, in {call}. Free some space or pass another --store, \
+        "the host failed below a virtual disk, in {call}. Free some space or pass another --results-dir, \
          and check the limits on memory and open files"
     ))
 }
@@ -99,7 +99,7 @@ fn space(run: &FinishedRun, plan: &Plan, dir: &RunDir) -> Option<String> {
     let has_complained = !plan.needs().disks && complains_of_space(run, dir);
     let left = if has_complained { LOW } else { FULL }.lacking_in(dir.path())?;
     Some(format!(
-        "the host's disk is too full: {left} in {}. Free some space, or pass another --store",
+        "the host's disk is too full: {left} in {}. Free some space, or pass another --results-dir",
         dir.path().display()
     ))
 }

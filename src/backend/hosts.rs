@@ -37,7 +37,7 @@ impl Backend for ExistingHosts {
     }
 
     fn check_fabric(&self, _: &FabricChoice) -> Result<(), RunError> {
-        let problem = "existing hosts do not support --fabric";
+        let problem = "existing hosts do not support --network-mode";
         Err(RunError::Refused(problem.to_owned()))
     }
 

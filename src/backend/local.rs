@@ -94,7 +94,7 @@ impl Backend for Local {
             && !run.plan.setting.images.is_empty()
         {
             return Err(RunError::Refused(format!(
-                "containers need namespaces, which the loopback fabric does not have; it is used for \
+                "containers need namespaces, which --network-mode loopback does not have; it is used for \
                  this reason: {}. --virtual needs no namespaces",
                 fabric.why
             )));
@@ -123,7 +123,7 @@ fn best_fabric() -> Result<FabricChoice, String> {
         return Ok(FabricChoice::of_host());
     };
     errln!(
-        "using --fabric loopback, which supports fewer faults. This host does not allow \
+        "using --network-mode loopback, which supports fewer faults. This host does not allow \
          namespaces: {why}"
     );
     let backend = fabric::Backend::Loopback;

@@ -215,7 +215,7 @@ impl FinishedRun {
 /// The reader's advice names flags of `check`, which a run does not have.
 fn unreadable(mut error: AnalysisError) -> String {
     if let AnalysisError::Read(ReadError::Malformed { advice, .. }) = &mut error {
-        "if the disk is full, free some space or pass another --store".clone_into(advice);
+        "if the disk is full, free some space or pass another --results-dir".clone_into(advice);
     }
     error.to_string()
 }

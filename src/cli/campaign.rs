@@ -49,7 +49,7 @@ const VIRTUAL_HELP: &str =
 ///
 /// Tries every class of fault, alone, in sequences and at each kind of file operation, and says
 /// which of them the store tolerates. Groups the findings, and shrinks one of each kind. In the
-/// same --store, the next campaign replays them, and goes on to what this one has not tried.
+/// same --results-dir, the next campaign replays them, and goes on to what this one has not tried.
 #[derive(Args)]
 #[command(mut_arg("with", |arg| arg.help(WITH_HELP)))]
 #[command(mut_arg("rate", |arg| arg.help(RATE_HELP)))]
@@ -65,8 +65,8 @@ Examples:
   faultbench campaign ./mystore.toml --known known.toml --junit campaign.xml
   faultbench campaign etcd --on slurm --workers 20
 
-The worst failure sets the exit code, as for `run`. A known finding or a fault that is not promised
-excuses it only if a run without that fault lacks it.")]
+The worst failure sets the exit code, as for `run`. Before it ignores an expected failure,
+faultbench repeats the run without the fault. If the failure returns, it counts.")]
 pub struct CampaignArgs {
     #[command(flatten)]
     run: RunOptions<CampaignArgs>,
@@ -160,7 +160,7 @@ enum Only {
     CrashPoints,
     /// A recovery from each state that a power cut could leave
     CrashStates,
-    /// An error, a lost answer or a delay for each kind of request between nodes
+    /// An error, a lost response or a delay for each kind of request between nodes
     Requests,
 }
 

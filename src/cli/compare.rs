@@ -19,7 +19,7 @@ use crate::targets::typed;
 use crate::text::file::replace;
 use crate::verdict::Exit;
 
-/// Compare the consistency and cost of several stores under the same workload and faults
+/// Compare the consistency and cost of several stores under the same faults
 ///
 /// Each store is checked against the consistency models available for the workload, regardless of
 /// what the store promises. The table shows the strongest model that held, along with read

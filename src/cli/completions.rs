@@ -13,6 +13,7 @@ Examples:
   faultbench completions bash > ~/.local/share/bash-completion/completions/faultbench
   faultbench completions fish > ~/.config/fish/completions/faultbench.fish")]
 pub struct CompletionsArgs {
+    /// The shell that will read the script
     shell: Shell,
 }
 

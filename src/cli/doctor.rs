@@ -21,7 +21,8 @@ pub struct DoctorArgs {
     /// Directory where runs will be saved
     #[cfg(can_run)]
     #[arg(
-        long,
+        long = "results-dir",
+        alias = "store",
         default_value = "store",
         value_name = "DIR",
         env = "FAULTBENCH_STORE"

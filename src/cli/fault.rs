@@ -35,6 +35,10 @@ pub struct FaultArgs {
 #[derive(Subcommand)]
 enum FaultCommand {
     /// Start a fault, and print its number once it is in effect or its trigger is armed
+    #[command(after_help = "\
+Examples:
+  faultbench fault start partition:leader
+  faultbench fault start 'power on n2 when sync:*.wal #3'")]
     Start {
         /// One entry of a schedule, without `at` and `every`. Without `for`, it lasts until `end`
         fault: String,
@@ -42,6 +46,10 @@ enum FaultCommand {
         common: Common,
     },
     /// End a fault, and print the evidence of its effect
+    #[command(after_help = "\
+Examples:
+  faultbench fault end
+  faultbench fault end 2")]
     End {
         /// The fault's number [default: all that are left]
         number: Option<u32>,
@@ -49,6 +57,9 @@ enum FaultCommand {
         common: Common,
     },
     /// Wait until a fault's trigger has fired
+    #[command(after_help = "\
+Examples:
+  faultbench fault fired 1 --within 10s")]
     Fired {
         /// The fault's number
         number: u32,
@@ -59,11 +70,18 @@ enum FaultCommand {
         common: Common,
     },
     /// Wait until every node is ready again, and all agree on the leader
+    #[command(after_help = "\
+Examples:
+  faultbench fault wait")]
     Wait {
         #[command(flatten)]
         common: Common,
     },
     /// Wait until there is a leader, and print its name
+    #[command(after_help = "\
+Examples:
+  faultbench fault leader
+  faultbench fault leader --not n1")]
     Leader {
         /// The role whose leader it is [default: that of --not, or the first that has one]
         #[arg(long)]
@@ -81,7 +99,7 @@ enum FaultCommand {
 
 #[derive(Args)]
 struct Common {
-    /// Print the answer, or the error, as one JSON object
+    /// Print the result, or the error, as one JSON object
     #[arg(long)]
     json: bool,
 

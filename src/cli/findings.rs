@@ -14,7 +14,7 @@ use crate::series::gate::seeds::{SeedList, Seeds};
 use crate::text::file::replace;
 use crate::verdict::Exit;
 
-/// Reproduce known results for real databases, and print the command behind each result
+/// Reproduce the manual's results for real databases
 ///
 /// Some databases lose acknowledged writes; others keep their guarantees. The results are listed in
 /// docs/examples/findings.md. Install each database first, or pass the path of its binary with

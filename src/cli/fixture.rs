@@ -17,6 +17,9 @@ use crate::verdict::run_dir::RunDir;
 
 /// Save a violation as a minimal history with its verdict
 #[derive(Args)]
+#[command(after_help = "\
+Examples:
+  faultbench fixture add latest")]
 pub struct FixtureArgs {
     #[command(subcommand)]
     command: FixtureCommand,

@@ -16,7 +16,7 @@ use crate::verdict::run_dir::listing;
 #[command(after_help = "\
 Examples:
   faultbench index --html store/index.html
-  faultbench index --store ci/store --html public/runs.html")]
+  faultbench index --results-dir ci/store --html public/runs.html")]
 pub struct IndexArgs {
     #[command(flatten)]
     store: StoreDir,

@@ -108,6 +108,20 @@ impl Kind {
     }
 }
 
+/// The kind, the name and the description of each entry that `explain` adds to the glossary.
+pub(super) fn described() -> Vec<[String; 3]> {
+    let kinds = [
+        Kind::Workloads,
+        Kind::Nemeses,
+        Kind::Victims,
+        Kind::Checkers,
+        Kind::Formats,
+    ];
+    let rows = kinds.into_iter().flat_map(Kind::rows);
+    rows.map(|it| [it.kind.to_owned(), it.name, it.about])
+        .collect()
+}
+
 fn rows<'a>(kind: &'static str, named: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<Row> {
     named
         .map(|(name, about)| Row::new(kind, name, about))

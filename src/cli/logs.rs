@@ -1,4 +1,4 @@
-//! `faultbench logs`: a run's log lines, faults and calls on one clock.
+//! `faultbench logs`: a run's log lines, faults and operations on one clock.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
@@ -21,11 +21,11 @@ use crate::verdict::logs::{Logs, Span, WHOLE_RUN, window};
 use crate::verdict::results::{ReadError, Results};
 use crate::verdict::run_dir::{RunDir, listing};
 
-/// Show a run's log lines, faults and calls on one clock
+/// Show a run's log lines, faults and operations on one clock
 ///
 /// Each line has the time at which it arrived, on the clock that findings use. Addresses are
-/// replaced with the names of their nodes. `!` marks a rare line, `>` a call, `<` its answer, and
-/// `=` a fault, a phase or a change of leader.
+/// replaced with the names of their nodes. `!` marks a rare line, `>` an operation, `<` its response,
+/// and `=` a fault, a phase or a change of leader.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -63,21 +63,21 @@ pub struct LogsArgs {
     #[arg(long, value_name = "TIME", value_parser = time)]
     to: Option<i64>,
 
-    /// Show only the lines and calls of these nodes or roles
+    /// Show only the lines and operations of these nodes or roles
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     node: Vec<String>,
 
-    /// Show only the lines and calls that contain this text. Case is ignored, and * stands for any
-    /// text
+    /// Show only the lines and operations that contain this text. Case is ignored, and * stands for
+    /// any text
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     grep: Option<String>,
 
-    /// Leave out the log lines whose message also occurs in quiet periods or in passing runs
+    /// Leave out the log lines whose message also occurs without faults or in passing runs
     #[arg(long)]
     rare: bool,
 
-    /// Which calls to show [default: all with --around, otherwise findings]
-    #[arg(long, value_enum, value_name = "WHICH")]
+    /// Which operations to show [default: all with --around, otherwise findings]
+    #[arg(long = "operations", alias = "calls", value_enum, value_name = "WHICH")]
     calls: Option<Calls>,
 
     /// Print each row as a line of JSON
@@ -188,7 +188,7 @@ fn read(run: &RunDir) -> Result<(Setting, Option<Results>), String> {
             None => Ok((Plan::load(&run.plan())?.setting, None)),
         },
         Err(ReadError::Open { .. }) => Err(format!(
-            "there is no run at {}; give a run's directory, or its store with --store",
+            "there is no run at {}; give a run's directory, or pass --results-dir",
             run.path().display()
         )),
         Err(error) => Err(error.to_string()),

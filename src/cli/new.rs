@@ -16,6 +16,11 @@ use crate::verdict::Exit;
 
 /// Write a target file, or the skeleton of a client program or a driver
 #[derive(Args)]
+#[command(after_help = "\
+Examples:
+  faultbench new target mystore.toml
+  faultbench new client --lang go
+  faultbench new driver --lang rust my-driver")]
 pub struct NewArgs {
     #[command(subcommand)]
     starter: Starter,
@@ -24,8 +29,17 @@ pub struct NewArgs {
 #[derive(Subcommand)]
 enum Starter {
     /// Write a commented target file, from a compose file if there is one
+    #[command(after_help = "\
+Examples:
+  faultbench new target mystore.toml
+  faultbench new target mystore.toml --replicated
+  faultbench new target --compose compose.yaml")]
     Target(target::TargetArgs),
     /// Write the skeleton of a client program, for you to fill in with code that calls your store
+    #[command(after_help = "\
+Examples:
+  faultbench new client
+  faultbench new client --lang go my-client")]
     Client {
         /// The client's language
         #[arg(long, value_enum, default_value = "python")]
@@ -36,6 +50,10 @@ enum Starter {
         dir: PathBuf,
     },
     /// Write a driver and its target file, to test a storage engine without a server
+    #[command(after_help = "\
+Examples:
+  faultbench new driver
+  faultbench new driver --lang rust my-driver")]
     Driver(driver::DriverArgs),
 }
 

@@ -41,7 +41,7 @@ pub struct OnOptions {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum EngineKind {
-    /// An array job; --store must be a directory that all nodes share
+    /// An array job; --results-dir must be a directory that all nodes share
     Slurm,
     /// An Indexed Job, through kubectl
     Kubernetes,

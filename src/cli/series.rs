@@ -64,7 +64,12 @@ pub struct OutputOptions {
 
     /// How packets travel between nodes [default: user, or loopback if the host does not allow
     /// namespaces]
-    #[arg(long, value_enum, value_name = "KIND")]
+    #[arg(
+        long = "network-mode",
+        alias = "fabric",
+        value_enum,
+        value_name = "KIND"
+    )]
     fabric: Option<FabricArg>,
 
     /// In virtual or simulated time: run twice, and report whether the histories are identical
@@ -81,7 +86,7 @@ enum CaptureArg {
     Arrivals,
 }
 
-/// A value of `--fabric`.
+/// A value of `--network-mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum FabricArg {
     /// A user-space switch between network namespaces; supports all faults
@@ -172,7 +177,7 @@ impl OutputOptions {
         }
     }
 
-    /// Formats these options as arguments for a shard. `--store` is not included.
+    /// Formats these options as arguments for a shard. `--results-dir` is not included.
     pub fn args(&self) -> Vec<String> {
         let switches = [
             (self.keep_data, "--keep-data"),
@@ -187,6 +192,7 @@ impl OutputOptions {
         let fabric = self
             .fabric
             .map(|fabric| fabric.choice().backend.asked_for());
+        // A worker's image may have an earlier version, which knows only this name.
         let fabric = fabric.map(|name| format!("--fabric={name}"));
         let jobs = self.series.jobs.map(|jobs| format!("--jobs={jobs}"));
         let args = switches.map(|(_, switch)| switch.to_owned());

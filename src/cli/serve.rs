@@ -12,12 +12,12 @@ use crate::verdict::Exit;
 
 /// Browse campaigns and runs in a web browser, including runs in progress
 ///
-/// Serves only files in the --store directory. By default, only this machine can connect.
+/// Serves only files in the results directory. By default, only this machine can connect.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   faultbench serve
-  faultbench serve --store ci/store --listen 127.0.0.1:9000
+  faultbench serve --results-dir ci/store --listen 127.0.0.1:9000
   faultbench serve --listen 0.0.0.0:8080    # open to anyone who can reach this machine")]
 pub struct ServeArgs {
     #[command(flatten)]
@@ -32,7 +32,7 @@ pub fn main(args: &ServeArgs) -> CommandResult {
     if !args.store.is_dir() {
         let store = args.store.display();
         return Err(Failure::usage(format!(
-            "there are no saved runs in {store}: create one with `faultbench run`, or pass --store"
+            "there are no saved runs in {store}: create one with `faultbench run`, or pass --results-dir"
         )));
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::harness)?;

@@ -52,8 +52,13 @@ pub struct ShrinkArgs {
     #[command(flatten)]
     store: StoreDir,
 
-    /// The network fabric between nodes [default: same as for `faultbench run`]
-    #[arg(long, value_enum, value_name = "KIND")]
+    /// How packets travel between nodes [default: same as for `faultbench run`]
+    #[arg(
+        long = "network-mode",
+        alias = "fabric",
+        value_enum,
+        value_name = "KIND"
+    )]
     fabric: Option<FabricArg>,
 
     /// Number of runs at once [default: two per core]

@@ -1,4 +1,4 @@
-//! The `--store` option, shared by all commands that read or write runs.
+//! The `--results-dir` option, shared by all commands that read or write runs.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,8 @@ use clap::Args;
 pub struct StoreDir {
     /// Directory where runs are saved
     #[arg(
-        long = "store",
+        long = "results-dir",
+        alias = "store",
         default_value = "store",
         value_name = "DIR",
         env = "FAULTBENCH_STORE"

@@ -133,3 +133,26 @@ fn a_campaign_passes_on_its_options_and_those_after_the_dashes_win() {
          --time-limit=5s --rate=10"
     );
 }
+
+#[test]
+fn older_flags_mean_the_same() {
+    for (old, new) in [
+        (
+            "run --store x --fabric Kernel --sequel",
+            "run --results-dir x --network-mode kernel --post-recovery-check",
+        ),
+        ("shrink --fabric user", "shrink --network-mode user"),
+        ("doctor --store x", "doctor --results-dir x"),
+        ("logs --calls all", "logs --operations all"),
+    ] {
+        let old = typed::tidied(&command(), old.split(' ').map(OsString::from).collect());
+        let old = command().no_binary_name(true).try_get_matches_from(old);
+        assert_eq!(old.unwrap(), matches(new).unwrap(), "{new}");
+    }
+    let stored = RunSpec::parse(&["--post-recovery-check"]).unwrap().args();
+    assert_eq!(stored, ["--sequel"]);
+    assert_eq!(
+        crate::text::shell::command(&stored),
+        "faultbench run --post-recovery-check"
+    );
+}

@@ -57,7 +57,9 @@ pub fn consistency_name(typed: &str) -> Result<String, String> {
 
 fn long<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let mut args = command.get_arguments();
-    args.find(|arg| arg.get_long() == Some(name))
+    args.find(|arg| {
+        arg.get_long() == Some(name) || arg.get_all_aliases().is_some_and(|it| it.contains(&name))
+    })
 }
 
 fn value(arg: &Arg, typed: &str) -> String {

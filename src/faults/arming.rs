@@ -127,7 +127,7 @@ fn requests_seen(wanted: &RequestEvent, counts: &[RequestCount]) -> String {
         None if counts.is_empty() => {
             "; no request was sent. In `a>b`, `a` opens the connection".to_owned()
         }
-        None => "; no request has had a successful answer".to_owned(),
+        None => "; no request has had a successful response".to_owned(),
     }
 }
 

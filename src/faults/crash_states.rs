@@ -264,7 +264,7 @@ impl fmt::Display for StatesTried {
         } = self;
         write!(
             f,
-            "tried: {tried} of up to {distinct} distinct ones, {with_sequel} with the sequel"
+            "tried: {tried} of up to {distinct} distinct ones, {with_sequel} with the post-recovery check"
         )?;
         if *of_second_crashes > 0 || self.started_alone == 0 {
             write!(f, " and {of_second_crashes} after a second crash")?;

@@ -42,19 +42,19 @@ pub const FAMILY: Family = Family {
         },
         Mode {
             name: "drop",
-            about: "no answer comes; the connection is reset when the fault ends",
+            about: "no response comes; the connection is reset when the fault ends",
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Drop)),
         },
         Mode {
             name: "cut",
-            about: "the HTTP answer breaks off in its body",
+            about: "the HTTP response breaks off in its body",
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Cut)),
         },
         Mode {
             name: "late",
-            about: "the request, or its answer, arrives when the fault ends",
+            about: "the request, or its response, arrives when the fault ends",
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Late)),
         },
@@ -122,7 +122,7 @@ impl RequestFault {
             _ if self.needs_http() && !event.pattern.is_http() => {
                 Err("it needs an HTTP request; for a message, use request:reset")
             }
-            (RequestFault::Cut, Side::Before) => Err("it needs an answer; write `when after`"),
+            (RequestFault::Cut, Side::Before) => Err("it needs a response; write `when after`"),
             (RequestFault::Orphan, Side::After) => Err("it delays a request; write `when before`"),
             _ => Ok(()),
         }

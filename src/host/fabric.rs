@@ -76,14 +76,14 @@ const HUB_OCTET: u8 = 254;
 
 #[derive(Debug, thiserror::Error)]
 pub enum FabricError {
-    #[error("a fabric supports 1 to {FABRIC_NODES_MAX} nodes, not {nodes}")]
+    #[error("the network supports 1 to {FABRIC_NODES_MAX} nodes, not {nodes}")]
     Nodes { nodes: usize },
     #[error(
         "a node cannot have the address {address}: it is reserved, or another node or the clients \
          have it"
     )]
     Address { address: Ipv4Addr },
-    #[error("the loopback fabric has no static addresses; remove `address`, or use --virtual")]
+    #[error("--network-mode loopback has no static addresses; remove `address`, or use --virtual")]
     NoStaticAddresses,
     #[error("cannot build the network between nodes: {0}")]
     Refused(#[from] Refused),
@@ -229,7 +229,7 @@ impl Fabric {
     pub fn impose(&self, links: &[Link], conditions: &Conditions) -> Result<Imposed, String> {
         self.choice.backend.can_have(conditions)?;
         if !self.choice.backend.is_in_user_space() && links.iter().any(Link::is_of_clients) {
-            return Err("faults on the links of clients need `--fabric user`".to_owned());
+            return Err("faults on the links of clients need `--network-mode user`".to_owned());
         }
         let imposed = self
             .control
@@ -387,11 +387,11 @@ impl Fabric {
     pub fn capture_in(&self, path: &Path, mode: CaptureMode) -> io::Result<()> {
         let unseen = match self.carrier {
             Carrier::Switch { .. } => None,
-            Carrier::Kernel(_) => Some("the kernel fabric bypasses the user-space switch"),
-            Carrier::Loopback(_) => Some("the loopback fabric carries TCP streams"),
+            Carrier::Kernel(_) => Some("--network-mode kernel bypasses the user-space switch"),
+            Carrier::Loopback(_) => Some("--network-mode loopback carries TCP streams"),
         };
         if let Some(why) = unseen {
-            let why = format!("{why}, so it cannot capture packets; use `--fabric user`");
+            let why = format!("{why}, so it cannot capture packets; use `--network-mode user`");
             return Err(io::Error::new(io::ErrorKind::Unsupported, why));
         }
         let capture = Capture::create(path, &self.links.ports(), mode)?;
@@ -461,7 +461,11 @@ fn wire_in_thread<T: Send>(wire: impl FnOnce() -> Result<T, Refused> + Send) -> 
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("fabric-wiring".to_owned());
         let thread = builder.spawn_scoped(scope, wire).map_err(|error| {
-            Refused::io("clone", &error, "cannot start the fabric setup thread")
+            Refused::io(
+                "clone",
+                &error,
+                "cannot start the thread that sets up the network",
+            )
         })?;
         match thread.join() {
             Ok(wiring) => wiring,

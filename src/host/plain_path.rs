@@ -52,7 +52,7 @@ impl PlainPath {
         made.unwrap_or_else(|| {
             tracing::warn!(
                 "the nodes may misread the path {}, and no link to it can be made in /tmp; set \
-                 TMPDIR or --store to a path with only ASCII letters, digits and `._-`",
+                 TMPDIR or --results-dir to a path with only ASCII letters, digits and `._-`",
                 real.display()
             );
             PlainPath::unchanged(real)

@@ -25,7 +25,7 @@ impl FromStr for Burst {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Burst, String> {
-        let expected = || "expected a number of calls and a time, such as 5000@2s".to_owned();
+        let expected = || "expected a number of operations and a time, such as 5000@2s".to_owned();
         let (calls, at) = text.split_once('@').ok_or_else(expected)?;
         let at = duration::parse(at.trim()).map_err(|error| error.to_string())?;
         Ok(Burst {
@@ -57,7 +57,12 @@ impl Setting {
     pub(super) fn check_bursts(&self) -> Result<(), PlanError> {
         let mut earliest_ms = 0;
         for burst in &self.bursts {
-            in_range("the number of calls of a --burst", burst.calls, 1, OPS_MAX)?;
+            in_range(
+                "the number of operations of a --burst",
+                burst.calls,
+                1,
+                OPS_MAX,
+            )?;
             if !(earliest_ms..self.time_limit_ms).contains(&burst.at_ms) {
                 return Err(PlanError::Options(format!(
                     "--burst {burst} must come after the burst before it, and before --time-limit"

@@ -33,7 +33,7 @@ pub fn text(found: &Abilities) -> String {
     let fabric = &found.fabric;
     let _ = writeln!(
         out,
-        "\ndefault network between nodes: --fabric {}, using {} ({})",
+        "\ndefault network between nodes: --network-mode {}, using {} ({})",
         fabric.backend.asked_for(),
         fabric.backend,
         fabric.why

@@ -10,7 +10,15 @@ use crate::verdict::explanation::operations::Operation;
 
 /// Marks an operation with a wrong answer.
 pub const WRONG: &str = "✗";
-const HEADINGS: [&str; 7] = ["", "time", "process", "node", "call", "answer", "note"];
+const HEADINGS: [&str; 7] = [
+    "",
+    "time",
+    "process",
+    "node",
+    "operation",
+    "response",
+    "note",
+];
 
 pub fn write(out: &mut String, explanation: &Explanation) {
     let _ = writeln!(

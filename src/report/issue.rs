@@ -117,7 +117,7 @@ impl Issue<'_> {
                 code(&Vec::from_iter(it.argv.iter().map(|it| quote(it))).join(" "))
             ),
             None => format!(
-                "Run the workload {} with {}, at {} calls/s.",
+                "Run the workload {} with {}, at {} operations/s.",
                 code(&setting.workload),
                 counted(setting.concurrency, "client"),
                 setting.rate_per_s
@@ -153,7 +153,7 @@ impl Issue<'_> {
         if let Some(it) = &self.repeats.smallest {
             let size = format!(
                 "{} and {}",
-                counted(it.calls, "call"),
+                counted(it.calls, "operation"),
                 counted(it.faults, "fault")
             );
             let _ = write!(

@@ -105,7 +105,7 @@ fn figures(load: LoadSoFar) -> String {
     let seconds = load.elapsed.as_secs_f64();
     let rate = load.issued as f64 / seconds.max(f64::EPSILON);
     format!(
-        "{seconds:.1} of {} s, {} calls made, {} succeeded, {rate:.0}/s",
+        "{seconds:.1} of {} s, {} operations, {} succeeded, {rate:.0}/s",
         load.limit.as_secs_f64(),
         load.issued,
         load.succeeded,

@@ -20,8 +20,8 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
     let all = &statistics.overall.availability;
     let mut text = match (all.invoked, all.client_ns) {
         (0, _) => "no requests".to_owned(),
-        (invoked, _) if all.is_lower_bound => format!("all {invoked} calls served"),
-        (invoked, 0) => format!("{} of {invoked} calls served", all.served),
+        (invoked, _) if all.is_lower_bound => format!("all {invoked} operations served"),
+        (invoked, 0) => format!("{} of {invoked} operations served", all.served),
         (invoked, _) => format!(
             "served {} of the time; the rest went to operations that failed or timed out \
              ({} of {invoked})",

@@ -159,7 +159,7 @@ fn precise(ns: i64) -> String {
 fn label(kind: Kind) -> &'static str {
     match kind {
         Kind::Fault => "fault",
-        Kind::Call => "call",
+        Kind::Call => "op",
         Kind::RareLog => "log !",
         Kind::File => "file",
         Kind::Log => "log",

@@ -151,6 +151,7 @@ pub struct Description {
     /// faults last longer than this.
     #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
     #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
+    #[serde(rename = "failover-time", alias = "notices")]
     pub notices: Option<Duration>,
     /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]

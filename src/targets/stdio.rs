@@ -281,7 +281,9 @@ fn says_lost(line: &[u8]) -> bool {
 
 fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
-        format!("a valid answer looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})")
+        format!(
+            "a valid response looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})"
+        )
     })?;
     if answer.id != id {
         return Err(format!("its id must be {id}, as in the request"));

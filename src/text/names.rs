@@ -40,6 +40,18 @@ pub fn closest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     close.max_by(|a, b| likeness(a).total_cmp(&likeness(b)))
 }
 
+/// The names that are close to `typed` or contain it, the closest first.
+pub(crate) fn similar<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let meant = plain(typed);
+    let likeness = |name: &str| strsim::jaro(&meant, &plain(name));
+    let mut close = Vec::from_iter(
+        known.filter(|it| likeness(it) >= SIMILARITY_MIN || plain(it).contains(&meant)),
+    );
+    close.sort_by(|a, b| likeness(b).total_cmp(&likeness(a)).then(a.cmp(b)));
+    close.dedup();
+    close
+}
+
 /// Splits a comma-separated list, ignoring spaces and empty entries.
 pub fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',')

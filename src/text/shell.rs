@@ -4,9 +4,32 @@ use std::fmt::Display;
 
 use super::secret::echoes::masked;
 
+/// The options of a run that were renamed, each with its older name first. Plans and journals keep
+/// that name, because it is part of their hashes and identities.
+const RENAMED: [(&str, &str); 1] = [("sequel", "post-recovery-check")];
+
+/// The name that people see for an option of a run.
+pub(crate) fn shown_option(name: &str) -> &str {
+    RENAMED
+        .iter()
+        .find(|it| it.0 == name)
+        .map_or(name, |it| it.1)
+}
+
+/// The name that files store for an option of a run, if it differs.
+pub(crate) fn stored_option(name: &str) -> Option<&'static str> {
+    RENAMED
+        .iter()
+        .find(|it| super::names::same(name, it.1))
+        .map(|it| it.0)
+}
+
 /// Formats a `faultbench run` command line.
 pub fn command(args: &[String]) -> String {
-    let quoted = args.iter().map(|arg| quote(arg));
+    let quoted = args.iter().map(|arg| match arg.strip_prefix("--") {
+        Some(name) => quote(&format!("--{}", shown_option(name))),
+        None => quote(arg),
+    });
     let args: Vec<String> = quoted.collect();
     format!("faultbench run {}", args.join(" "))
 }

@@ -1,4 +1,4 @@
-//! Definitions and examples of all anomalies and consistency models.
+//! Definitions of the manual's terms, and of all anomalies and consistency models.
 //!
 //! The entries are read from the tables in `docs/reference/glossary.md`, so they always match the
 //! manual.
@@ -28,6 +28,16 @@ impl Entry {
     pub fn example(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.example.split("<br>")
     }
+}
+
+/// Each term of the manual, with its meaning.
+pub fn terms() -> impl Iterator<Item = [&'static str; 2]> {
+    rows("term")
+}
+
+/// Each name that JSON, stored files or an alias still use, with the manual's term for it.
+pub fn older_names() -> impl Iterator<Item = [&'static str; 2]> {
+    rows("older name").flat_map(|[names, term]| names.split("`, `").map(move |name| [name, term]))
 }
 
 /// Every anomaly that a checker can report.
@@ -76,15 +86,18 @@ fn model_row(model: Model) -> [&'static str; 4] {
 
 /// The rows of all tables whose first column has this heading.
 fn rows<const N: usize>(heading: &'static str) -> impl Iterator<Item = [&'static str; N]> {
-    let mut table = "";
+    let mut table = None;
     PAGE.lines().filter_map(move |line| {
+        if !line.starts_with('|') {
+            table = None;
+        }
         let cells = line.strip_prefix("| ")?.split_terminator('|');
         let cells: Vec<&str> = cells.map(|cell| cell.trim_matches([' ', '`'])).collect();
-        if !line.starts_with("| `") {
-            table = cells[0];
+        if table.is_none() {
+            table = Some(cells[0]);
             return None;
         }
-        cells.try_into().ok().filter(|_| table == heading)
+        cells.try_into().ok().filter(|_| table == Some(heading))
     })
 }
 

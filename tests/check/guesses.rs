@@ -152,7 +152,7 @@ fn answers_that_no_checker_judges_are_named() {
         &[],
         &lengths,
         0,
-        "`enqueue` calls whose answers are ignored",
+        "`enqueue` operations whose responses are ignored",
     );
     let table = "op,value,result,found,start,end\nget,,8,false,1,2\nput,3,,,3,4\nget,,3,true,5,6\n";
     expect(&[], table, 0, "their `result` is ignored");

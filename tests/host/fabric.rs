@@ -229,7 +229,7 @@ fn sizes() -> i32 {
         let error = Fabric::build(nodes, SEED).err().unwrap();
         assert_eq!(
             error.to_string(),
-            format!("a fabric supports 1 to 64 nodes, not {nodes}")
+            format!("the network supports 1 to 64 nodes, not {nodes}")
         );
     }
     for backend in backends() {

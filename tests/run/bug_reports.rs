@@ -215,7 +215,7 @@ fn a_requests_finding_shrinks_to_its_call_and_moves() -> Outcome {
         "{shrunk}"
     );
     let lab = moved(lab)?;
-    assert!(issue(&lab).contains("needs only 1 call and 1 fault"));
+    assert!(issue(&lab).contains("needs only 1 operation and 1 fault"));
     let added = lab.faultbench(&["gate", "add", "finding"]);
     assert!(added.stderr.contains("replay it with --target"), "{added}");
     let again = until_covered(|_| lab.with_path(SYSTEM, &["replay", "finding/smallest.json"]));

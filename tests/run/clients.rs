@@ -110,7 +110,7 @@ fn a_client_that_cannot_work_fails_the_harness_at_once() -> Outcome {
         ("echo no module named x >&2; exit 1", "no module named x"),
         (
             "while read -r call; do echo hello; done",
-            "with hello: a valid answer looks like",
+            "with hello: a valid response looks like",
         ),
         (
             r#"while read -r call; do echo '{"id":0,"type":"ok"}'; done"#,
@@ -173,7 +173,8 @@ fn invalid_response_aborts_the_run() -> Outcome {
     );
     assert_aborted(&lab, &run);
     assert!(
-        run.stdout.contains("with oops: a valid answer looks like"),
+        run.stdout
+            .contains("with oops: a valid response looks like"),
         "{run}"
     );
     Ok(())

@@ -10,7 +10,7 @@ fn read(path: &str) -> String {
 }
 
 /// The pages below `dir`, relative to the root of the repository.
-fn pages(dir: &str) -> Vec<String> {
+pub fn pages(dir: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(root().join(dir)).expect(dir) {
         let path = format!("{dir}/{}", entry.unwrap().file_name().to_string_lossy());

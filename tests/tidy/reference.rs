@@ -68,7 +68,7 @@ fn below(parent: &Command, prefix: &str) -> Vec<(String, Command)> {
     found
 }
 
-fn commands() -> Vec<(String, Command)> {
+pub fn commands() -> Vec<(String, Command)> {
     let mut program = faultbench::cli::command();
     program.build();
     below(&program, "")

@@ -26,10 +26,15 @@ pub fn results() -> Value {
 }
 
 pub fn target_file() -> Value {
-    titled(
+    let mut schema = titled(
         for_toml().into_root_schema_for::<Description>(),
         "faultbench target file",
-    )
+    );
+    // Editors must go on accepting the alias.
+    let fields = &mut schema["properties"];
+    fields["notices"] = fields["failover-time"].clone();
+    fields["notices"]["description"] = json!("The older name of `failover-time`.");
+    schema
 }
 
 /// Adds the options of a run, which a gate passes on as command-line arguments.
@@ -46,6 +51,8 @@ pub fn gate_file() -> Value {
             options.insert(name.to_owned(), json!({ "description": help.to_string() }));
         }
     }
+    let older = json!({ "description": "The older name of `post-recovery-check`." });
+    options.insert("sequel".to_owned(), older);
     let mut schema = titled(file::schema(for_toml()), "faultbench gate file");
     schema["properties"]["run"] = json!({
         "description": "Options of `faultbench run` for every case. A list gives one case per value.",

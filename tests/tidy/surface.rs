@@ -59,7 +59,8 @@ fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
         for arg in command.get_arguments() {
             let Some(long) = arg.get_long() else { continue };
             let longs = arg.get_all_aliases().into_iter().flatten().chain([long]);
-            found.extend(longs.map(|long| format!("option{name} --{long}")));
+            let longs = Vec::from_iter(longs);
+            found.extend(longs.iter().map(|long| format!("option{name} --{long}")));
             found.extend(
                 arg.get_short()
                     .map(|short| format!("option{name} -{short}")),
@@ -67,7 +68,11 @@ fn options(command: &Command, above: &str, found: &mut BTreeSet<String>) {
             let values = arg.get_possible_values();
             let takes_value = arg.get_action().takes_values();
             for value in values.iter().filter(|_| takes_value) {
-                found.insert(format!("value --{long} {}", value.get_name()));
+                found.extend(
+                    longs
+                        .iter()
+                        .map(|long| format!("value --{long} {}", value.get_name())),
+                );
             }
         }
         options(command, &name, found);

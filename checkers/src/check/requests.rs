@@ -146,11 +146,11 @@ fn compare(request: &Value, op: &Op) -> Result<Option<Op>, OpError> {
         false => !told.iter().any(|told| answers(step, told)),
     };
     asked.iter().find(is_missing).map_or(Ok(None), |step| {
-        let problem = format!("the answer {answer} lacks the requested step {step}");
+        let problem = format!("the response {answer} lacks the requested step {step}");
         Err(OpError::new(
             op,
             problem,
-            "every step of the request in its answer",
+            "every step of the request in its response",
         ))
     })
 }

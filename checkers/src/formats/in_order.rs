@@ -13,8 +13,9 @@ use super::fields::Context;
 pub(super) const CALLS_MAX: usize = 1 << 24;
 
 pub(super) fn too_many() -> Box<ParseError> {
-    let found = format!("more than {CALLS_MAX} calls");
-    const EXPECTED: &str = "fewer calls, because files in this format must be sorted in memory";
+    let found = format!("more than {CALLS_MAX} operations");
+    const EXPECTED: &str =
+        "fewer operations, because files in this format must be sorted in memory";
     let mut fault = ParseError::found(0, found, EXPECTED);
     fault.advice = Some("check only part of the file");
     fault
@@ -138,9 +139,11 @@ mod tests {
 
     fn events(calls: Vec<Call>) -> Vec<(i64, OpType, Option<i64>)> {
         let mut in_order = InOrder::default();
-        calls
-            .into_iter()
-            .for_each(|call| in_order.push(call).expect("the calls fit in the buffer"));
+        calls.into_iter().for_each(|call| {
+            in_order
+                .push(call)
+                .expect("the operations fit in the buffer")
+        });
         let mut op = Op::default();
         let next = || {
             let event = in_order.next(&mut op, CONTEXT);

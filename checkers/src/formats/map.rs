@@ -329,7 +329,7 @@ impl Rival {
             ..Map::default()
         };
         Rival {
-            question: "in which order calls with equal times happened".to_owned(),
+            question: "in which order operations with equal times happened".to_owned(),
             this: map(Ties::Overlap),
             other: map(Ties::Ordered),
             is_stricter,

@@ -156,7 +156,7 @@ pub(crate) fn conclude(judge: &Judge, keys: &[u32], report: &mut Report) {
         .count();
     report.warnings.extend((partly > 0).then(|| {
         format!(
-            "so many calls on {} have equal times that their order was checked for one client at a \
+            "so many operations on {} have equal times that their order was checked for one client at a \
              time; record finer times to check it for all at once",
             counted(partly, "key")
         )
@@ -188,7 +188,7 @@ fn search(found: &Operations, key: u32, mut meter: Meter) -> SearchResult {
             let stuck = Stuck::new(&found.object, search.furthest());
             let explainer = found.explainer();
             let mut unfinished = explainer.unfinished(exhausted, Some(&stuck), search.visited());
-            unfinished.reason += "; to ignore the order of calls with equal times, pass --map \
+            unfinished.reason += "; to ignore the order of operations with equal times, pass --map \
                                   'ties=overlap'";
             Verdict::Unknown(unfinished)
         }

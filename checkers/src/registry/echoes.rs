@@ -178,7 +178,7 @@ impl Echoes {
             if habit.may_show_value {
                 habit.offer_current(understood);
             }
-            let ignored = format!("`{}` calls whose answers are ignored", habit.f);
+            let ignored = format!("`{}` operations whose responses are ignored", habit.f);
             if let Some(Op { index, value, .. }) = &habit.first
                 && habit.breach(understood).is_none()
                 && !understood.notes.iter().any(|it| it.starts_with(&ignored))
@@ -199,7 +199,7 @@ impl Echoes {
         let answer = value.to_string();
         Some(format!(
             "the `{f}` of operation {index} answered {answer:.60}, instead of repeating its \
-             argument; pass {} if its answers mean nothing",
+             argument; pass {} if its responses mean nothing",
             Map::of_void(f).option()
         ))
     }
@@ -223,7 +223,7 @@ impl Habit {
         let f = &self.f;
         let current = Choice::Map(Map::of_current(f));
         understood.notes.push(format!(
-            "`{f}` calls whose answers are ignored; use {current} if a refused call answers the \
+            "`{f}` operations whose responses are ignored; use {current} if a refused operation answers the \
              value that it found"
         ));
         let question = format!("whether a refused `{f}` answers the value that it found");

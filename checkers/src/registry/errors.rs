@@ -118,7 +118,7 @@ impl Errors {
     /// The reading in which such writes may have happened.
     pub fn as_lost_answers(&self, map: &Map) -> Option<Alternative> {
         Some(Alternative::milder(
-            "whether a call that failed without an answer may have taken effect",
+            "whether an operation that failed without a response may have taken effect",
             self.of_failed_writes.entries(map, Meaning::Fail)?,
             self.of_failed_writes.entries(map, Meaning::Info)?,
         ))

@@ -141,12 +141,14 @@ pub(super) fn conclude(ops: &[Op], understood: &mut Understood, map: &Map) {
                 is_negative: false,
             };
             understood.words.functions.insert(0, (f.to_owned(), ours));
-            let note =
-                format!("`{f}` calls that answer {what}; use {void} to ignore their answers");
+            let note = format!(
+                "`{f}` operations that answer {what}; use {void} to ignore their responses"
+            );
             understood.notes.push(note);
             continue;
         }
-        let note = format!("`{f}` calls whose answers are ignored; use {judged} if each is {what}");
+        let note =
+            format!("`{f}` operations whose responses are ignored; use {judged} if each is {what}");
         understood.notes.push(note);
         understood
             .alternatives

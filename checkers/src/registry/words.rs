@@ -152,7 +152,9 @@ pub(super) fn bystanders(ops: &[Op], words: &Words) -> Option<String> {
     let calls: BTreeSet<String> = ops.iter().filter(is_ignored).map(named).collect();
     let calls = Vec::from_iter(calls).join(", ").escape_debug().to_string();
     (!calls.is_empty()).then(|| {
-        format!("a history with answers that no client asked for, which are ignored ({calls:.200})")
+        format!(
+            "a history with responses that no client asked for, which are ignored ({calls:.200})"
+        )
     })
 }
 

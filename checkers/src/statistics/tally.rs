@@ -56,10 +56,10 @@ pub struct FunctionStatistics {
 }
 
 impl FunctionStatistics {
-    /// `read: 1200 ok, 3 failed, 1 indefinite, 40.1/s, p50 1.2 ms, p99 8.0 ms, max 20.1 ms`.
+    /// `read: 1200 ok, 3 failed, 1 unknown, 40.1/s, p50 1.2 ms, p99 8.0 ms, max 20.1 ms`.
     pub fn text(&self) -> String {
         let mut text = format!(
-            "{}: {} ok, {} failed, {} indefinite",
+            "{}: {} ok, {} failed, {} unknown",
             self.f, self.ok, self.fail, self.info
         );
         if let Some(rate) = self.rate {

@@ -94,7 +94,7 @@ fn calls_count_in_the_phase_window_and_node_they_began_in() {
 fn the_text_names_functions_and_faults() {
     let lines = collect(&partitioned()).lines();
     assert!(
-        lines[0].starts_with("read: 21 ok, 1 failed, 2 indefinite, "),
+        lines[0].starts_with("read: 21 ok, 1 failed, 2 unknown, "),
         "{lines:?}"
     );
     assert_eq!(lines[1], "available: 93.182 % of the time (1.2 nines)");

@@ -67,7 +67,7 @@ impl Events for Cluster {
         let requests = self
             .fabric
             .requests()
-            .ok_or("faults on requests need `--fabric user`, or --virtual")?;
+            .ok_or("faults on requests need `--network-mode user`, or --virtual")?;
         Ok(requests.arm(links, event.clone(), nth).boxed())
     }
 

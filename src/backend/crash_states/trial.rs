@@ -382,7 +382,7 @@ impl<'a> Trials<'a> {
 fn lack_of_space(summary: &str, is_on_disk: bool) -> String {
     if is_on_disk {
         return format!(
-            "a crash state has run out of space; free some, or pass another --store. It said: {summary}"
+            "a crash state has run out of space; free some, or pass another --results-dir. It said: {summary}"
         );
     }
     format!(

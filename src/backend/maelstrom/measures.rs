@@ -142,7 +142,7 @@ fn exceeded(messages: &Messages, options: &Options) -> Vec<String> {
 /// Adapts advice that was written for `faultbench run` to Maelstrom's flags.
 pub fn reworded(advice: &str) -> String {
     let advice = advice
-        .split(", or set `notices`")
+        .split(", or set `failover-time`")
         .next()
         .unwrap_or_default();
     advice

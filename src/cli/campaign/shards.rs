@@ -92,7 +92,7 @@ pub fn brief_of(parts: &[Part]) -> Result<Option<Selection>, Failure> {
     {
         return Err(Failure::usage(
             "these are shards of different campaigns; give each shard the same options, and the \
-             memory.json that the last merge wrote",
+             saved state (memory.json) that the last merge wrote",
         ));
     }
     Ok(briefs.pop().flatten())

@@ -58,7 +58,12 @@ pub struct AddArgs {
     store: StoreDir,
 
     /// The network fabric between nodes [default: same as for `faultbench run`]
-    #[arg(long, value_enum, value_name = "KIND")]
+    #[arg(
+        long = "network-mode",
+        alias = "fabric",
+        value_enum,
+        value_name = "KIND"
+    )]
     fabric: Option<FabricArg>,
 
     /// Number of runs at once [default: two per core]

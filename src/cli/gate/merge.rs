@@ -15,8 +15,8 @@ use crate::series::gate::summary::Summary;
 
 /// Combine the results of the shards of a gate or a campaign into one verdict
 ///
-/// Copies each shard's results and saved runs into the --store directory. A run that was repeated
-/// counts once. To include results that are already in --store, add that directory to the DIR
+/// Copies each shard's results and saved runs into the results directory. A run that was repeated
+/// counts once. To include results that are already in --results-dir, add that directory to the DIR
 /// arguments; otherwise they are set aside.
 #[derive(Args)]
 #[command(after_help = "\
@@ -26,7 +26,7 @@ Examples:
 
 Exit codes: as for `gate`.")]
 pub struct MergeArgs {
-    /// The --store directory of each shard, or the gate's subdirectory in it
+    /// The results directory of each shard, or the gate's subdirectory in it
     #[arg(required = true, value_name = "DIR")]
     parts: Vec<PathBuf>,
 

@@ -30,12 +30,12 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         ability("root", "running without a user namespace", root()),
         ability(
             "cores",
-            "running clients, fabric and nodes in parallel",
+            "running clients, network and nodes in parallel",
             cores(),
         ),
         ability(
             "tun-device",
-            "the fabric's TUN backend",
+            "--network-mode user over TUN devices",
             device("/dev/net/tun"),
         ),
         ability("fuse-device", "disk faults", device("/dev/fuse")),
@@ -46,7 +46,7 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
         ),
         ability(
             "netem",
-            "informational: the fabric does not need netem",
+            "informational: faultbench does not need netem",
             netem(),
         ),
         ability(

@@ -98,22 +98,22 @@ const TRIALS: [Trial; 10] = [
     },
     Trial {
         name: FABRIC_TUN,
-        about: "--fabric user over TUN devices (faster): supports all link faults",
+        about: "--network-mode user over TUN devices (faster): supports all link faults",
         run: || fabric(Backend::Tun).map(drop),
     },
     Trial {
         name: FABRIC_PACKET,
-        about: "--fabric user over packet sockets and veth pairs: supports all link faults",
+        about: "--network-mode user over packet sockets and veth pairs: supports all link faults",
         run: || fabric(Backend::PacketSocket).map(drop),
     },
     Trial {
         name: FABRIC_KERNEL,
-        about: "--fabric kernel (fastest): supports only partition, loss, rate and mtu; no --pcap",
+        about: "--network-mode kernel (fastest): supports only partition, loss, rate and mtu; no --pcap",
         run: kernel,
     },
     Trial {
         name: FABRIC_LOOPBACK,
-        about: "--fabric loopback (needs no namespaces): does not support loss, duplicate, \
+        about: "--network-mode loopback (needs no namespaces): does not support loss, duplicate, \
                 reorder, corrupt, mtu or --pcap",
         run: loopback,
     },
@@ -175,7 +175,8 @@ fn fabric(backend: Backend) -> Result<Fabric, Failure> {
 fn kernel() -> TrialResult {
     let refused = |why| Failure {
         why,
-        way_round: "load the kernel modules nft_numgen and sch_htb, or use --fabric user".into(),
+        way_round: "load the kernel modules nft_numgen and sch_htb, or use --network-mode user"
+            .into(),
     };
     let all: Conditions = "cut,loss=1%,mtu=576,rate=1mbit".parse().map_err(refused)?;
     fabric(Backend::Kernel)?.always(&all).map_err(refused)

@@ -40,7 +40,7 @@ pub struct Lacks {
 }
 
 impl Backend {
-    /// The `--fabric` value that selects this backend.
+    /// The `--network-mode` value that selects this backend.
     pub fn asked_for(self) -> &'static str {
         match self {
             Backend::Tun | Backend::PacketSocket => "user",
@@ -49,7 +49,7 @@ impl Backend {
         }
     }
 
-    /// Whether a thread forwards whole packets, as with `--fabric user`.
+    /// Whether a thread forwards whole packets, as with `--network-mode user`.
     pub fn is_in_user_space(self) -> bool {
         matches!(self, Backend::Tun | Backend::PacketSocket)
     }
@@ -71,11 +71,11 @@ impl Backend {
                     "reset",
                     "request",
                 ],
-                why: "netfilter rules can only drop packets; use `--fabric user`",
+                why: "netfilter rules can only drop packets; use `--network-mode user`",
             },
             Backend::Loopback => Lacks {
                 conditions: &["loss", "duplicate", "reorder", "corrupt", "mtu", "request"],
-                why: "it carries TCP streams, not packets; use `--fabric user` (needs namespaces)",
+                why: "it carries TCP streams, not packets; use `--network-mode user` (needs namespaces)",
             },
         }
     }
@@ -88,7 +88,9 @@ impl Backend {
         } = self.lacks();
         let wanted = conditions.components();
         match wanted.iter().find(|(name, _)| lacks.contains(name)) {
-            Some((name, _)) => Err(format!("the {self} fabric does not support {name}: {why}")),
+            Some((name, _)) => Err(format!(
+                "the {self} network mode does not support {name}: {why}"
+            )),
             None => Ok(()),
         }
     }

@@ -31,7 +31,7 @@ impl Control {
     pub(super) fn new(nodes: usize) -> Result<Control, Refused> {
         let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
         let wake = EventFd::from_flags(flags)
-            .map_err(|errno| Refused::new("eventfd", errno, "cannot set up the fabric"))?;
+            .map_err(|errno| Refused::new("eventfd", errno, "cannot set up the network"))?;
         Ok(Control {
             version: AtomicU64::new(0),
             impositions: Mutex::new(ActiveConditions::new(nodes)),

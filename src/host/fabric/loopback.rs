@@ -66,7 +66,7 @@ impl Loopback {
         control: Arc<Control>,
         seed: u64,
     ) -> Result<Loopback, Refused> {
-        let meaning = "cannot create the loopback fabric";
+        let meaning = "cannot create the loopback network";
         let (net, hub) = free_net().map_err(|error| Refused::io("bind", &error, meaning))?;
         let carriers = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)

@@ -34,7 +34,7 @@ pub fn page(title: &str, rows: &[Row]) -> String {
         figure {
             (PreEscaped(picture(title, rows).to_string()))
             figcaption {
-                "Bars: availability. Dots: median latency of successful calls. "
+                "Bars: availability. Dots: median latency of successful operations. "
                 "Each line extends to the 99th percentile."
             }
         }

@@ -45,7 +45,7 @@ impl Issue<'_> {
                 block([format!("./{SCRIPT} {}", quote(folder))]),
                 self.wrong_request(&start)
                     .map_or(String::new(), |id| format!(
-                        "The answer with `\"id\": {id}` is the wrong one. "
+                        "The response with `\"id\": {id}` is the wrong one. "
                     )),
                 code(&format!("nodes/*/starts/*/{REQUESTS}"))
             );

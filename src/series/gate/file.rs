@@ -32,6 +32,7 @@ use crate::series::spec::{Given, RunSpec};
 use crate::targets::version;
 use crate::text::names::same;
 use crate::text::secret::echoes;
+use crate::text::shell::stored_option;
 use crate::text::typed::Whole;
 use crate::verdict::symptom::Named;
 
@@ -359,9 +360,13 @@ impl OptionValue<'_> {
 /// Combines the common options with the case's own options, which take precedence. The result lists
 /// `NAMING_OPTIONS` first.
 fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
+    let stored = |table: &Table| {
+        let name = |it: &str| stored_option(it).unwrap_or(it).to_owned();
+        Table::from_iter(table.iter().map(|(key, value)| (name(key), value.clone())))
+    };
     // A plan file defines all settings, so the common options do not apply.
-    let mut all = if own.contains_key("plan") { Table::new() } else { common.clone() };
-    all.extend(own.clone());
+    let mut all = if own.contains_key("plan") { Table::new() } else { stored(common) };
+    all.extend(stored(own));
     let mut axes = Vec::new();
     for (typed, value) in all {
         // Also accept `--time-limit` and `time_limit`.

@@ -91,7 +91,7 @@ impl Folder {
             .open(self.0.join(name))?;
         match if is_shared { file.try_lock_shared() } else { file.try_lock() } {
             Err(TryLockError::WouldBlock) => Err(io::Error::other(
-                "locked by another faultbench process; wait for it, or use a different --store",
+                "locked by another faultbench process; wait for it, or use a different --results-dir",
             )),
             // Some network file systems do not support locks.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(file),

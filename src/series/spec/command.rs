@@ -11,6 +11,7 @@ use super::options::{OPTIONS, OpenList, RunOption, Takes, tidied};
 use crate::targets::secrets;
 use crate::text::names;
 use crate::text::secret::echoes;
+use crate::text::shell::shown_option;
 
 /// The options that can accompany `--plan`.
 const WITH_PLAN: [&str; 7] = [
@@ -72,7 +73,7 @@ impl fmt::Display for Given {
 /// A user's mistake in the options of a run.
 #[derive(Debug, thiserror::Error)]
 pub enum OptionError {
-    #[error("{}", names::missing("run option", .0, OPTIONS.iter().map(|it| it.name)))]
+    #[error("{}", names::missing("run option", .0, OPTIONS.iter().map(|it| shown_option(it.name))))]
     Unknown(String),
     #[error("{given}: {problem}")]
     Invalid { given: Given, problem: String },
@@ -167,7 +168,8 @@ impl RunOption {
     }
 
     fn is(&self, given: &Given) -> bool {
-        given.name == self.name || Some(&*given.name) == self.alias()
+        [self.name, shown_option(self.name)].contains(&&*given.name)
+            || Some(&*given.name) == self.alias()
     }
 
     fn repeats(&self) -> bool {
@@ -203,7 +205,9 @@ impl RunOption {
 
     /// The option's flag, whose id is its name.
     pub fn arg(&'static self) -> Arg {
-        let arg = Arg::new(self.name).long(self.name).short(self.short);
+        let long = shown_option(self.name);
+        let arg = Arg::new(self.name).long(long).short(self.short);
+        let arg = arg.aliases((long != self.name).then_some(self.name));
         let arg = arg.visible_aliases(self.alias()).help(self.help);
         let Some(placeholder) = self.placeholder() else {
             return arg.action(ArgAction::SetTrue);

@@ -233,8 +233,8 @@ pub const OPTIONS: &[RunOption] = &[
         name: "sequel",
         short: None,
         takes: Takes::Nothing,
-        help: "After a crash or an I/O error in a cluster, update, maintain, restart and read \
-               once more. A lone node always gets this",
+        help: "Look for hidden damage after recovery: write, run maintenance, restart and read \
+               again. Always on for a single node",
         read: |spec, _| {
             spec.sequel = true;
             Ok(())
@@ -245,8 +245,7 @@ pub const OPTIONS: &[RunOption] = &[
         name: "fault-duration",
         short: None,
         takes: Takes::One("TIME"),
-        help: "Mean duration of a fault [default: 3s, or twice the target's failure detection \
-               time]",
+        help: "Mean duration of a fault [default: 3s, or twice the target's failover time]",
         read: |spec, text| set(&mut spec.fault_duration, duration::parse(text)),
         write: |spec| one(spec.fault_duration.map(duration::exact)),
     },
@@ -254,7 +253,7 @@ pub const OPTIONS: &[RunOption] = &[
         name: "fault-gap",
         short: None,
         takes: Takes::One("TIME"),
-        help: "Mean time between faults [default: 1500ms, or the target's failure detection time]",
+        help: "Mean time between faults [default: 1500ms, or the target's failover time]",
         read: |spec, text| set(&mut spec.fault_gap, duration::parse(text)),
         write: |spec| one(spec.fault_gap.map(duration::exact)),
     },
@@ -288,7 +287,7 @@ pub const OPTIONS: &[RunOption] = &[
     RunOption {
         name: "burst",
         short: None,
-        takes: Takes::List("CALLS@TIME"),
+        takes: Takes::List("COUNT@TIME"),
         help: "Make this many more updates at once, as in 5000@2s. The schedule waits for them, so a \
                node that is cut off at that time misses them all",
         read: |spec, text| {

@@ -31,6 +31,14 @@ fn the_smallest_file_is_enough() {
 }
 
 #[test]
+fn the_failover_time_keeps_its_older_name() {
+    for name in ["failover-time", "notices"] {
+        let description = parse(&format!("{name} = '7s'\n{SMALLEST}")).unwrap();
+        assert_eq!(description.notices.map(|it| it.as_secs()), Some(7));
+    }
+}
+
+#[test]
 fn every_built_in_description_is_sound() {
     for kind in TARGETS {
         let description = describe(kind.name).unwrap();

@@ -77,7 +77,7 @@ fn in_the_kernel() -> i32 {
     ends.cuts_streams_into_packets();
     for impossible in ["hold", "delay=1ms", "reset=1%,cut"] {
         let refused = ends.fabric.impose(&[N1_TO_N2], &conditions(impossible));
-        assert!(refused.unwrap_err().contains("--fabric user"));
+        assert!(refused.unwrap_err().contains("--network-mode user"));
         assert!(!ends.fabric.is_cut(N1_TO_N2));
     }
     0

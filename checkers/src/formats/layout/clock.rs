@@ -202,7 +202,7 @@ impl Clock {
         let exact = |role| self.exact((table, roles), row, role);
         let refuse = |words| Refusal::of(table, row, words, []);
         let start =
-            exact(Role::Start).ok_or_else(|| refuse(["a call without a start", "a time"]))?;
+            exact(Role::Start).ok_or_else(|| refuse(["an operation without a start", "a time"]))?;
         let length = exact(Role::Duration).filter(|length| *length >= 0);
         let is_endless = roles
             .cell(table, row, Role::End)
@@ -221,7 +221,7 @@ impl Clock {
         let end = exact(Role::End).filter(is_time);
         match end.or(length.map(|length| start.saturating_add(length))) {
             Some(end) if end < start => Err(refuse([
-                "a call that ends before it starts",
+                "an operation that ends before it starts",
                 "both times from one clock",
             ])),
             end => Ok(Span { start, end }),

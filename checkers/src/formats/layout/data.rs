@@ -196,7 +196,7 @@ impl Data<'_> {
         let mut keys = call.rows().filter_map(|row| Some((row, of_row(row)?)));
         match (keys.next(), keys.next()) {
             (Some((_, asked)), Some((row, key))) if key != asked && !is_zero(&key) => {
-                let found = format!("an answer for the key {key}");
+                let found = format!("a response for the key {key}");
                 let expected = format!("one for {asked}");
                 Err(Refusal::of(self.table, row, [&found, &expected], []))
             }
@@ -249,7 +249,7 @@ impl Data<'_> {
                     &self.table.columns[column].path,
                     &self.functions[call.f as usize].name,
                 );
-                let found = format!("`{path}` in a call of `{f}`");
+                let found = format!("`{path}` in an operation of `{f}`");
                 let choices = [
                     Map::of_field(Role::Ignore, path),
                     Map::of_word("f", f, "cas"),
@@ -412,7 +412,7 @@ impl Data<'_> {
             let f = &self.functions[at].name;
             let path = &self.table.columns[column].path;
             let flag = &self.table.columns[self.habits[at].flags[0]].path;
-            format!("`{f}` calls that `{flag}` answers, so that their `{path}` is ignored")
+            format!("`{f}` operations that `{flag}` answers, so that their `{path}` is ignored")
         };
         let all: BTreeSet<_> = answered.filter_map(dropped).collect();
         all.into_iter().map(note).collect()

@@ -231,7 +231,7 @@ impl Clues<'_> {
         if flag.is_some() || !has_end {
             return Ok(Meaning::Ok);
         }
-        let found = format!("a call without `{}`", column.path);
+        let found = format!("an operation without `{}`", column.path);
         let choices = ["ok", "info", "fail"].map(|name| Map::of_word(&column.path, "", name));
         Err(Refusal::of(
             self.table,
@@ -262,7 +262,8 @@ impl Clues<'_> {
             return Ok(Meaning::No);
         }
         let found = format!("`{path}` is {word}");
-        let expected = "to know whether the call failed, found nothing or does not use the field";
+        let expected =
+            "to know whether the operation failed, found nothing or does not use the field";
         let roles = [Role::Found, Role::Applied].map(|role| Map::of_field(role, path));
         let choices = [Map::of_word(path, &word, "no")].into_iter().chain(roles);
         Err(Refusal::of(self.table, row, [&found, expected], choices))

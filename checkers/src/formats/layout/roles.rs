@@ -361,7 +361,7 @@ impl Roles {
         let (words, choices): ([&str; 2], Vec<Map>) = if has_no_times {
             let words = [
                 "an operation without `type` or a start time",
-                "a field that tells invocations from completions, or the time at which a call began",
+                "a field that tells invocations from completions, or the time at which an operation began",
             ];
             let columns = table.columns.iter().zip(&self.of);
             let types = columns.filter(|(column, role)| {
@@ -377,7 +377,10 @@ impl Roles {
                     .collect(),
             )
         } else if !self.are_events && !self.has(Role::End) && !self.has(Role::Duration) {
-            let words = ["a call without an end", "the time at which it returned"];
+            let words = [
+                "an operation without an end",
+                "the time at which it returned",
+            ];
             let lengths = left
                 .iter()
                 .filter(|(_, column)| Role::Duration.fits(&column.name));

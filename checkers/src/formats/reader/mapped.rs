@@ -121,7 +121,7 @@ impl OpReader {
         while self.read_unsorted(&mut op)? {
             if events.len() >= 2 * CALLS_MAX {
                 let purpose = if self.map.by_time == Some(true) { "sort" } else { "hold" };
-                let problem = format!("more than {CALLS_MAX} calls are too many to {purpose}");
+                let problem = format!("more than {CALLS_MAX} operations are too many to {purpose}");
                 return Err(self.io_error(io::Error::new(io::ErrorKind::OutOfMemory, problem)));
             }
             events.push(Line {

@@ -81,7 +81,7 @@ fn what_is_left_over_is_refused_until_a_map_settles_it() {
         (r#","output":9"#, "a `put` that returned 9", "void=put"),
         (
             r#","expected":9"#,
-            "`expected` in a call of `put`",
+            "`expected` in an operation of `put`",
             "ignore=expected",
         ),
         (r#","ok":false"#, "`ok` is false", "applied=ok"),

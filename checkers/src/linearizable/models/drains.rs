@@ -13,8 +13,7 @@ use crate::history::CallId;
 use crate::{Op, OpType, Value};
 
 const DRAIN: &str = "drain";
-const ORDER_UNJUDGED: &str =
-    "the order of the elements in a drain that overlaps other calls or times out was not judged";
+const ORDER_UNJUDGED: &str = "the order of the elements in a drain that overlaps other operations or times out was not judged";
 
 pub(crate) struct Drains {
     queue: Box<dyn Checker>,

@@ -129,7 +129,7 @@ impl Vocabulary for Sets {
             // element itself or an `[element result]` pair.
             (SetOp::Contains(asked, _), Some([element, Value::Bool(there)])) => {
                 if !may_ask_for(self.values.value(*asked), element) {
-                    return bad("an answer about the element of its invocation");
+                    return bad("a response about the element of its invocation");
                 }
                 Ok(Some(SetOp::Contains(self.values.intern(element), *there)))
             }

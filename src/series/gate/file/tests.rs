@@ -141,3 +141,11 @@ fn lists_in_a_table_expand_and_paths_can_start_at_the_file() {
     let names = Vec::from_iter(gate.cases.iter().map(|it| &it.name));
     assert_eq!(names, ["a=1 b=it's/x", "a=2 b=it's/x"]);
 }
+
+#[test]
+fn both_names_of_an_option_give_the_same_case() {
+    let args = |text: &str| cases(text).remove(0).args;
+    assert_eq!(args("[[case]]\npost-recovery-check = true"), ["--sequel"]);
+    assert_eq!(args("[[case]]\nsequel = true"), ["--sequel"]);
+    assert!(args("[run]\nsequel = true\n[[case]]\npost-recovery-check = false").is_empty());
+}
