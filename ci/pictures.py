@@ -25,7 +25,7 @@ RUN = [
     "run fixtures/mystore/mystore.toml --with reads=fallback",
     "--nemesis partition:n3 --rate 100 --time-limit 6s --seed 1",
 ]
-PAGE = (1280, 1170)
+PAGE = (1280, 1440)
 
 COLUMNS = 110
 ROW, COLUMN, EDGE = 18, 7.83, 14
@@ -107,8 +107,6 @@ def main():
         output = printed([str(faultbench), *" ".join(RUN).split(), "--quiet"], directory)
         if "Stale read" not in output:
             sys.exit(f"the run found no stale read, so the pictures were not replaced:\n{output}")
-        # The last paragraph has only paths and commands, which are wider than the picture.
-        output = output.rstrip().rpartition("\n\n")[0]
         text = "$ faultbench " + " \\\n    ".join(RUN) + "\n" + output
         (PICTURES / "terminal.svg").write_text(terminal(text))
         page = next(pathlib.Path(directory).resolve().glob("store/*-*/*/report.html"))

@@ -21,6 +21,7 @@ pub mod setup;
 pub mod survey;
 pub mod texts;
 pub mod totals;
+mod totals_plot;
 mod tracks;
 mod window;
 pub(crate) mod words;

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::layout::Text;
 use super::style::DIM;
-use super::text::again;
+use crate::plan::Setting;
 use crate::text::file::default_results_dir;
-use crate::text::shell::{quote, relative};
+use crate::text::shell::{command, quote, relative};
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -65,13 +65,11 @@ pub fn of(results: &Results, name: &str) -> Vec<Step> {
 pub fn write(out: &mut Text, results: &Results) {
     let dir = RunDir::open(Path::new(&results.dir));
     let path = relative(dir.path());
-    for Step {
-        label,
-        command,
-        purpose,
-    } in of(results, if is_latest(&dir) { LATEST } else { &path })
-    {
-        out.copyable(label, [format!("{command}  {DIM}# {purpose}{DIM:#}")]);
+    let is_latest = is_latest(&dir);
+    for step in of(results, if is_latest { LATEST } else { &path }) {
+        // A path leaves no room for a comment.
+        let comment = is_latest.then(|| format!("  {DIM}# {}{DIM:#}", step.purpose));
+        out.copyable(step.label, [step.command + &comment.unwrap_or_default()]);
     }
     out.command("again", &again(&results.setting, &path));
     out.copyable(
@@ -79,6 +77,15 @@ pub fn write(out: &mut Text, results: &Results) {
         dir.issue().exists().then(|| relative(dir.issue())),
     );
     out.copyable("page", [relative(dir.page())]);
+}
+
+/// The command that repeats a run.
+pub(crate) fn again(setting: &Setting, dir: &str) -> String {
+    if setting.asked.is_empty() || setting.simulated || setting.program.is_some() {
+        format!("faultbench replay {}", quote(dir))
+    } else {
+        format!("{} --seed {}", command(&setting.asked), setting.seed)
+    }
 }
 
 /// Whether `latest` names this run in a command without `--results-dir`.

@@ -8,12 +8,11 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::statistics::Statistics;
 
 use super::layout::{Text, counted, field, fields};
+pub(crate) use super::next_steps::again;
 use super::style::{BAD, DIM, DOUBT, GOOD};
 use super::{assertions, explanation, logs, next_steps, service};
 pub use crate::compat::text::*;
 use crate::faults::crash_states::FAMILY;
-use crate::plan::Setting;
-use crate::text::shell::{command, quote};
 use crate::topology::node::NodeId;
 use crate::verdict::analysis::Analysis;
 use crate::verdict::explanation::Explanation;
@@ -131,15 +130,6 @@ fn not_quoted(results: &Results) -> Vec<UnusualLine> {
             .filter(|line| !quoted.contains(line.text.trim_end_matches('…')))
             .cloned(),
     )
-}
-
-/// The command that repeats a run.
-pub(crate) fn again(setting: &Setting, dir: &str) -> String {
-    if setting.asked.is_empty() || setting.simulated || setting.program.is_some() {
-        format!("faultbench replay {}", quote(dir))
-    } else {
-        format!("{} --seed {}", command(&setting.asked), setting.seed)
-    }
 }
 
 /// Formats a run as a single line, for use in a series of runs.

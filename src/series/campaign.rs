@@ -199,6 +199,11 @@ pub fn is_decided(run: &Record) -> bool {
 }
 
 impl Combination {
+    /// Its faults, as reports name them.
+    pub(crate) fn shown_fault(&self) -> String {
+        cases::crash_points::shown_name(&self.fault)
+    }
+
     fn of(strategy: Strategy, fault: String, case: Case) -> Combination {
         Combination {
             strategy,

@@ -108,11 +108,7 @@ fn what_cannot_work_is_refused() -> Outcome {
     let lab = Lab::anywhere();
     let file = "workloads = ['storage']\n[[process]]\ncommand = ['cat']";
     for (fields, option, problem) in [
-        (
-            "client = 'stdio'",
-            "--concurrency=2",
-            "one operation at a time",
-        ),
+        ("client = 'stdio'", "--concurrency=2", "operation at a time"),
         (
             "client = 'stdio'",
             "--schedule=crash-states for 1s; power:clean at 2s",

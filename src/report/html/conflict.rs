@@ -29,7 +29,7 @@ const FAULT_ROW_PIXELS: f64 = 20.0;
 struct Row {
     /// The process, and its node if that is known.
     who: Vec<String>,
-    /// One line for each step.
+    /// One line for each step, and for each remark on a step.
     lines: Vec<String>,
     begin: i64,
     end: i64,
@@ -144,11 +144,13 @@ impl Row {
         };
         let mut bars = failure.ops.iter().map(|row| &picture.ops[*row as usize]);
         let bar = bars.find(|bar| bar.invoke == op.indices[0]);
-        let line = |(request, response): &(String, String)| match response.as_str() {
-            "" => request.clone(),
-            _ => format!("{request} → {response}"),
-        };
-        let mut lines = Vec::from_iter(op.steps.iter().map(line));
+        let mut lines = Vec::new();
+        for (request, response) in &op.steps {
+            let arrow = if response.is_empty() { "" } else { " → " };
+            lines.push(format!("{request}{arrow}{response}"));
+            let note = op.notes.iter().find(|note| note.0 == *request);
+            lines.extend(note.map(|note| format!("({})", note.1)));
+        }
         if let (Some(label), Some(first)) = (&op.label, lines.first_mut()) {
             *first = format!("{label}: {first}");
         }

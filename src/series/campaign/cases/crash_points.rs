@@ -29,8 +29,8 @@ use crate::series::campaign::{Answer, Combination, Strategy, Tolerance, is_decid
 use crate::series::gate::shard::Shard;
 use crate::series::record::{Record, record_of};
 use crate::verdict::results::Results;
-pub use phases::Phase;
 use phases::{ABSENCE, BUSY_ABSENCE, Phases};
+pub use phases::{Phase, shown_name};
 pub use point::CrashPoint;
 use recording::Recording;
 pub use rounds::Rounds;

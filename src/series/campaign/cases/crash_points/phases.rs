@@ -30,6 +30,13 @@ use crate::verdict::results::Results;
 pub const ABSENCE: &str = "recording of an absence";
 pub const BUSY_ABSENCE: &str = "an absence during maintenance";
 
+/// The name of a combination's faults in reports. Journals identify runs by the names above.
+pub fn shown_name(stored: &str) -> String {
+    stored
+        .replace(ABSENCE, "partition and catch-up")
+        .replace(BUSY_ABSENCE, "partition during maintenance")
+}
+
 const FIRST_ABSENCE: Absence = Absence { calls: 400 };
 /// A run costs as much as a thousand calls or more, so smaller steps would save nothing.
 const GROWTH: u64 = 4;
