@@ -41,7 +41,7 @@ pub fn ended(campaign: &Campaign, run: &Record) -> String {
     format!(
         "{}{}, seed {}: {}: {}{}",
         if is_control { "control: " } else { "" },
-        run.case,
+        crate::series::campaign::shown_name(&run.case),
         run.seed,
         word(run.exit()),
         run.sentence,

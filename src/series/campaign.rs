@@ -28,6 +28,7 @@ use crate::series::spec::{RunSpec, Schedule};
 use crate::verdict::Exit;
 use cases::classes::ClassId;
 pub(crate) use cases::crash_points::Phase;
+pub(crate) use cases::crash_points::shown_name;
 pub use cases::crash_points::{CrashPoint, CrashPoints};
 pub use cases::crash_states::CrashStates;
 pub use cases::matrix::Matrix;
@@ -199,11 +200,6 @@ pub fn is_decided(run: &Record) -> bool {
 }
 
 impl Combination {
-    /// Its faults, as reports name them.
-    pub(crate) fn shown_fault(&self) -> String {
-        cases::crash_points::shown_name(&self.fault)
-    }
-
     fn of(strategy: Strategy, fault: String, case: Case) -> Combination {
         Combination {
             strategy,

@@ -171,7 +171,7 @@ fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
         tr data-result=(excuse.unwrap_or(run.exit().word())) {
             td { (combination.setting.as_deref().unwrap_or("defaults")) }
             td { (combination.workload) }
-            td { (combination.fault) }
+            td { (crate::series::campaign::shown_name(&combination.fault)) }
             td {
                 details {
                     summary {

@@ -1,6 +1,7 @@
 //! Finds the reports of campaigns in a results directory, and lists them on the index page.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -38,6 +39,8 @@ struct Summary {
 
 #[derive(Deserialize)]
 struct Finding {
+    /// A report shows those with the same number as one. Earlier versions wrote none.
+    number: Option<usize>,
     /// Early versions wrote only the signature.
     title: Option<String>,
     signature: String,
@@ -128,10 +131,12 @@ impl Summary {
     }
 
     fn findings(&self) -> Markup {
-        let more = self.findings.len().saturating_sub(FINDINGS_MAX);
+        let (mut findings, mut seen) = (Vec::from_iter(&self.findings), BTreeSet::new());
+        findings.retain(|it| it.number.is_none_or(|number| seen.insert(number)));
+        let more = findings.len().saturating_sub(FINDINGS_MAX);
         html! {
-            @if self.findings.is_empty() { "none" }
-            @for it in self.findings.iter().take(FINDINGS_MAX) {
+            @if findings.is_empty() { "none" }
+            @for it in findings.iter().take(FINDINGS_MAX) {
                 div {
                     (clipped(it.title.as_ref().unwrap_or(&it.signature), WHAT_CHARS_MAX))
                     @if it.known.is_some() { small { " (known)" } }

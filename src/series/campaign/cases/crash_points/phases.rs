@@ -30,11 +30,11 @@ use crate::verdict::results::Results;
 pub const ABSENCE: &str = "recording of an absence";
 pub const BUSY_ABSENCE: &str = "an absence during maintenance";
 
-/// The name of a combination's faults in reports. Journals identify runs by the names above.
+/// The name of a case or of its faults in reports. Journals identify runs by the names above.
 pub fn shown_name(stored: &str) -> String {
     stored
-        .replace(ABSENCE, "partition and catch-up")
-        .replace(BUSY_ABSENCE, "partition during maintenance")
+        .replace(ABSENCE, "catch-up of a node")
+        .replace(BUSY_ABSENCE, "catch-up after maintenance")
 }
 
 const FIRST_ABSENCE: Absence = Absence { calls: 400 };
