@@ -24,8 +24,8 @@ use crate::verdict::run_dir::{RunDir, listing};
 /// Show a run's log lines, faults and operations on one clock
 ///
 /// Each line has the time at which it arrived, on the clock that findings use. Addresses are
-/// replaced with the names of their nodes. `!` marks a rare line, `>` an operation, `<` its response,
-/// and `=` a fault, a phase or a change of leader.
+/// replaced with the names of their nodes. `!` marks a rare line, `>` an operation, `<` its
+/// response, and `=` a fault, a phase or a change of leader.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -265,8 +265,8 @@ fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord]) -> Option<String> {
         format!(
             "none of the {asked} calls was served during {} faults, although a majority of nodes \
              was connected. Either the faults ended before the store detected them, or the store \
-             does not fail over. Raise --fault-duration, or set `failover-time` in the target file to \
-             the store's failure detection time",
+             does not fail over. Raise --fault-duration, or set `failover-time` in the target \
+             file to the store's failure detection time",
             names.join(" and ")
         )
     })

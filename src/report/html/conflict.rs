@@ -203,7 +203,9 @@ impl Row {
                 text.soft x="0" y=(baseline(n)) { (clipped(who, GUTTER_CHARS_MAX)) }
             }
             g.(class) {
-                @for (n, line) in lines.iter().enumerate() { text x=(text_x) y=(baseline(n)) { (line) } }
+                @for (n, line) in lines.iter().enumerate() {
+                    text x=(text_x) y=(baseline(n)) { (line) }
+                }
                 @if self.is_unknown() {
                     @let middle = y + BAR_PIXELS / 2.0;
                     line.dashed x1=(right) x2=(axis.pixels.end) y1=(middle) y2=(middle) {}

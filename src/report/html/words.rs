@@ -160,7 +160,9 @@ pub fn lattice(report: &Report) -> Markup {
 pub fn notes(class: &str, notes: &[String]) -> Markup {
     html! {
         @if !notes.is_empty() {
-            ul.(class) { @for note in notes { li { (with_code(&clipped(note, STORY_CHARS_MAX))) } } }
+            ul.(class) {
+                @for note in notes { li { (with_code(&clipped(note, STORY_CHARS_MAX))) } }
+            }
         }
     }
 }

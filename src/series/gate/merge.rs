@@ -58,8 +58,8 @@ impl Part {
         match &gates[..] {
             [] if Folder::has_loose_journals(&real) => Err(format!(
                 "{shown} has gate results from an early version, which did not record the gate's \
-                 cases; run `faultbench gate FILE --resume --results-dir {shown}` once, with the same \
-                 --shard if there was one, and then merge"
+                 cases; run `faultbench gate FILE --resume --results-dir {shown}` once, with the \
+                 same --shard if there was one, and then merge"
             )),
             [] => Err(format!(
                 "{shown} has no gate results; expected the results directory of `faultbench gate`"
