@@ -416,7 +416,7 @@ impl From<Unserved> for Problem {
             },
             Unserved::Refused { f, why } => Problem::NoStart {
                 output: FailureOutput::of(vec![why.clone()]),
-                why: format!("`{f}` did not succeed after a power cut: {why}"),
+                why: format!("`{f}` did not succeed after the restart: {why}"),
             },
             Unserved::Malformed(why) => Problem::Malformed(why),
         }

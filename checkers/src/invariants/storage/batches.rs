@@ -234,7 +234,10 @@ impl Batches {
             _ if !is_asked && !self.by_key.contains_key(key) => {
                 "a scan returned a key that nobody had written".to_owned()
             }
-            _ if !is_asked => format!("a scan returned {named} twice, or outside its range"),
+            _ if !read.keys.contains(key) => {
+                format!("a scan returned {named}, which is outside its range")
+            }
+            _ if !is_asked => format!("a scan returned {named} twice"),
             Some(_) => format!("{named} held {value}, although its batch had failed"),
             None => format!("{named} held {value}, which nobody had written to it"),
         };

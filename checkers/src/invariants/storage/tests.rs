@@ -53,6 +53,23 @@ fn each_way_to_be_wrong_has_its_name() {
 }
 
 #[test]
+fn a_key_that_comes_twice_differs_from_one_outside_the_range() {
+    let (inside, outside) = ((0, Some(1)), (7, Some(2)));
+    for (second, expected) in [
+        (inside, "key 0 twice"),
+        (outside, "key 7, which is outside its range"),
+    ] {
+        let recording = &mut Recording::default();
+        batch(recording, 0, OpType::Ok, &[inside, outside]);
+        scan(recording, &[inside, second]);
+        assert_eq!(
+            recording.check("storage").findings[0].summary,
+            format!("a scan returned {expected}")
+        );
+    }
+}
+
+#[test]
 fn a_flush_covers_what_has_survived_an_earlier_crash() {
     for (f, expected) in [("flush", Validity::Invalid), ("maintain", Validity::Valid)] {
         let recording = &mut Recording::default();
