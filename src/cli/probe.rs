@@ -22,7 +22,8 @@ const WORKLOAD_HELP: &str = "Probe only this workload [default: all that the tar
 /// Send one operation of each kind, without faults, and show the responses
 ///
 /// Each workload that the target supports gets a fresh cluster, and a single client sends the
-/// operations in order. Run this first when you write your own target file.
+/// operations in order. Run this first when you write your own target file. If the store lacks an
+/// operation, the output says what to change in that file.
 #[derive(Args)]
 #[command(mut_arg("workload", |arg| arg.help(WORKLOAD_HELP)))]
 #[command(after_help = "\
@@ -32,8 +33,9 @@ Examples:
   faultbench probe compose.yaml
   faultbench probe etcd --json
 
-Exit codes: 0 all responses were correct, 1 responses contradict each other, 3 the store did not
-serve, 4 no operation succeeded, 254 usage error, 255 the client does not work.")]
+Exit codes: 0 all responses were correct, 1 responses contradict each other, 2 a deadline was
+missed on a busy machine, 3 the store did not serve, 4 an operation never succeeded, 254 usage
+error, 255 the client does not work.")]
 pub struct ProbeArgs {
     #[command(flatten)]
     run: RunOptions<ProbeArgs>,

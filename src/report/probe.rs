@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use serde_json::Value as Json;
 
-use super::layout::field;
+use super::layout::{Text, field, fields, fitted};
 use super::style::{DIM, DOUBT};
 use super::text::{problems, word};
 use crate::series::probe::Probed;
@@ -13,37 +13,63 @@ use crate::targets::description::Description;
 use crate::targets::description::layout::NodeKind;
 use crate::targets::description::restart::Restart;
 use crate::targets::description::role::Stage;
+use crate::text::shell::typed_path;
 use crate::verdict::{Exit, Verdict};
 
 /// Longer answers are truncated, except with `--json`.
 const ANSWER_CHARS_MAX: usize = 300;
 
 /// The hint shown when a probe finds a violation.
-const MORE_LIKELY_THE_CLIENT: &str = "the client first: these calls ran one at a time and without \
- faults, so a bug in the store is unlikely";
+const MORE_LIKELY_THE_CLIENT: &str = "the client first: these operations ran one at a time and \
+ without faults, so a bug in the store is unlikely";
 
 /// Formats one workload's calls and answers. If the probe failed, also shows the verdict.
 pub fn text(probed: &Probed, verdict: &Verdict) -> String {
     let mut out = format!("{}\n", probed.workload);
     for call in &probed.calls {
         let answer = match &call.answer {
-            Json::Null => "no answer".to_owned(),
-            answer => answer.to_string().chars().take(ANSWER_CHARS_MAX).collect(),
+            Json::Null => "no response".to_owned(),
+            answer => response(answer.clone()),
         };
         let (node, question) = (&call.node, call.question.to_string());
         let _ = writeln!(out, "  {DIM}{node}{DIM:#}  {question:<50}  {answer}");
     }
     let exit = verdict.exit();
+    let mut rest = Text::default();
     if exit == Exit::Safety {
-        let _ = writeln!(out, "  {DOUBT}contradiction{DOUBT:#}: {}", probed.sentence);
-        field(&mut out, "look at", MORE_LIKELY_THE_CLIENT);
-        field(&mut out, "run", &probed.dir);
+        let _ = writeln!(rest, "  {DOUBT}contradiction{DOUBT:#}: {}", probed.sentence);
+        field(&mut rest, "look at", MORE_LIKELY_THE_CLIENT);
+    } else if probed.is_explained {
+        let _ = writeln!(rest, "  {DOUBT}not supported{DOUBT:#}: {}", probed.sentence);
+        let is_told = |problem: &str| probed.missing.iter().any(|it| it.explains(problem));
+        fields(
+            &mut rest,
+            "also",
+            probed.problems.iter().filter(|it| !is_told(it)),
+        );
     } else if exit != Exit::Valid {
-        let _ = writeln!(out, "  {}: {}", word(exit), probed.sentence);
-        problems(&mut out, verdict, Some(exit));
-        field(&mut out, "run", &probed.dir);
+        let _ = writeln!(rest, "  {}: {}", word(exit), probed.sentence);
+        problems(&mut rest, verdict, Some(exit));
     }
-    out
+    for missing in &probed.missing {
+        if !(probed.is_explained && missing.is_certain) {
+            field(&mut rest, "note", &missing.problem());
+        }
+        field(&mut rest, "what to do", &missing.advice);
+    }
+    rest.copyable(
+        "run",
+        (exit != Exit::Valid).then(|| typed_path(&probed.dir)),
+    );
+    out + &fitted(&rest)
+}
+
+/// The type `info` already says that the outcome is unknown, so its error needs only the reason.
+fn response(mut answer: Json) -> String {
+    if answer["type"] == "info" && answer["error"][1].is_string() {
+        answer["error"] = answer["error"][1].take();
+    }
+    answer.to_string().chars().take(ANSWER_CHARS_MAX).collect()
 }
 
 /// Lists the nodes of a target with roles, in an order in which they can start.

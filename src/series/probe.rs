@@ -1,5 +1,7 @@
 //! Probes a target: runs a workload's example calls and reads the responses from the history.
 
+mod missing;
+
 use std::path::Path;
 
 use faultbench_checkers::{Op, OpType, Process, Value};
@@ -7,9 +9,11 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use crate::plan::{Plan, PlanError, Setting};
-use crate::targets::json;
+use crate::targets::{self, json};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Cause, Exit, Verdict};
+use missing::{Missing, Subject};
 
 #[derive(Debug, Serialize)]
 pub struct Probed {
@@ -20,6 +24,11 @@ pub struct Probed {
     pub problems: Vec<String>,
     pub calls: Vec<Exchange>,
     pub dir: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing: Vec<Missing>,
+    /// The sentence names what is missing, in place of a deadline or a busy machine.
+    #[serde(skip)]
+    pub(crate) is_explained: bool,
 }
 
 /// A request and its response, in the format of the client protocol.
@@ -44,7 +53,9 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     let run = RunDir::open(Path::new(&results.dir));
     let mut calls = Vec::new();
     let spelling = results.setting.spelling();
-    for op in run.read_history()? {
+    let history = run.read_history()?;
+    let missing = missing(results, &history)?;
+    for op in history {
         if op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == HEAL {
             break;
         }
@@ -52,17 +63,62 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     }
     let verdict = &results.verdict;
     let parts = [&verdict.harness, &verdict.liveness, &verdict.coverage];
+    let certain = Vec::from_iter(
+        missing
+            .iter()
+            .filter(|it| it.is_certain)
+            .map(Missing::problem),
+    );
+    let is_explained = !certain.is_empty() && may_come_from_a_refusal(verdict);
     Ok(Probed {
         workload: results.setting.workload.clone(),
         exit_code: verdict.exit_code,
-        sentence: results.sentence.clone(),
+        sentence: if is_explained { certain.join("; ") } else { results.sentence.clone() },
         problems: parts
             .into_iter()
             .flat_map(|part| part.problems.clone())
             .collect(),
         calls,
         dir: results.dir.clone(),
+        missing,
+        is_explained,
     })
+}
+
+fn missing(results: &Results, history: &[Op]) -> Result<Vec<Missing>, String> {
+    let setting = &results.setting;
+    if results.verdict.exit() == Exit::Valid
+        || results.interrupted
+        || results.times_ms.ready.is_none()
+    {
+        return Ok(Vec::new());
+    }
+    let subject = Subject {
+        target: &targets::describe(&setting.target)?,
+        workload: &setting.workload,
+        examples: &setting.workload().map_err(|it| it.to_string())?.examples(),
+        op_timeout: setting.op_timeout(),
+    };
+    Ok(subject.missing(history))
+}
+
+/// A wrong response or a crash matters more than a missing operation.
+fn may_come_from_a_refusal(verdict: &Verdict) -> bool {
+    verdict.exit() != Exit::Safety
+        && !matches!(
+            verdict.liveness.cause,
+            Some(Cause::Crashed | Cause::Malformed)
+        )
+        && verdict
+            .harness
+            .cause
+            .is_none_or(|it| it == Cause::ClientBroken)
+}
+
+/// An operation's error, without the word for its kind that the history puts first.
+fn reason(op: &Op) -> Option<String> {
+    let error = json::of(op.error.as_ref()?);
+    error.get(1).unwrap_or(&error).as_str().map(str::to_owned)
 }
 
 /// The history is read only up to this phase, because later phases have no new kinds of calls.

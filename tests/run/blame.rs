@@ -22,6 +22,7 @@ pub const TESTS: &[Test] = tests![
     overlapping_restarts_leave_no_node_down,
     shared_memory_stays_in_the_sandbox,
     a_probe_fails_if_one_of_its_calls_does,
+    a_probe_says_what_to_write_for_a_missing_operation,
     a_call_that_the_client_lacks_is_not_made,
     losing_most_disks_is_pointed_out,
     a_slow_read_of_a_lagging_node_is_repeated,
@@ -313,7 +314,38 @@ fn a_probe_fails_if_one_of_its_calls_does() -> Outcome {
     let once = r#"{"type": "ok"} if call["key"] else {"type": "fail", "error": "unavailable"}"#;
     register_with_cas(&lab, once);
     let probe = lab.faultbench(&["probe", "t.toml", "--op-timeout=60s"]);
-    expect(&probe, 4, "the only call to `cas` did not succeed");
+    expect(&probe, 4, "the only `cas` operation did not succeed");
+    Ok(())
+}
+
+fn a_probe_says_what_to_write_for_a_missing_operation() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    register_with_cas(
+        &lab,
+        r#"{"type": "fail", "error": "Unknown command: EVAL"}"#,
+    );
+    let probe = || {
+        lab.faultbench(&[
+            "probe",
+            "t.toml",
+            "--op-timeout=60s",
+            "--recovery-deadline=1s",
+        ])
+    };
+    let refused = probe();
+    assert_ne!(refused.code, Some(0), "{refused}");
+    assert!(
+        refused.stdout.contains("not supported: `cas` was refused"),
+        "{refused}"
+    );
+    let line = refused
+        .stdout
+        .split('`')
+        .find(|it| it.starts_with("unsupported ="))
+        .unwrap();
+    let file = fs::read_to_string(lab.path("t.toml")).unwrap();
+    fs::write(lab.path("t.toml"), format!("{line}\n{file}")).unwrap();
+    expect(&probe(), 0, "write");
     Ok(())
 }
 
