@@ -1,5 +1,6 @@
 //! `faultbench campaign`: tests a target for a fixed time and writes one report.
 
+mod command;
 mod files;
 pub mod shards;
 
@@ -215,6 +216,7 @@ pub fn main(args: &CampaignArgs) -> CommandResult {
         let note = "Not resumed: the target file or its programs have changed, so no pass counts.";
         campaign.notes.insert(note.to_owned());
     }
+    campaign.command = command::of(&selection, Some(args));
     campaign.shard = args.shard.unwrap_or_default();
     campaign.inherit(&home.memory(&selection, false)?);
     let start = Start {
@@ -343,7 +345,11 @@ impl CampaignArgs {
         }
         drop(status);
         campaign.conclude(ending);
-        present(campaign, selection, home, &self.files, output.json)
+        present(campaign, selection, home, &self.files, output.json)?;
+        if output.verbose > 0 && !output.json {
+            out!("{}", report::details(campaign));
+        }
+        Ok(())
     }
 
     pub(super) fn selection(&self) -> Result<Selection, Failure> {

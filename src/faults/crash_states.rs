@@ -23,6 +23,8 @@ pub(crate) const STARTS_PER_REJOIN: u32 = 8;
 const KINDS_MAX: usize = 1_000;
 /// After a number, this asks for one state of each kind.
 const KINDS: &str = "kinds";
+/// The phase of the post-recovery check, as the kinds in stored results name it.
+pub(crate) const SEQUEL: &str = "sequel";
 
 macro_rules! mode {
     ($variant:expr, $about:literal) => {
@@ -213,6 +215,7 @@ impl StatesTried {
         let mut phases = BTreeMap::<&str, Vec<bool>>::new();
         for (kind, is_tried) in &self.kinds {
             let phase = kind.split_once(": ")?.0;
+            let phase = if phase == SEQUEL { "post-recovery check" } else { phase };
             phases.entry(phase).or_default().push(*is_tried);
         }
         let all = share(&Vec::from_iter(self.kinds.values().copied()));

@@ -21,9 +21,9 @@ campaigns. This page has single commands, which show what a setting or a design 
 and generates this page. Runs without a violation were valid unless noted, which proves nothing
 about other runs. A percentage is the median share of acknowledged elements that were lost. The JSON
 file next to this page also has the largest loss and the median time until the first finding.
-OpenSearch was measured with `--network-mode loopback`. Several runs shared two cores.
-A system may show
-more than so few runs have shown, and `faultbench findings` then reports an unexpected result.
+OpenSearch was measured with `--network-mode loopback`. Several runs shared two cores. A system
+may show more than so few runs have shown, and `faultbench findings` then reports an unexpected
+result.
 ";
 
 /// A case, measured with one version of its database.

@@ -35,6 +35,7 @@ pub use cases::matrix::Matrix;
 pub use cases::space::Space;
 pub use outcome::assertions::{Assertions, Reached};
 pub use outcome::exercised::Exercised;
+pub(crate) use outcome::findings::Group;
 pub use outcome::findings::{Finding, Findings};
 pub use outcome::memory::{Memory, Recalled};
 pub use outcome::tolerance::{Row, Tolerance};
@@ -108,8 +109,13 @@ pub struct Combination {
 #[derive(Default, Serialize)]
 pub struct Campaign {
     pub target: String,
+    /// The command that repeats it, with placeholders for secrets.
+    pub(crate) command: String,
+    /// The target options that the user has set, as `NAME=VALUE`.
+    pub(crate) settings: Vec<String>,
     pub tolerance: Tolerance,
     pub findings: Findings,
+    pub(crate) untested: outcome::untested::Untested,
     /// The findings of earlier campaigns.
     pub earlier: Vec<Recalled>,
     #[serde(rename = "known")]

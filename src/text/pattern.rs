@@ -77,11 +77,24 @@ pub fn message(line: &str) -> String {
     let field = |name: &&str| line.split_once(name)?.1.split('"').next();
     let fields = [r#""msg":""#, r#""message":""#, r#" msg=""#];
     let text = fields.iter().find_map(field).unwrap_or(line);
-    // A path has the name of the run in it.
-    let is_path = |piece: &&str| piece.find('/') != piece.rfind('/');
     let pieces = text.split([' ', '"']).filter(|piece| !is_path(piece));
     let words = pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphanumeric() && c != '_'));
     Vec::from_iter(words.filter(|word| is_fixed(word)).take(MESSAGE_WORDS_MAX)).join(" ")
+}
+
+/// A path has the name of the run in it.
+fn is_path(piece: &str) -> bool {
+    piece.find('/') != piece.rfind('/')
+}
+
+/// The line with an ellipsis for each path. It still has the same [`message`].
+#[cfg(can_run)]
+pub(crate) fn without_paths(line: &str) -> String {
+    let pieces = line.split_inclusive([' ', '"']).flat_map(|piece| {
+        let word = piece.trim_end_matches([' ', '"', ':', ',']);
+        [if is_path(word) { "…" } else { word }, &piece[word.len()..]]
+    });
+    pieces.collect()
 }
 
 /// False for a number, a part of a date, or a random name such as `kPqXbTw`.

@@ -25,8 +25,8 @@ pub fn length(part: &mut Part, facts: &RunFacts) {
     let (seconds, issued) = (facts.load.as_secs_f64(), facts.issued);
     let problem = facts.steps.is_interrupted().then(|| {
         format!(
-            "the run was interrupted after {seconds:.1} s and {issued} calls, before the end of \
-             its plan; no violation had shown by then"
+            "the run was interrupted after {seconds:.1} s and {issued} operations, before the end \
+             of its plan; no violation had shown by then"
         )
     });
     part.add(Cause::Interrupted, problem);
@@ -91,8 +91,8 @@ fn never_succeeded(function: &FunctionStatistics) -> String {
         }
     };
     match invoked {
-        1 => format!("the only call to `{f}` did not succeed; {advice}"),
-        _ => format!("none of the {invoked} calls to `{f}` succeeded; {advice}"),
+        1 => format!("the only `{f}` operation did not succeed; {advice}"),
+        _ => format!("none of the {invoked} `{f}` operations succeeded; {advice}"),
     }
 }
 
@@ -189,7 +189,10 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     }));
     let left_out = facts.sequel.iter().map(|it| it.updates_left_out);
     warnings.extend(left_out.filter(|it| *it > 0).map(|count| {
-        format!("the sequel left out {count} of its updates, because earlier ones were not served")
+        format!(
+            "the post-recovery check left out {count} of its updates, because earlier ones were \
+             not served"
+        )
     }));
     let mut inconclusive = Vec::from_iter(facts.steps.iter().filter_map(|it| match it {
         (RunStep::Fault { .. }, _) => None,

@@ -35,7 +35,7 @@ pub fn never_answered(facts: &RunFacts, statistics: &Statistics) -> Option<Strin
     let names: Vec<String> = never.iter().map(|ended| format!("`{}`", ended.f)).collect();
     let names = names.join(", ");
     Some(format!(
-        "no call to {names} was ever answered: the client exited every time{errors}"
+        "{names} never got a response: the client exited every time{errors}"
     ))
 }
 
@@ -93,8 +93,8 @@ fn missed_pace(setting: &Setting, facts: &RunFacts) -> Option<String> {
         return None;
     }
     Some(format!(
-        "clients made {:.0} calls per second instead of the requested {}; raise --concurrency or \
-         lower --rate",
+        "clients made {:.0} operations per second instead of the requested {}; raise \
+         --concurrency or lower --rate",
         facts.issued as f64 / seconds,
         setting.rate_per_s
     ))
@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn missed_rate_is_reported() {
         let reported = missed_pace(&setting(), &facts(600, &[])).unwrap();
-        assert!(reported.contains("60 calls per second"), "{reported}");
+        assert!(reported.contains("60 operations per second"), "{reported}");
         assert_eq!(missed_pace(&setting(), &facts(3700, &[])), None);
     }
 

@@ -143,12 +143,12 @@ fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> O
     let calls = &statistics.overall.availability;
     let advice = match calls.share() {
         0.5.. => "Raise --rate or --time-limit",
-        _ => "Calls failed or timed out for most of the time; their errors are in the history",
+        _ => "Operations failed or timed out for most of the time; their errors are in the history",
     };
     (read < least).then(|| {
         format!(
-            "only {read} values were read {since}, but a verdict needs {least} ({} of {} calls \
-             were served). {advice}",
+            "only {read} values were read {since}, but a verdict needs {least} ({} of {} \
+             operations were served). {advice}",
             calls.served, calls.invoked
         )
     })
@@ -221,7 +221,7 @@ impl<'a> Kind<'a> {
             one_sided.push(fault.record.what.as_str());
         }
         Some(format!(
-            "no client called the nodes on one side of a partition ({}); raise --concurrency or \
+            "no client used the nodes on one side of a partition ({}); raise --concurrency or \
              --fault-duration",
             one_sided.first()?
         ))
@@ -263,10 +263,10 @@ fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord]) -> Option<String> {
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
     (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
         format!(
-            "none of the {asked} calls was served during {} faults, although a majority of nodes \
-             was connected. Either the faults ended before the store detected them, or the store \
-             does not fail over. Raise --fault-duration, or set `failover-time` in the target \
-             file to the store's failure detection time",
+            "none of the {asked} operations was served during {} faults, although a majority of \
+             nodes was connected. Either the faults ended before the store detected them, or the \
+             store does not fail over. Raise --fault-duration, or set `failover-time` in the \
+             target file",
             names.join(" and ")
         )
     })

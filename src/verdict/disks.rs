@@ -24,7 +24,7 @@ pub fn doubt(facts: &RunFacts, topology: &Topology, is_violation: bool) -> Optio
         } else if defects.misses_syncs && has_lost {
             Some(format!(
                 "{disk} lost data that `sync` or `syncfs` may have saved, and this host does not let \
-                 faultbench see those calls. Run where seccomp listeners are allowed"
+                 faultbench see those system calls. Run where seccomp listeners are allowed"
             ))
         } else {
             let refused = defects.refused.as_ref().filter(|_| !is_violation)?;
@@ -64,7 +64,7 @@ pub fn sequel(setting: &Setting, facts: &RunFacts, shown_ns: Option<i64>) -> &'s
     } else if records_a_cluster(setting, &facts.faults) {
         ". It showed after all nodes were killed and started again, at the end of the recording"
     } else {
-        ". It showed after one more restart, which follows a crash or an I/O error"
+        ". It showed after one more restart, in the post-recovery check"
     }
 }
 

@@ -184,7 +184,7 @@ fn a_campaign_reports_what_is_not_promised_without_failing() -> Outcome {
         let line = ended.stdout.lines().find(|it| it.trim().starts_with(title));
         Vec::from_iter(line.unwrap_or_default().split_whitespace()).join(" ")
     };
-    let lenient = campaign(&[]);
+    let lenient = campaign(&["-v"]);
     assert_eq!(lenient.code, Some(0), "{lenient}");
     let power = row(&lenient, "power cut of all nodes");
     assert!(power.contains("not promised LOSES"), "{lenient}");
@@ -197,7 +197,7 @@ fn a_campaign_reports_what_is_not_promised_without_failing() -> Outcome {
         "{lenient}"
     );
     assert!(
-        row(&lenient, "valid").contains("power cut of all nodes"),
+        row(&lenient, "valid").contains("(not promised"),
         "{lenient}"
     );
 

@@ -185,7 +185,7 @@ fn a_client_that_never_answers_one_kind_of_call_is_reported() -> Outcome {
     let crashes = HONEST.replace("*'\"add\"'*)", "*'\"add\"'*)\n echo KeyError >&2; exit 1");
     let run = run(&lab, &crashes, &["--time-limit", "2s"]);
     assert_eq!(run.code, Some(255), "{run}");
-    assert!(run.stdout.contains("`add` was ever answered"), "{run}");
+    assert!(run.stdout.contains("`add` never got a response"), "{run}");
     assert!(run.stdout.contains("| KeyError"), "{run}");
     Ok(())
 }

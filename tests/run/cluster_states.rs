@@ -143,9 +143,12 @@ fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome
     expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "lost");
     // Shrinking removes the kill of one node, and the last kill is still the cause.
     let options = "--workload=set --time-limit=60s -- --nodes=3";
-    let search = search_states_until(&lab, options, "lost, under kill");
-    expect(&search, 1, "lost, under kill");
-    assert!(!search.stdout.contains("lost, without faults"), "{search}");
+    let search = search_states_until(&lab, options, "Lost write after a kill");
+    expect(&search, 1, "Lost write after a kill");
+    assert!(
+        !search.stdout.contains("Lost write without faults"),
+        "{search}"
+    );
     Ok(())
 }
 

@@ -199,7 +199,7 @@ fn three_bugs_are_three_findings() -> Outcome {
          --workload=storage|--only=crash-states|--until-fails|--no-shrink|--jobs=1"
     );
     let campaign = lab()?.faultbench(&Vec::from_iter(options.split('|')));
-    for cause in ["`./log` unsynced", "`./snapshot` unsynced", ", under kill"] {
+    for cause in ["`./log` unsynced", "`./snapshot` unsynced", " after a kill"] {
         expect(&campaign, 1, cause);
     }
     Ok(())
@@ -370,13 +370,13 @@ fn a_driver_must_stop_after_its_recovery() -> Outcome {
     let ways = [
         (
             "stop-errs",
-            "did not succeed after a power cut: the log is still in repair",
+            "did not succeed after the restart: the log is still in repair",
         ),
         ("stop-chatters", "with repairing the log"),
         ("stop-crashes", "ValueError: the log is torn"),
         (
             "stop-hangs",
-            "did not succeed after a power cut: no answer within 5s",
+            "did not succeed after the restart: no answer within 5s",
         ),
     ];
     let is_full = std::env::var_os("FAULTBENCH_FULL_MATRIX").is_some();

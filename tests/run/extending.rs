@@ -246,7 +246,7 @@ fn a_function_that_never_succeeds_is_not_covered() -> Outcome {
     expect(
         run(&lab, path.to_str().unwrap(), "mine", 5),
         Exit::Coverage,
-        "calls to `cas` succeeded",
+        "`cas` operations succeeded",
     );
     Ok(())
 }

@@ -45,13 +45,13 @@ const VIOLATION: Bug = Bug {
     fixed: "",
     campaign: KILLS,
     code: 1,
-    title: "lost, under kill",
+    title: "Lost write after a kill",
 };
 const CRASH: Bug = Bug {
     broken: "if Path('lock').exists(): Path('lock').unlink(); raise OSError('lock 7 is taken')\n\
              Path('lock').touch()",
     code: 3,
-    title: "crash: OSError: lock 7 is taken, under kill",
+    title: "Crash after a kill: \"OSError: lock 7 is taken\"",
     ..VIOLATION
 };
 /// After the fix, the file operation that the plan waits for no longer happens.
@@ -60,7 +60,7 @@ const AT_START_UP: Bug = Bug {
     fixed: "Path('new').write_text('1'); Path('new').rename('id')",
     campaign: "--only=crash-points --survives=start-up",
     code: 3,
-    title: "no start: ValueError: invalid literal",
+    title: "in the first start: \"ValueError: invalid literal",
 };
 
 fn faultbench(lab: &Lab, args: &str) -> Ended {
@@ -223,11 +223,15 @@ fn nights_add_up() -> Outcome {
     expect(&night(""), 1, "Stopped: --until-fails");
     // The memory alone is enough.
     fs::remove_dir_all(lab.path("store/s-set")).unwrap();
-    expect(&night("--junit c.xml"), 1, "lost, under kill (still there)");
+    expect(
+        &night("--junit c.xml"),
+        1,
+        "Lost write after a kill (still there)",
+    );
     assert!(
         fs::read_to_string(lab.path("c.xml"))
             .unwrap()
-            .contains("<failure message=\"lost")
+            .contains("<failure message=\"Lost write")
     );
     let known = "[[known]]\nsymptoms = ['lost']\nfaults = ['kill']\nwhy = 'later'";
     fs::write(lab.path("known.toml"), known).unwrap();
@@ -260,7 +264,7 @@ fn what_a_team_has_kept_is_read() -> Outcome {
     expect(
         &faultbench(&lab, "gate merge store"),
         1,
-        "duplicated, under request",
+        "Duplicate after a failed or late request",
     );
     expect(
         &faultbench(&lab, "gate gate.toml --jobs=3"),

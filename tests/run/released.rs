@@ -473,7 +473,7 @@ fn released_searches_go_on_where_they_stopped() -> Outcome {
     let after = seeds();
     assert!(after.len() > before.len(), "{resumed}");
     // One of the stored runs is not the campaign's.
-    let counted = format!(" {} runs: ", after.len() - 1);
+    let counted = format!("\n{} runs: ", after.len() - 1);
     assert!(resumed.stdout.contains(&counted), "{resumed}");
     let is_stored = |seed: &&String| before.contains(seed);
     assert_eq!(

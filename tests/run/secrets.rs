@@ -187,6 +187,10 @@ fn campaigns_and_regression_tests_keep_their_secrets() -> Outcome {
         let ended = searched(&lab, "", &campaign, 1);
         assert!(!ended.stdout.contains("Not resumed"), "{ended}");
     }
+    shell(
+        &lab,
+        "grep -q 'faultbench campaign [^<]*{secret:password}[^<]* -- ' store/gate/*/report.html",
+    );
     let added = searched(&lab, "", "gate add --jobs=2 --time-limit=8s", 0);
     assert!(
         added.stderr.contains("FAULTBENCH_SECRET_PASSWORD"),

@@ -16,7 +16,7 @@ use super::snapshot::{Traces, Victim};
 use super::story::Story;
 use super::trial::{Depth, Failure, Problem, Trials, Tried};
 use super::{Recording, kept};
-use crate::faults::crash_states::{FAMILY, Flaw, StatesTried, Variant};
+use crate::faults::crash_states::{FAMILY, Flaw, SEQUEL, StatesTried, Variant};
 use crate::host::disk::{Conduct, PhaseStart, Recipe, Rules, Shape, State, States, Trace};
 use crate::runner::Taken;
 use crate::runner::faults::FaultRecord;
@@ -39,8 +39,6 @@ const SLOW_STATES_OF_RECOVERY: usize = 4;
 const COMMIT_SIZES_MAX: usize = 3;
 /// A search gets this long even if its time limit has passed during the load.
 const TIME_MIN: Duration = Duration::from_secs(5);
-/// The phase after the load of a lone node.
-const SEQUEL: &str = "sequel";
 
 /// A disk's changes, and the calls beside them.
 #[derive(Clone)]

@@ -216,6 +216,7 @@ impl<'a> Session<'a> {
 }
 
 async fn in_time(within: Duration, answer: impl Future<Output = Outcome>) -> Outcome {
+    // These words become a symptom, which known findings and saved states have stored.
     let late = |_| Outcome::Info(format!("no answer within {within:?} (--recovery-deadline)"));
     timeout(within, answer).await.unwrap_or_else(late)
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::files::{BRIEF, Home, json, read};
-use super::{CampaignArgs, cases, present};
+use super::{CampaignArgs, cases, command, present};
 use crate::backend;
 use crate::cli::matrix::{self, Files};
 use crate::cli::on::{self, Running};
@@ -28,16 +28,10 @@ pub(super) fn submit(
 ) -> CommandResult {
     let (planned, _) = selection.plan()?;
     let output = &args.output.series;
-    let mut flags = vec![
+    let flags = vec![
         "--unjudged".to_owned(),
         format!("--target={}", selection.given.target()),
-        format!(
-            "--time-limit={}",
-            humantime::format_duration(args.time_limit)
-        ),
     ];
-    flags.extend(args.until_fails.then(|| "--until-fails".to_owned()));
-    flags.extend(args.no_shrink.then(|| "--no-shrink".to_owned()));
     let job = Job {
         name: planned.target.clone(),
         work: Work::Campaign,
@@ -45,7 +39,7 @@ pub(super) fn submit(
         // A pod has no other source for the secrets.
         text: crate::text::secret::exposed_in_json(&json(selection)?),
         program: on::program()?,
-        args: [flags, args.output.args()].concat(),
+        args: [flags, args.limits(), args.output.args()].concat(),
         store: home.store.display().to_string(),
         folder: home.folder.clone(),
         resources: args.on.resources.clone(),
@@ -71,7 +65,8 @@ pub(super) fn submit(
         status.set(Exit::tally(&exits));
     })?;
     drop(status);
-    let campaign = sum_up(selection, home, job.resources.count())?;
+    let mut campaign = sum_up(selection, home, job.resources.count())?;
+    campaign.command = command::of(selection, Some(args));
     present(&campaign, selection, home, &args.files, output.json)?;
     running.report_incomplete_shards(|it| campaign.silent_shards.contains(it));
     Ok(campaign.exit())
@@ -112,7 +107,8 @@ pub fn merged(
         shard: None,
     };
     home.claim(selection)?;
-    let campaign = sum_up(selection, &home, 1)?;
+    let mut campaign = sum_up(selection, &home, 1)?;
+    campaign.command = command::of(selection, None);
     present(&campaign, selection, &home, files, as_json)?;
     Ok(campaign.exit())
 }

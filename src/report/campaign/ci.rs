@@ -4,8 +4,9 @@ use std::fmt::Write;
 
 use quick_junit::{Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{again, earlier, headline, notes, title, tolerance};
-use crate::series::campaign::{Answer, Campaign};
+use super::finding::{again, cause, in_brief, title};
+use super::{earlier, headline, notes, summary, tolerance};
+use crate::series::campaign::{Answer, Campaign, Group};
 use crate::series::gate::junit::{failed, serialized, skipped};
 use crate::series::gate::markdown::{code, section, text};
 use crate::verdict::Exit;
@@ -19,7 +20,9 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
         suite.add_test_case(test);
     };
     let notes = [
+        vec![summary(campaign)],
         earlier(campaign),
+        tolerance::caveats(campaign),
         tolerance::left_out(campaign),
         notes(campaign),
     ]
@@ -30,14 +33,25 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
         exit => failed(exit, &headline(campaign), &notes),
     };
     add("verdict", verdict, &notes);
-    for finding in campaign.findings.distinct() {
-        let story = format!("{}\n{}", finding.runs[0].text, again(finding));
+    for group in campaign.findings.groups() {
+        let finding = group.main;
+        let story = format!(
+            "{}\n{}\n{}",
+            finding.runs[0].text,
+            causes(campaign, &group),
+            again(finding)
+        );
         let title = title(campaign, finding);
         let status = match finding.exit {
             Exit::Valid => skipped(&title),
             exit => failed(exit, &title, &story),
         };
-        add(&finding.title, status, &story);
+        // Several anomalies have the same everyday name.
+        add(
+            &format!("{} ({})", finding.title, finding.symptom.name()),
+            status,
+            &story,
+        );
     }
     for line in tolerance::lines(campaign) {
         match line.row.answer {
@@ -52,20 +66,36 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
     serialized(report.add_test_suite(suite))
 }
 
+fn causes(campaign: &Campaign, group: &Group<'_>) -> String {
+    let others = group
+        .others
+        .iter()
+        .map(|it| format!(" Also: {}.", in_brief(campaign, it)));
+    format!("Cause: {}{}", cause(group.main), String::from_iter(others))
+}
+
 pub fn markdown(campaign: &Campaign) -> String {
     let mut out = format!(
-        "## {}: {}\n",
+        "## {}: {}\n\n{}\n",
         campaign.exit().word(),
-        text(&headline(campaign))
+        text(&headline(campaign)),
+        text(&summary(campaign))
     );
-    for (number, finding) in (1..).zip(campaign.findings.distinct()) {
+    for group in campaign.findings.groups() {
+        let (number, finding) = (group.number, group.main);
         let _ = writeln!(
             out,
             "\n### Finding {number}: {}\n",
             text(&title(campaign, finding))
         );
         let story = finding.runs[0].text.lines().next().unwrap_or_default();
-        let _ = writeln!(out, "{}\n\n{}", text(story), code(&again(finding)));
+        let causes = text(&causes(campaign, &group));
+        let _ = writeln!(
+            out,
+            "{}\n\n{causes}\n\n{}",
+            text(story),
+            code(&again(finding))
+        );
     }
     section(&mut out, "Earlier findings", earlier(campaign));
     section(
@@ -74,7 +104,7 @@ pub fn markdown(campaign: &Campaign) -> String {
         campaign.tallies.iter().map(|it| it.text()),
     );
     out.push_str(
-        "\n### What the store tolerates\n\n| faults | promise | answer |\n|---|---|---|\n",
+        "\n### What the store tolerates\n\n| faults | promise | result |\n|---|---|---|\n",
     );
     for line in tolerance::lines(campaign) {
         let _ = writeln!(
@@ -88,7 +118,12 @@ pub fn markdown(campaign: &Campaign) -> String {
     section(
         &mut out,
         "Notes",
-        [tolerance::left_out(campaign), notes(campaign)].concat(),
+        [
+            tolerance::caveats(campaign),
+            notes(campaign),
+            tolerance::left_out(campaign),
+        ]
+        .concat(),
     );
     out
 }

@@ -1,55 +1,121 @@
-//! The line with a campaign's verdict: what was found in how many runs, and what was not tested.
+//! A campaign's verdict: one short line on what went wrong, and a few sentences on its runs.
 
-use std::collections::BTreeMap;
-
-use super::tolerance;
+use super::{finding, untested};
 use crate::report::layout::counted;
-use crate::series::campaign::{Campaign, Finding, Status};
+use crate::series::campaign::{Campaign, Status};
 use crate::series::judge::Standing;
 use crate::targets::version::number;
+use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
 pub fn headline(campaign: &Campaign) -> String {
-    let version = campaign.runs().find_map(|run| run.version.as_deref());
-    let version = version
-        .map(|version| format!(" {}", number(version)))
-        .unwrap_or_default();
-    let lost = tolerance::lost(campaign);
-    let reservations =
-        String::from_iter(campaign.reservations().iter().map(|it| format!(". {it}")));
-    format!(
-        "{}{version},{} {}{lost}{reservations}",
-        campaign.target,
-        count_findings(campaign),
-        count_runs(campaign)
+    format!("{}: {}", system(campaign), sentences(campaign).join(". "))
+}
+
+/// The target, with its version if it reports one.
+pub fn system(campaign: &Campaign) -> String {
+    escaped(
+        &match campaign.runs().find_map(|run| run.version.as_deref()) {
+            Some(version) => format!("{} {}", campaign.target, number(version)),
+            None => campaign.target.clone(),
+        },
     )
 }
 
-/// Counts all that the report lists, and says how many of them do not set the exit code.
-fn count_findings(campaign: &Campaign) -> String {
-    let all = campaign.findings.distinct();
-    let mut labels = BTreeMap::<&str, usize>::new();
-    for label in all
+fn sentences(campaign: &Campaign) -> Vec<String> {
+    let groups = campaign.findings.groups();
+    let mains = groups.iter().map(|it| it.main);
+    let Some(worst) = mains.min_by_key(|it| it.exit.rank()) else {
+        let runs = counted(campaign.runs().count(), "run");
+        let passed = (campaign.exit() == Exit::Valid).then(|| format!("No findings in {runs}"));
+        return passed.into_iter().chain(limit(campaign)).collect();
+    };
+    let mut found = finding::in_brief(campaign, worst);
+    let noun = if worst.exit == Exit::Valid { "more expected failure" } else { "more finding" };
+    found.extend((groups.len() > 1).then(|| format!(", and {}", counted(groups.len() - 1, noun))));
+    let is_the_reason = worst.exit == campaign.exit();
+    let mut all = vec![found];
+    let others = groups
         .iter()
-        .filter(|it| !it.counts())
-        .filter_map(|it| label(campaign, it))
-    {
-        *labels.entry(label).or_default() += 1;
+        .filter(|it| !(worst.is_in_doubt() && it.number == worst.number));
+    let doubts = others
+        .filter(|it| it.all().any(|it| it.is_in_doubt() && !it.counts()))
+        .count();
+    all.extend((doubts > 0).then(|| {
+        format!(
+            "The cause of {} is not confirmed",
+            counted(doubts, "expected failure")
+        )
+    }));
+    match limit(campaign) {
+        Some(limit) if !is_the_reason => all.insert(0, limit),
+        Some(limit) if worst.exit == Exit::Valid => all.push(limit),
+        _ => {}
     }
-    let labels = Vec::from_iter(
-        labels
-            .iter()
-            .map(|(label, count)| format!("{count} {label}")),
-    );
-    match counted(all.len(), "finding") {
-        _ if all.is_empty() => String::new(),
-        findings if labels.is_empty() => format!(" {findings} in"),
-        findings => format!(" {findings} ({}) in", labels.join(", ")),
+    all
+}
+
+/// What a pass does not cover, or why the campaign is no pass even without its findings.
+fn limit(campaign: &Campaign) -> Option<String> {
+    let undecided = || {
+        format!(
+            "{} had no verdict",
+            counted(campaign.undecided().len(), "run")
+        )
+    };
+    match campaign.exit() {
+        Exit::Valid => untested::in_brief(campaign),
+        Exit::Coverage => {
+            let first = campaign.shortfalls().into_iter().next();
+            Some(
+                first
+                    .or_else(|| untested::in_brief(campaign))
+                    .unwrap_or_else(undecided),
+            )
+        }
+        _ => Some(undecided()),
     }
 }
 
+/// The sentences below the headline.
+pub fn summary(campaign: &Campaign) -> String {
+    let done = &campaign.exercised;
+    let mut all = vec![count_runs(campaign)];
+    all.extend((done.calls > 0).then(|| {
+        format!(
+            "{} succeeded, and {} took effect",
+            counted(done.calls as usize, "operation"),
+            counted(done.faults.values().sum::<u64>() as usize, "fault")
+        )
+    }));
+    let states = campaign.crash_states.states.tried as usize;
+    all.extend(
+        (states > 0).then(|| format!("The campaign tried {}", counted(states, "crash state"))),
+    );
+    let told = sentences(campaign);
+    all.extend(
+        campaign
+            .shortfalls()
+            .into_iter()
+            .filter(|it| !told.contains(it)),
+    );
+    all.extend(campaign.reservations());
+    let untried = campaign
+        .earlier
+        .iter()
+        .filter(|it| it.status == Status::NotReplayed)
+        .count();
+    all.extend((untried > 0).then(|| {
+        format!(
+            "{} could not be replayed",
+            counted(untried, "earlier finding")
+        )
+    }));
+    all.join(". ") + "."
+}
+
 fn count_runs(campaign: &Campaign) -> String {
-    const OPEN: &str = "failed, and the cause is open";
+    const OPEN: &str = "failed and in need of a rerun";
     const REFUSED: &str = "with a size or setting that never served";
     const KNOWN: &str = "with known findings";
     const UNPROMISED: &str = "failed under faults that are not promised";
@@ -76,16 +142,5 @@ fn count_runs(campaign: &Campaign) -> String {
             counted(runs, "run"),
             Vec::from_iter(counts).join(", ")
         ),
-    }
-}
-
-/// In a first campaign, there is no need to call a finding new.
-pub fn label(campaign: &Campaign, finding: &Finding) -> Option<&'static str> {
-    match finding.status {
-        _ if finding.is_open => Some("cause open"),
-        _ if finding.known.is_some() => Some("known"),
-        _ if !finding.is_promised => Some("not promised"),
-        Some(Status::StillThere) => Some("still there"),
-        _ => (campaign.memory.campaigns > 0).then_some("new"),
     }
 }

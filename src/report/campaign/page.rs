@@ -1,13 +1,20 @@
 //! A campaign's page. Its links are relative to the campaign's directory in the store.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use maud::{Markup, html};
 
-use super::tolerance::Line;
+use super::finding::{OPEN, again, as_a_test, cause, in_brief, label, seen};
+use super::headline::{headline, summary, system};
+use super::tolerance::{self, Line};
+use crate::report::assertions;
+use crate::report::html::setup::when;
+use crate::report::html::words::with_code;
 use crate::report::html::{STYLE, class};
 use crate::report::markup::{document, encoded, row, scripts, table};
-use crate::series::campaign::{Answer, Campaign, Combination, CrashPoint, Finding, Strategy};
+use crate::series::campaign::{Answer, Campaign, Combination, CrashPoint, Group, Strategy};
 use crate::series::judge::Standing;
 use crate::series::record::Record;
 use crate::verdict::Exit;
@@ -16,17 +23,10 @@ use crate::verdict::run_dir::SMALLEST;
 const OWN_STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
-/// The texts that the page shares with the terminal.
-pub struct Texts {
-    pub title: String,
-    pub exercised: Vec<(&'static str, String)>,
-    pub assertions: Markup,
-    pub notes: Vec<String>,
-}
-
-pub fn render(campaign: &Campaign, texts: &Texts) -> String {
+pub fn page(campaign: &Campaign) -> String {
+    let title = headline(campaign);
     let exit = campaign.exit();
-    let findings = campaign.findings.distinct();
+    let findings = campaign.findings.groups();
     let mut others = super::earlier(campaign);
     others.extend(
         campaign
@@ -34,8 +34,9 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
             .iter()
             .map(|it| format!("known: {}", it.text())),
     );
-    let exercised = texts.exercised.iter().map(|(name, text)| row(name, [text]));
-    let lines = super::tolerance::lines(campaign).into_iter();
+    let exercised = super::exercised::lines(campaign)
+        .into_iter()
+        .map(|(name, text)| row(name, [text]));
     let points = &campaign.crash_points.all;
     let points_head = [
         "Event",
@@ -51,14 +52,13 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
     let so_far = if campaign.stopped.is_none() { " so far" } else { "" };
     let body = html! {
         main {
-            h1 { span.verdict.(class(exit)) { (exit.word()) (so_far) } " " (texts.title) }
-            ul.problems { @for note in &texts.notes { li { (note) } } }
+            h1 { span.verdict.(class(exit)) { (exit.word()) (so_far) } " " (title) }
+            p { (summary(campaign)) }
+            (setup(campaign))
             @if !(findings.is_empty() && others.is_empty()) { h2 { "Findings" } }
-            @for (number, it) in (1..).zip(&findings) { (finding(campaign, number, it)) }
+            @for group in &findings { (finding(campaign, group)) }
             @if !others.is_empty() { ul { @for line in &others { li { (line) } } } }
-            h2 { "What the store tolerates" }
-            (table(Some("tolerance"), &["Faults", "Promise", "Answer"], lines.map(tolerated)))
-            @for line in super::tolerance::left_out(campaign) { p.soft { (line) } }
+            (tolerance_section(campaign))
             h2 { "Progress" }
             (super::plot::plots(campaign))
             @if campaign.findings.has_promised() {
@@ -72,7 +72,7 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
                     (table(Some("crash-points"), &points_head, points.iter().map(point)))
                 }
             }
-            (texts.assertions)
+            (assertions::section(&super::asserted(campaign)))
             h2 { "Runs" }
             .tools hidden {
                 select #result aria-label="Result" { option value="" { "all results" } }
@@ -83,22 +83,74 @@ pub fn render(campaign: &Campaign, texts: &Texts) -> String {
         }
         (scripts("null", &[SCRIPT]))
     };
-    document(&texts.title, &[STYLE, OWN_STYLE], body)
+    document(&title, &[STYLE, OWN_STYLE], body)
 }
 
-fn finding(campaign: &Campaign, number: usize, finding: &Finding) -> Markup {
+/// What was tested, when, and how to do it again.
+fn setup(campaign: &Campaign) -> Markup {
+    let starts = campaign
+        .runs()
+        .map(|it| &it.started)
+        .filter(|it| !it.is_empty());
+    // A campaign can be resumed or merged by another version.
+    let mut versions = BTreeSet::from_iter(campaign.runs().map(|it| &*it.faultbench));
+    versions.insert(env!("CARGO_PKG_VERSION"));
+    let searched = campaign
+        .progress
+        .last()
+        .map(|it| Duration::from_secs(it.after_s as u64));
+    let rows = [
+        ("System", Some(system(campaign))),
+        ("Settings", Some(settings(campaign, None))),
+        ("Started", starts.min().map(|it| when(it))),
+        (
+            "Searched for",
+            searched.map(|it| humantime::format_duration(it).to_string()),
+        ),
+        (
+            "Harness",
+            Some(format!(
+                "faultbench {}",
+                Vec::from_iter(versions).join(", ")
+            )),
+        ),
+    ];
+    html! {
+        dl.setup {
+            @for (name, value) in rows {
+                @if let Some(value) = value { div { dt { (name) } dd { (value) } } }
+            }
+            .wide { dt { "Command" } dd { code { (campaign.command) } } }
+        }
+    }
+}
+
+/// Those of the user, and those that the campaign has `chosen` for a run.
+fn settings(campaign: &Campaign, chosen: Option<&str>) -> String {
+    let all = Vec::from_iter(campaign.settings.iter().map(String::as_str).chain(chosen));
+    if all.is_empty() { "defaults".to_owned() } else { all.join(" ") }
+}
+
+fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
+    let (number, finding) = (group.number, group.main);
     let best = &finding.runs[0];
     let story = html! {
         (said(&best.text))
-        p.soft { "Cause: " (super::cause(finding)) }
-        p.soft { "Seen " (super::seen(finding)) (links(best.dir.as_deref())) }
-        p { code { (super::again(finding)) } }
+        dl {
+            dt { "Cause" } dd { (cause(finding)) }
+            @for other in &group.others {
+                dt { "Also" }
+                dd { (in_brief(campaign, other)) (links(other.runs[0].dir.as_deref())) }
+            }
+            dt { "Seen" } dd { (seen(group)) }
+            dt { "Run it again" } dd { code { (again(finding)) } (links(best.dir.as_deref())) }
+        }
     };
     html! {
         section.finding.counts[finding.counts()] id={ "finding-" (number) } {
             h3 {
-                (number) ". " (finding.title) " "
-                @if let Some(label) = super::label(campaign, finding) { span.label { (label) } }
+                (number) ". " (with_code(&finding.title)) " "
+                @if let Some(label) = label(campaign, finding) { span.label { (label) } }
             }
             @if finding.counts() || finding.is_open {
                 (story)
@@ -108,8 +160,8 @@ fn finding(campaign: &Campaign, number: usize, finding: &Finding) -> Markup {
             @if finding.known.is_none() {
                 details {
                     summary { "Keep it as a test, or list it as known" }
-                    @if let Some(command) = super::as_a_test(finding) { p { code { (command) } } }
-                    pre { (finding.as_known().join("\n")) }
+                    @if let Some(command) = as_a_test(finding) { p { code { (command) } } }
+                    pre { (group.as_known()) }
                 }
             }
         }
@@ -125,7 +177,27 @@ fn said(text: &str) -> Markup {
             @if is_quoted(part[0]) {
                 pre tabindex="0" { @for line in part { (line.trim_start_matches("    | ")) "\n" } }
             } @else {
-                p { (part[0]) }
+                p { (with_code(part[0])) }
+            }
+        }
+    }
+}
+
+fn tolerance_section(campaign: &Campaign) -> Markup {
+    let lines = tolerance::with_results(campaign);
+    let left_out = tolerance::left_out(campaign);
+    html! {
+        h2 { "What the store tolerates" }
+        @if !lines.is_empty() {
+            @let rows = lines.into_iter().map(tolerated);
+            (table(Some("tolerance"), &["Faults", "Promise", "Result"], rows))
+        }
+        @for line in tolerance::caveats(campaign) { p { (line) } }
+        @for note in super::notes(campaign) { p { (note) } }
+        @if !left_out.is_empty() {
+            details {
+                summary { "The other faults" }
+                @for line in left_out { p { (line) } }
             }
         }
     }
@@ -138,7 +210,7 @@ fn tolerated(line: Line<'_>) -> Markup {
             th scope="row" { (line.title) }
             td { (line.promise) }
             td {
-                @match line.row.findings.first().filter(|_| line.row.answer == Answer::Fails) {
+                @match line.finding.filter(|_| line.row.answer == Answer::Fails) {
                     Some(number) => a href={ "#finding-" (number) } { b.(tone) { (line.answer) } },
                     None => (line.answer),
                 }
@@ -161,7 +233,7 @@ fn point(point: &CrashPoint) -> Markup {
 fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
     let excuse = match campaign.standing_of(run) {
         _ if combination.strategy == Strategy::Control => Some("control"),
-        Some(Standing::Open) => Some("cause open"),
+        Some(Standing::Open) => Some(OPEN),
         Some(Standing::Known(_)) => Some("known"),
         Some(Standing::Unpromised) => Some("not promised"),
         _ => None,
@@ -169,7 +241,7 @@ fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
     let problem = if run.exit() == Exit::Safety { run.sentence.clone() } else { run.problem() };
     html! {
         tr data-result=(excuse.unwrap_or(run.exit().word())) {
-            td { (combination.setting.as_deref().unwrap_or("defaults")) }
+            td { (settings(campaign, combination.setting.as_deref())) }
             td { (combination.workload) }
             td { (crate::series::campaign::shown_name(&combination.fault)) }
             td {

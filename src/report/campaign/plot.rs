@@ -51,12 +51,12 @@ fn plot(campaign: &Campaign, name: &str, goal: usize, count: fn(&Progress) -> us
                 }
                 text x=(LEFT) y=(HEIGHT - 4.0) { "0:00" }
                 text x=(RIGHT) y=(HEIGHT - 4.0) text-anchor="end" { (end) }
-                @for (number, finding) in (1..).zip(campaign.findings.distinct()) {
-                    @let times = finding.runs.iter().map(|it| it.found_after_s);
+                @for group in campaign.findings.groups() {
+                    @let times = group.all().flat_map(|it| &it.runs).map(|it| it.found_after_s);
                     @let at = x(times.fold(last.after_s, f64::min));
-                    @if finding.counts() {
+                    @if group.main.counts() {
                         line.found x1=(at) x2=(at) y1=(TOP - 4.0) y2=(BOTTOM) {}
-                        text.found x=(at) y=(TOP - 8.0) text-anchor="middle" { (number) }
+                        text.found x=(at) y=(TOP - 8.0) text-anchor="middle" { (group.number) }
                     }
                 }
                 path d=(path) {}

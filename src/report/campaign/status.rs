@@ -38,7 +38,7 @@ pub(super) fn clock(seconds: u64) -> String {
 fn left(until: Option<Instant>) -> String {
     let left = until.map(|it| it.saturating_duration_since(Instant::now()));
     left.map_or(String::new(), |it| {
-        format!("{} left · ", clock(it.as_secs()))
+        format!("up to {} left · ", clock(it.as_secs()))
     })
 }
 
@@ -96,15 +96,18 @@ impl StatusLine {
     pub fn update(&mut self, campaign: &Campaign, run: Option<&Record>) {
         run.into_iter()
             .for_each(|run| self.say(&super::ended(campaign, run)));
-        let findings = campaign.findings.distinct();
+        let findings = Vec::from_iter(campaign.findings.groups().iter().map(|it| it.main));
         for finding in findings.iter().filter(|it| !it.is_open) {
-            let label = super::label(campaign, finding).filter(|_| !finding.counts());
+            let label = super::finding::label(campaign, finding).filter(|_| !finding.counts());
             if self.announced.insert(format!(
                 "{}{}",
                 finding.signature,
                 label.unwrap_or_default()
             )) {
-                self.say(&format!("found: {}", super::title(campaign, finding)));
+                self.say(&format!(
+                    "found: {}",
+                    super::finding::title(campaign, finding)
+                ));
             }
         }
         let count = findings.iter().filter(|it| it.counts()).count();

@@ -15,6 +15,8 @@ pub struct Line<'a> {
     pub title: &'a str,
     pub promise: &'static str,
     pub answer: String,
+    /// The number of the first finding that it names.
+    pub finding: Option<usize>,
 }
 
 /// The promised classes come first. See also [`left_out`].
@@ -29,8 +31,14 @@ pub fn lines(campaign: &Campaign) -> Vec<Line<'_>> {
     rows.into_iter().map(line).collect()
 }
 
-/// One line for the untested classes that are not promised, one for those that cannot apply,
-/// and the caveats.
+/// Without the classes of which there is no more to say than that they were not tested.
+pub fn with_results(campaign: &Campaign) -> Vec<Line<'_>> {
+    let mut lines = lines(campaign);
+    lines.retain(|it| it.row.answer != Answer::NotTested || it.row.obstacle.is_some());
+    lines
+}
+
+/// One line for the untested classes that are not promised, and one for those that cannot apply.
 pub fn left_out(campaign: &Campaign) -> Vec<String> {
     let mut untested = Vec::new();
     let mut obstacles = BTreeMap::<&str, Vec<&str>>::new();
@@ -55,15 +63,11 @@ pub fn left_out(campaign: &Campaign) -> Vec<String> {
             .then(|| format!("Neither promised nor tested: {}.", untested.join(", "))),
         (!obstacles.is_empty()).then(|| format!("Cannot apply: {}.", obstacles.join("; "))),
     ];
-    lines
-        .into_iter()
-        .flatten()
-        .chain(caveats(campaign))
-        .collect()
+    lines.into_iter().flatten().collect()
 }
 
-/// The caveats of the classes that have failed.
-fn caveats(campaign: &Campaign) -> Vec<String> {
+/// Why the failures of some classes do not count, and how to make them count.
+pub fn caveats(campaign: &Campaign) -> Vec<String> {
     let mut classes = BTreeMap::<&str, Vec<&str>>::new();
     for row in campaign
         .tolerance
@@ -81,31 +85,42 @@ fn caveats(campaign: &Campaign) -> Vec<String> {
             format!("To count such losses, pass --survives {}.", names.join(",")),
         ]
     };
-    classes.iter().flat_map(lines).collect()
+    let is_expected = |at: &usize| !campaign.findings.0[at - 1].is_promised;
+    let mut failed = campaign
+        .tolerance
+        .0
+        .iter()
+        .filter(|it| it.answer == Answer::Fails);
+    let unpromised = failed.find(|it| !it.is_promised && it.findings.iter().any(is_expected));
+    let advice = unpromised.map(|it| {
+        format!(
+            "To count failures under a fault that is not promised, name it, as in --survives {}.",
+            it.name
+        )
+    });
+    classes.iter().flat_map(lines).chain(advice).collect()
 }
 
 fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
     let is_under_caveat = row.caveat.is_some() && row.answer == Answer::Fails;
-    let findings = row
-        .findings
-        .iter()
-        .map(|number| match &campaign.findings.0[number - 1] {
-            it if it.known.is_some() => format!("finding {number} (known)"),
-            it if is_under_caveat && !it.is_promised && !it.is_open => {
-                format!("finding {number} (documented)")
-            }
-            it if !it.is_open && !it.is_confirmed => {
-                format!("finding {number} (cause not confirmed)")
-            }
-            _ => format!("finding {number}"),
-        });
+    let mut named = BTreeSet::new();
+    let findings = row.findings.iter().map(|at| &campaign.findings.0[at - 1]);
+    let findings = findings.filter(|it| named.insert(it.number)).map(|it| {
+        let remark = match it {
+            _ if it.known.is_some() => " (known)",
+            _ if is_under_caveat && !it.is_promised && !it.is_open => " (documented)",
+            _ if !it.is_open && it.is_in_doubt() => " (cause not confirmed)",
+            _ => "",
+        };
+        format!("finding {}{remark}", it.number)
+    });
     let findings = Vec::from_iter(findings).join(", ");
     let answer = match row.answer {
         Answer::Holds => passed("holds", row),
         Answer::BarelyTested => passed("barely tested", row),
-        Answer::Open => format!("a run has failed, and the cause is open: {findings}"),
+        Answer::Open => format!("a failed run needs a rerun: {findings}"),
         Answer::Fails => format!("{}: {findings}", harm(row, campaign)),
-        Answer::Hidden => format!("no answer; its runs fail for another cause: {findings}"),
+        Answer::Hidden => format!("hidden by {findings}"),
         Answer::NotTested => {
             let why = row
                 .obstacle
@@ -123,6 +138,7 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             false => "not promised",
         },
         answer,
+        finding: named.first().copied(),
     }
 }
 
@@ -152,7 +168,7 @@ fn passed(answer: &str, row: &Row) -> String {
     if let Some(controls) = joined(&Vec::from_iter(
         row.silent_controls.iter().map(String::as_str),
     )) {
-        let _ = write!(text, "; proves little, because {controls} held too");
+        let _ = write!(text, "; may prove little, because even {controls} passed");
     }
     text
 }
@@ -161,39 +177,21 @@ fn passed(answer: &str, row: &Row) -> String {
 fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     let all = campaign.findings.distinct();
     let findings = row.findings.iter().map(|number| &all[number - 1]);
-    let worst = findings.min_by_key(|it| (!it.is_promised, it.symptom.harm()));
+    let worst = findings.min_by_key(|it| (!it.is_promised, it.symptom.harm(), it.is_a_stop()));
     match worst.map(|it| it.symptom.harm()) {
         Some(Harm::Loss) => "LOSES acknowledged writes",
         Some(Harm::WrongData) => "serves WRONG data",
         Some(Harm::Divergence) => "replicas DIFFER",
         Some(Harm::FailedCheck) => "FAILS a check",
+        Some(Harm::Crash) if worst.is_some_and(|it| it.is_a_stop()) => "a node EXITS with an error",
         Some(Harm::Crash) => "a node CRASHES",
         Some(Harm::Outage) => "does NOT RECOVER",
         None => "FAILS",
     }
 }
 
-/// Ends the verdict's line with the classes that have failed without breaking a promise.
-pub fn lost(campaign: &Campaign) -> String {
-    let rows = campaign.tolerance.0.iter();
-    let is_new = |number: &usize| campaign.findings.0[number - 1].known.is_none();
-    let is_excused = |number: &usize| !campaign.findings.0[number - 1].is_promised;
-    let lost = rows.filter(|it| {
-        let mut excused = it.findings.iter().filter(|it| is_excused(it));
-        it.answer == Answer::Fails && excused.any(is_new)
-    });
-    let titles = Vec::from_iter(lost.map(|it| it.title.as_str()));
-    if titles.is_empty() {
-        String::new()
-    } else if campaign.excused().next().is_none() {
-        format!(". Excused findings: {}", titles.join("; "))
-    } else {
-        format!(" ({})", titles.join("; "))
-    }
-}
-
 pub fn text(campaign: &Campaign) -> String {
-    let lines = lines(campaign);
+    let lines = with_results(campaign);
     let width = lines.iter().map(|it| it.title.chars().count()).max();
     let mut out = String::new();
     let Some(width) = width else {
@@ -207,20 +205,8 @@ pub fn text(campaign: &Campaign) -> String {
             line.title, line.promise, line.answer
         );
     }
-    for line in left_out(campaign) {
-        let _ = writeln!(out, "  {line}");
-    }
-    let rows = campaign.tolerance.0.iter();
-    if let Some(row) = rows
-        .into_iter()
-        .find(|it| !it.is_promised && it.answer == Answer::Fails)
-    {
-        let _ = writeln!(
-            out,
-            "\nOnly what is promised sets the exit code. To count more, pass --survives {} or \
-             --survives all, or extend `survives` in the target file.",
-            row.name
-        );
+    for line in caveats(campaign) {
+        let _ = writeln!(out, "{line}");
     }
     out
 }

@@ -55,6 +55,9 @@ pub struct Choice<'a> {
     reasons: Vec<String>,
 }
 
+/// The label of a victim without peers, as journals and saved states have it.
+pub const SINGLE_NODE: &str = "lone node";
+
 /// The names under which the memory counts a path and its beginnings.
 pub fn remembered(path: &[String]) -> impl Iterator<Item = String> {
     (1..=path.len().min(REMEMBERED_DEPTH)).map(|depth| path[..depth].join(" > "))
@@ -189,7 +192,7 @@ impl<'a> Choice<'a> {
 
     /// Each decision, with the time that it and its alternatives had had.
     pub fn reason(&self) -> String {
-        self.reasons.join(" > ")
+        self.reasons.join(" > ").replace(SINGLE_NODE, "single node")
     }
 
     fn run_seconds(&self) -> f64 {

@@ -7,3 +7,4 @@ pub(crate) mod findings;
 mod judging;
 pub(super) mod memory;
 pub(super) mod tolerance;
+pub(super) mod untested;

@@ -80,6 +80,17 @@ impl Selection {
         .join(" ")
     }
 
+    fn settings(&self) -> Vec<String> {
+        let options = self
+            .given
+            .options
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        options
+            .chain(self.given.bug.iter().map(|it| format!("bug={it}")))
+            .collect()
+    }
+
     fn wants(&self, strategy: Strategy) -> bool {
         self.strategies.is_empty() || self.strategies.contains(&strategy)
     }
@@ -99,6 +110,7 @@ impl Selection {
         let workloads = space.matrix.workloads.iter().filter(|_| names_workloads);
         let mut campaign = Campaign {
             target: space.target.name.clone(),
+            settings: self.settings(),
             asked: workloads.chain(&self.faults).cloned().collect(),
             ..Campaign::default()
         };

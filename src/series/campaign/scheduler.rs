@@ -211,7 +211,7 @@ impl Search<'_> {
     fn reason_to_stop(&mut self, run: &Record, is_repeat: bool, is_oldest: bool) -> Option<String> {
         let campaign = &*self.of.campaign;
         if self.of.until_fails && campaign.findings.has_promised() {
-            return Some("--until-fails, at the first finding.".to_owned());
+            return Some("--until-fails ends the search at the first finding.".to_owned());
         }
         self.broken_in_a_row = if run.harness.is_empty() { 0 } else { self.broken_in_a_row + 1 };
         if self.broken_in_a_row == BROKEN_RUNS_MAX {

@@ -3,6 +3,7 @@
 mod added_family;
 mod laws;
 pub(super) mod night;
+mod reports;
 mod scheduling;
 
 use super::*;
@@ -33,7 +34,9 @@ fn runs(count: usize) -> Process {
 
 #[track_caller]
 fn expect(campaign: &Campaign, exit: Exit, texts: &[&str]) {
-    let report = crate::report::campaign::text(campaign, "".as_ref());
+    let report = crate::report::campaign::text(campaign, "".as_ref())
+        + &crate::report::campaign::details(campaign);
+    let report = anstream::adapter::strip_str(&report).to_string();
     let words = Vec::from_iter(report.split_whitespace()).join(" ");
     assert_eq!(campaign.exit(), exit, "{report}");
     for text in texts {
@@ -85,33 +88,53 @@ fn a_control_neither_accuses_nor_clears_the_target() {
 }
 
 #[test]
+fn a_row_is_not_doubted_if_one_of_its_controls_has_failed() {
+    let mut night = Night::new(1, &[]);
+    night.selection.faults = vec!["kill".to_owned()];
+    let mut campaign = search(&mut night, &[]);
+    for (setting, exit, doubts) in [
+        ("isolation=low", Exit::Valid, 1),
+        ("sync=off", Exit::Safety, 0),
+    ] {
+        let mut control = campaign.combinations[0].clone();
+        control.strategy = Strategy::Control;
+        control.setting = Some(setting.to_owned());
+        control.runs[0].exit_code = exit.code();
+        campaign.combinations.push(control);
+        campaign.judge();
+        let rows = campaign.tolerance.0.iter();
+        assert_eq!(rows.flat_map(|it| &it.silent_controls).count(), doubts);
+    }
+}
+
+#[test]
 fn the_title_the_row_and_the_entry_name_one_cause() {
     let campaign = search(&mut Night::new(1, &[]), &[loss(&["power"])]);
     let texts = [
-        "1 finding (1 not promised) in",
+        "Lost write after a power cut (not promised)",
         "power cut of all nodes not promised LOSES acknowledged writes: finding 1",
-        "Finding 1: lost, under power",
-        "faults = [\"power\"]",
+        "Finding 1: Lost write after a power cut",
         "Cannot apply: partition, ",
-        "power; the plan failed in 2 of 2 reruns with it, and in 0 of 2 without it",
+        "The plan failed in 2 of 2 reruns with this fault, and in 0 of 2 without it",
     ];
+    assert_eq!(campaign.findings.0[0].as_known()[2], "faults = [\"power\"]");
     expect(&campaign, Exit::Valid, &texts);
     let campaign = search(
         &mut Night::new(1, &["power", "disk:full"]),
         &[loss(&["kill"])],
     );
     let texts = [
-        "1 finding in",
-        "lost, under kill",
-        "all nodes promised no answer",
+        "Lost write after a kill",
+        "all nodes promised hidden by finding 1",
         "faults = [\"kill\"]",
     ];
     expect(&campaign, Exit::Safety, &texts);
+    assert_eq!(campaign.findings.groups().len(), 1);
     let campaign = search(&mut Night::new(1, &["disk:full"]), &[loss(&["disk:full"])]);
     expect(
         &campaign,
         Exit::Safety,
-        &["lost, under disk:full", "full disk promised LOSES"],
+        &["Lost write on a full disk", "full disk promised LOSES"],
     );
 }
 
@@ -163,7 +186,7 @@ fn kills_and_partitions_come_first_and_a_pass_needs_both() {
         expect(&night.merge(), Exit::Coverage, &["was interrupted"]);
         expect(&night.merge_as_ended(), Exit::Valid, &[]);
         night.journal.retain(|it| !it.faults.contains("kill"));
-        expect(&night.merge(), Exit::Coverage, &["Not tested: kill"]);
+        expect(&night.merge(), Exit::Coverage, &["promised faults (kill"]);
     }
 }
 
@@ -189,7 +212,7 @@ fn a_slow_disk_explains_a_loss_only_with_a_caveat() {
         expect(
             &search(&mut night, &[loss(&[fault])]),
             exit,
-            &[&format!("lost, under {fault}")],
+            &["Finding 1: Lost write", &format!("cause {fault}")],
         );
     }
 }
@@ -200,13 +223,13 @@ fn a_promise_is_tested_next_or_is_not_covered() {
     night.search(&Store::new(Vec::new(), 0.0, 1), runs(2));
     let texts = [
         "all nodes promised barely tested (1 fault in 1 run)",
-        "valid. Not tested: slow CPU",
+        "promised faults (cpu",
     ];
     expect(&night.merge_as_ended(), Exit::Valid, &texts);
     let mut night = Night::new(1, &["power"]);
     night.excluded = vec!["power"];
     let texts = [
-        "Not tested: power cut of all nodes",
+        "Not tested: 1 promised fault (power)",
         "all nodes promised not tested: it cannot be",
     ];
     expect(&search(&mut night, &[]), Exit::Coverage, &texts);
@@ -223,7 +246,10 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
     expect(
         &night.merge_as_ended(),
         Exit::Coverage,
-        &["(cause open)", "the cause is open"],
+        &[
+            "(needs a rerun; cause not confirmed)",
+            "a failed run needs a rerun",
+        ],
     );
     let resumed = night.search(
         &store,
@@ -236,8 +262,8 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
         &resumed,
         Exit::Valid,
         &[
-            "1 finding (1 known) in 3 runs",
-            "The cause is not confirmed for 1 expected finding",
+            "3 runs: ",
+            "Lost write after a power cut (known; cause not confirmed)",
         ],
     );
 }
@@ -256,12 +282,12 @@ fn a_run_that_was_cut_off_is_repeated_before_a_pass() {
         expect(
             &night.search(&store, without_time),
             Exit::Coverage,
-            &["Not finished: 1 run"],
+            &["did not finish 1 run"],
         );
         expect(
             &night.merge_as_ended(),
             Exit::Coverage,
-            &["Not finished: 1 run"],
+            &["did not finish 1 run"],
         );
         night.search(&store, runs(1));
         expect(
@@ -289,7 +315,7 @@ fn a_merge_with_an_interrupted_shard_is_no_pass() {
     expect(
         &night.merge(),
         Exit::Coverage,
-        &["was interrupted: shard 2/2"],
+        &["was interrupted in shard 2/2"],
     );
 }
 
@@ -335,7 +361,7 @@ fn a_narrower_resume_keeps_the_finding() {
     expect(
         &night.search(&store, runs(99)),
         Exit::Safety,
-        &["lost, under power"],
+        &["Lost write after a power cut"],
     );
     night.selection.survives.clear();
     expect(
@@ -355,7 +381,10 @@ fn a_new_cause_is_a_new_finding() {
     expect(
         &second,
         Exit::Safety,
-        &["under clock (new)", "under power (still there)"],
+        &[
+            "under a clock fault (new)",
+            "after a power cut (still there)",
+        ],
     );
 }
 

@@ -166,7 +166,7 @@ impl Expectation {
                 let missed = fault
                     .as_ref()
                     .map(|it| format!("its fault `{it}` was never injected"));
-                let missed = missed.as_deref().unwrap_or("no call succeeded");
+                let missed = missed.as_deref().unwrap_or("no operation succeeded");
                 Surprise::new(
                     exit,
                     "preempted",
@@ -207,8 +207,8 @@ impl Expectation {
         };
         if sighting.standing == Standing::Open {
             let problem = format!(
-                "the cause of `{symptom}` is open: it may be a known finding, but no run without \
-                 that finding's faults has a verdict; continue with --resume"
+                "`{symptom}` needs a rerun: it may be a known finding, but no run without that \
+                 finding's faults has a verdict; continue with --resume"
             );
             return Surprise::new(exit, "open", problem);
         }

@@ -121,12 +121,9 @@ impl CaseOutcome {
         }
         let is_empty =
             |it: &RunOutcome| it.exit() != it.record.exit() && it.record.follow_ups.is_empty();
-        remarks.extend(
-            self.runs
-                .iter()
-                .any(is_empty)
-                .then(|| "the store was live; the plan has too few calls to check more".to_owned()),
-        );
+        remarks.extend(self.runs.iter().any(is_empty).then(|| {
+            "the store was live; the plan has too few operations to check more".to_owned()
+        }));
         let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
         let aims = follow_ups
             .filter(|it| it.contrast.is_none() && !it.is_finding())

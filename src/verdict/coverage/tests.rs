@@ -134,7 +134,7 @@ fn partition_needs_calls_on_both_sides() {
 fn fault_that_ends_before_failover_is_not_covered() {
     let problems = partitioned([5, 5], OpType::Info).problems(1);
     assert!(
-        problems[0].contains("none of the 10 calls was served"),
+        problems[0].contains("none of the 10 operations was served"),
         "{problems:?}"
     );
 }
@@ -180,7 +180,7 @@ fn a_function_that_never_succeeds_is_not_covered() {
     history.calls(1, 0, "cas", OpType::Info);
     assert_eq!(
         history.problems(1),
-        ["the only call to `cas` did not succeed; the history has the errors"]
+        ["the only `cas` operation did not succeed; the history has the errors"]
     );
 }
 

@@ -47,7 +47,7 @@ impl Context<'_> {
             .filter_map(|fault| self.discarded(fault, operations))
             .next();
         if let Some(others) = list(others) {
-            sentence += &format!(" Also between these calls: {others}.");
+            sentence += &format!(" Also between these operations: {others}.");
         }
         Some(sentence + &discarded.unwrap_or_default())
     }
@@ -156,7 +156,7 @@ impl Context<'_> {
                 let call = op
                     .label
                     .clone()
-                    .unwrap_or_else(|| format!("the call \"{}\"", op.steps[0].0));
+                    .unwrap_or_else(|| format!("the operation \"{}\"", op.steps[0].0));
                 let (cut_off, time) = (self.cut_off(op, window), time(window));
                 named.push(window.fault);
                 return Some(format!("During {call}, {cut_off} (partition, {time})."));
@@ -191,7 +191,7 @@ impl Context<'_> {
             named.push(window.fault);
             let note = self.note(window, operations).unwrap_or_default();
             return Some(format!(
-                "Fault between these calls: {}.{note}",
+                "Fault between these operations: {}.{note}",
                 describe(window)
             ));
         }
@@ -386,7 +386,7 @@ impl Context<'_> {
         note += &match self.leader_at(begin) {
             None => String::new(),
             Some(leader) if is_active && node != leader && self.stops(window, Some(leader)) => {
-                format!(" {node} answered while the leader {leader} was stopped.")
+                format!(" {node} responded while the leader {leader} was stopped.")
             }
             Some(leader) => match first.filter(|first| *first != leader) {
                 Some(first) => format!(" {leader} had replaced {first} as the leader."),
@@ -394,7 +394,7 @@ impl Context<'_> {
             },
         };
         if let Some(leader) = self.forwarded_to(wrong) {
-            note += &format!(" {node} probably just forwarded the call to {leader}.");
+            note += &format!(" {node} probably just forwarded the operation to {leader}.");
         }
         Some(note)
     }

@@ -145,7 +145,7 @@ fn answer(last: &Op, result: Option<&Value>) -> String {
         OpType::Ok => result.map_or_else(|| "ok".to_owned(), cell),
         OpType::Fail => "failed".to_owned(),
         OpType::Info => "unknown".to_owned(),
-        OpType::Invoke => "no answer".to_owned(),
+        OpType::Invoke => "no response".to_owned(),
     }
 }
 

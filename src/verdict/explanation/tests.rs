@@ -104,7 +104,7 @@ fn each_call_has_its_answer_and_the_wrong_one_names_the_node() {
     let expected = [
         ("read key 4", "1", false),
         ("write 9 to key 3", "ok", false),
-        ("cas from 1 to 2", "no answer", false),
+        ("cas from 1 to 2", "no response", false),
         ("read", "nil", true),
     ];
     assert_eq!(steps.collect::<Vec<_>>(), expected);
@@ -117,7 +117,8 @@ fn the_fault_is_placed_in_time() {
             5,
             8,
             3,
-            "During the call \"read\", n3 was cut off from the leader n1 (partition, 5.00–8.00 s).",
+            "During the operation \"read\", n3 was cut off from the leader n1 \
+             (partition, 5.00–8.00 s).",
         ),
         (
             5,
@@ -126,7 +127,7 @@ fn the_fault_is_placed_in_time() {
             "Fault at the time: partition n1 (5.00–8.00 s). n3 was on the majority side. n1 was the leader",
         ),
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
-        (4, 5, 2, "Fault between these calls"),
+        (4, 5, 2, "Fault between these operations"),
         (0, 1, 3, "at 7.00 s. The previous fault was partition"),
         (0, 1, 3, "After it, nodes were stopped and started again"),
         (8, 9, 3, "before the first fault"),
@@ -148,7 +149,11 @@ fn the_usual_cause_depends_on_which_node_was_isolated() {
 fn a_follower_is_not_blamed_for_a_write_that_it_forwarded() {
     let lost = |isolated| explained_with(1, 9, isolated, json!({ "wrong": [6], "title": "Lost" }));
     assert_eq!(lost(3).title, "Lost via n2 (leader: n1)");
-    assert!(lost(4).text.contains("n2 probably just forwarded the call"));
+    assert!(
+        lost(4)
+            .text
+            .contains("n2 probably just forwarded the operation")
+    );
     // If n2 cannot reach the leader, it cannot have forwarded the write, so n2 is blamed.
     assert_eq!(lost(2).title, "Lost on n2");
     assert_eq!(lost(1).title, "Lost on n2");
@@ -227,7 +232,7 @@ fn every_fault_between_the_calls_is_named() {
         vec![kill(2, 3), kill(3, 4), kill(4, 9)],
     )
     .text;
-    let also = "Also between these calls: kill n2 (3.00–4.00 s); kill n3 (4.00–5.00 s).";
+    let also = "Also between these operations: kill n2 (3.00–4.00 s); kill n3 (4.00–5.00 s).";
     assert!(
         text.contains(&format!("(partition, 5.00–8.00 s). {also}")),
         "{text}"

@@ -53,14 +53,26 @@ impl Named {
         Ok(named)
     }
 
-    /// The text that names this symptom and no other.
-    pub(crate) fn exactly(symptom: &Symptom) -> String {
+    /// The text that names this symptom and no other. It has the store's `message` in place of the
+    /// bare words of the reason, if both mean the same.
+    pub(crate) fn exactly(symptom: &Symptom, message: Option<&str>) -> String {
         match symptom {
             Symptom::Crash { reason } | Symptom::NoStart { reason } | Symptom::Error { reason } => {
+                let reason = reason.as_deref().unwrap_or_default();
+                let readable = message.and_then(|message| {
+                    // The letter of a log level may come first.
+                    let text = format!(
+                        "{}{message}",
+                        reason.strip_suffix(&pattern::message(message))?
+                    );
+                    let is_exact =
+                        pattern::message(&text) == reason && Reason::parse(&text).site.is_none();
+                    is_exact.then_some(text)
+                });
                 format!(
                     "{}: ^{}$",
                     symptom.name(),
-                    reason.as_deref().unwrap_or_default()
+                    readable.as_deref().unwrap_or(reason)
                 )
             }
             _ => symptom.to_string(),
@@ -74,7 +86,10 @@ impl Named {
             (Some(given), Some(said)) => {
                 let said = Reason::parse(said);
                 match anchored(given).map(Reason::parse) {
-                    Some(whole) => whole.words == said.words && whole.covers(&said),
+                    Some(whole) if whole.words == said.words => whole.covers(&said),
+                    Some(whole) => {
+                        whole.site.is_none() && pattern::message(whole.words) == said.words
+                    }
                     None => Reason::parse(given).covers(&said),
                 }
             }
@@ -175,6 +190,24 @@ mod tests {
         }
         for wrong in ["crash: 17", "no recovery: n1", "qqq"] {
             assert!(Named::parse(&[wrong.to_owned()]).unwrap_err().len() < 200);
+        }
+    }
+
+    #[test]
+    fn a_whole_reason_may_keep_its_punctuation_and_numbers() {
+        let crash = |line| Symptom::Crash {
+            reason: Some(pattern::message(line)),
+        };
+        let own = crash("7:M 12:00 # Bad file: page 7 is torn");
+        let entries = [Some("Bad file: page 7 is torn"), Some("another line"), None];
+        let entries = entries.map(|it| Named::exactly(&own, it));
+        assert_eq!(entries[0], "crash: ^M Bad file: page 7 is torn$");
+        assert_eq!(entries[1..], ["crash: ^M Bad file page is torn$"; 2]);
+        for entry in entries {
+            let named = Named::parse(&[entry]).unwrap();
+            assert!(named.has(&crash("M Bad file: page 8 is torn")));
+            assert!(!named.has(&crash("M Bad file: page 7 is torn twice")));
+            assert!(!named.has(&crash("M Bad file")));
         }
     }
 

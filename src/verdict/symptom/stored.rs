@@ -23,6 +23,20 @@ pub fn tells_of_exit(problem: &str) -> bool {
     problem.lines().next().is_some_and(|it| it.contains(EXITED))
 }
 
+/// Whether a process has exited with an error code, or has aborted after a fatal message.
+#[cfg(can_run)]
+pub(crate) fn has_ended_itself(problem: &str, has_fatal_message: bool) -> bool {
+    /// A shell uses the higher codes for a program that is missing or has died of a signal.
+    const OWN_CODE_MAX: u8 = 125;
+    let first = problem.lines().next().unwrap_or_default();
+    let how = first.split_once(EXITED).unwrap_or_default().1;
+    let code = how
+        .strip_prefix(": exit status: ")
+        .and_then(|it| it.split([';', ' ']).next()?.parse().ok());
+    matches!(code, Some(1..=OWN_CODE_MAX | u8::MAX))
+        || has_fatal_message && how.starts_with(": signal: 6 ")
+}
+
 /// Whether a run is undecided because of a busy machine.
 pub fn tells_of_overload(doubt: &str) -> bool {
     doubt.starts_with("the machine was overloaded")

@@ -51,7 +51,7 @@ fn a_released_campaign_keeps_its_finding() -> Outcome {
         "gate merge store/gate/campaign-retry --store merged",
         "campaign retry.toml --with retries=apply --only requests --rate 10 --until-fails --no-shrink --resume",
     ];
-    each_finds(&commands, &["Finding 1: duplicated"], |lab| {
+    each_finds(&commands, &["Finding 1: Duplicate"], |lab| {
         let store = lab.path(if lab.path("merged").exists() { "merged" } else { "store" });
         let memory = fs::read_to_string(store.join("gate/campaign-retry/memory.json")).unwrap();
         assert!(memory.contains("duplicated"), "{memory}");

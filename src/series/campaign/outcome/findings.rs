@@ -1,8 +1,10 @@
 //! The judge's findings, with the words and the files of their runs.
 
+mod group;
+mod message;
 mod title;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -12,31 +14,44 @@ use crate::series::campaign::Campaign;
 use crate::series::judge::{self, Standing, Status};
 use crate::series::known;
 use crate::series::record::Record;
+use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Exit, Symptom};
+pub(crate) use group::Group;
+use message::Message;
 
 /// What the search and the report need of a run, and the judge does not.
 pub(crate) struct Account {
     pub record: Record,
     /// The position of its combination, as long as the search lasts.
     pub combination: usize,
-    pub circumstances: String,
+    pub workload: String,
+    pub faults: String,
     pub during: Option<String>,
     /// One for each of its failures.
     pub texts: Vec<String>,
+    /// What the checker calls its anomalies.
+    pub names: BTreeMap<Symptom, String>,
     pub after_s: f64,
     pub has_smallest_plan: bool,
 }
 
-/// The runs that show one symptom with one cause.
+/// The runs that show one symptom because of one fault.
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
+    /// Reports show those with the same number as one finding.
+    pub(crate) number: usize,
     pub symptom: Symptom,
     /// The symptom in words.
     pub signature: String,
-    /// The store's own error or the anomaly, with its cause.
+    /// The short title, followed by the flaw and the store's own error.
     pub title: String,
+    /// What went wrong, and after which fault.
+    #[serde(skip)]
+    pub(crate) short_title: String,
+    #[serde(skip)]
+    message: Option<Message>,
     /// `None` if it is only not promised, because such findings are not remembered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Status>,
@@ -48,6 +63,9 @@ pub struct Finding {
     pub is_promised: bool,
     /// The fault that it is blamed on, as known findings name it; `None` if it needs none.
     pub(crate) cause: Option<String>,
+    /// That fault with its trigger, if no other of the same name came before the failure.
+    #[serde(rename = "trigger", skip_serializing_if = "Option::is_none")]
+    pub(crate) aimed: Option<String>,
     /// Whether enough runs without that fault have lacked it.
     #[serde(rename = "confirmed")]
     pub(crate) is_confirmed: bool,
@@ -56,6 +74,9 @@ pub struct Finding {
     pub(crate) reruns: Option<judge::Odds>,
     #[serde(skip)]
     flaw: Option<Flaw>,
+    /// Another finding has the same symptom with another flaw.
+    #[serde(skip)]
+    shares_symptom: bool,
     /// Whether it still awaits the run that could excuse it.
     #[serde(rename = "open")]
     pub(crate) is_open: bool,
@@ -77,6 +98,12 @@ pub struct Sighting {
     pub text: String,
     /// The workload and the faults.
     pub circumstances: String,
+    #[serde(skip)]
+    pub(crate) workload: String,
+    #[serde(skip)]
+    pub(crate) faults: String,
+    #[serde(skip)]
+    pub(crate) is_rerun: bool,
     pub command: String,
     pub dir: Option<String>,
     /// The time that the campaign had searched.
@@ -105,13 +132,27 @@ impl Finding {
         self.exit != Exit::Valid && !self.is_open
     }
 
+    /// Whether it names a fault that reruns have not confirmed as its cause.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.is_open || self.cause.is_some() && !self.is_confirmed
+    }
+
+    /// Whether a node has logged an error and ended itself, as opposed to crashing.
+    pub(crate) fn is_a_stop(&self) -> bool {
+        self.message.as_ref().is_some_and(|it| it.is_of_a_stop)
+    }
+
     /// The lines that would make it a known finding.
     pub fn as_known(&self) -> [String; 4] {
         let mut lines = known::proposal(
             &Vec::from_iter(self.symptoms.clone()),
+            self.message.as_ref().map(|it| &*it.text),
             self.cause.as_deref().as_slice(),
         );
-        let flaw = self.flaw.as_ref().filter(|it| **it != Flaw::Kill);
+        let flaw = self
+            .flaw
+            .as_ref()
+            .filter(|it| **it != Flaw::Kill || self.shares_symptom);
         if let Some(flaw) = flaw.and_then(|it| toml::Value::try_from(it).ok()) {
             lines[2] += &format!("\nflaw = {flaw}");
         }
@@ -120,7 +161,9 @@ impl Finding {
 
     /// The symptoms that its title leaves out.
     pub(crate) fn other_symptoms(&self) -> impl Iterator<Item = &Symptom> {
-        self.symptoms.iter().filter(|it| **it != self.symptom)
+        self.symptoms
+            .iter()
+            .filter(|it| !it.has_same_cause(&self.symptom))
     }
 
     fn of(at: usize, campaign: &Campaign) -> Finding {
@@ -129,14 +172,28 @@ impl Finding {
         let best = judged.best();
         let implied = all.iter().filter(|it| it.implied_by == Some(at));
         let sightings = implied.chain([judged]).flat_map(|it| &it.sightings);
-        let problem = campaign.accounts[best.run].record.problem();
-        let problem = format!("{}\n{problem}", Sighting::of(best, campaign).text);
+        let symptoms = BTreeSet::from_iter(sightings.filter_map(|it| it.failure.symptom.clone()));
+        let (symptom, account) = (&judged.symptom, &campaign.accounts[best.run]);
+        let runs = Vec::from_iter(judged.sightings.iter().map(|it| Sighting::of(it, campaign)));
+        let message = message_of(symptom, &runs, &account.record);
+        let name = account.names.get(symptom).map(String::as_str);
+        let is_a_stop = message.as_ref().is_some_and(|it| it.is_of_a_stop);
         let setting = campaign.tolerance.0[best.class()].setting.as_ref();
+        let short_title = title::short(symptom, name, is_a_stop, best.word())
+            + &setting.map(|it| format!(" with {it}")).unwrap_or_default();
+        let mut flawed = all
+            .iter()
+            .filter(|it| it.flaw().is_some() && it.flaw() != judged.flaw());
         Finding {
-            symptom: judged.symptom.clone(),
-            signature: judged.symptom.to_string(),
-            title: title::of(judged, &campaign.evidence[best.run], &problem)
-                + &setting.map(|it| format!(" with {it}")).unwrap_or_default(),
+            number: 0,
+            symptom: symptom.clone(),
+            signature: symptom.to_string(),
+            title: short_title.clone() + &title::details(symptom, judged.flaw(), message.as_ref()),
+            short_title,
+            message,
+            aimed: aimed(best, &campaign.evidence[best.run]),
+            shares_symptom: flawed
+                .any(|other| symptoms.iter().any(|it| it.has_same_cause(&other.symptom))),
             status: None,
             exit: best.exit(),
             known: match best.standing {
@@ -153,16 +210,32 @@ impl Finding {
             flaw: judged.flaw().cloned(),
             is_open: best.standing == Standing::Open,
             is_implied: judged.implied_by.is_some(),
-            symptoms: sightings
-                .filter_map(|it| it.failure.symptom.clone())
-                .collect(),
-            runs: judged
-                .sightings
-                .iter()
-                .map(|it| Sighting::of(it, campaign))
-                .collect(),
+            symptoms,
+            runs,
         }
     }
+}
+
+/// That of the `best` run. It has no identity if another run has failed with another error.
+fn message_of(symptom: &Symptom, runs: &[Sighting], best: &Record) -> Option<Message> {
+    let problems = [&runs[0].text].into_iter().chain(&best.problems);
+    let messages = problems.filter_map(|it| Message::of(symptom, it));
+    let mut message = messages.min_by_key(|it| it.identity.is_none())?;
+    let mut others = runs
+        .iter()
+        .filter_map(|it| Message::of(symptom, &it.text)?.identity);
+    message.identity.take_if(|own| others.any(|it| it != *own));
+    Some(message)
+}
+
+fn aimed(sighting: &judge::Sighting, run: &judge::Run) -> Option<String> {
+    let word = sighting.word()?;
+    let mut alike = run
+        .suspects(&sighting.failure)
+        .into_iter()
+        .filter(|it| it.word == word);
+    let only = alike.next().filter(|_| alike.next().is_none())?;
+    only.aimed.clone().filter(|it| it.contains(word))
 }
 
 impl Sighting {
@@ -181,7 +254,10 @@ impl Sighting {
             .map(|at| &account.texts[at]);
         Sighting {
             text: text.cloned().unwrap_or_default(),
-            circumstances: account.circumstances.clone(),
+            circumstances: format!("{}, {}", account.workload, account.faults),
+            workload: account.workload.clone(),
+            faults: account.faults.clone(),
+            is_rerun: account.record.contrast.is_some(),
             command: account.record.command(),
             dir: account.record.dir.clone(),
             found_after_s: account.after_s,
@@ -198,7 +274,9 @@ impl Sighting {
 impl Findings {
     pub(crate) fn of(campaign: &Campaign) -> Findings {
         let all = 0..campaign.judgement.findings.len();
-        Findings(all.map(|at| Finding::of(at, campaign)).collect())
+        let mut findings = Findings(all.map(|at| Finding::of(at, campaign)).collect());
+        findings.number(&campaign.judgement.findings);
+        findings
     }
 
     /// Whether one of them breaks a promise, and is not known.
@@ -215,6 +293,15 @@ impl Findings {
 /// An older journal knows less of a run than its results do.
 pub(crate) fn symptoms(run: &Record, results: Option<&Results>) -> Vec<Symptom> {
     results.map_or_else(|| run.symptoms(), |it| it.symptoms.clone())
+}
+
+/// The checker's name for the first finding with each symptom, such as "Stale read".
+pub(crate) fn names_in(results: Option<&Results>) -> BTreeMap<Symptom, String> {
+    let report = results.and_then(|it| it.report.as_ref());
+    let findings = report.into_iter().flat_map(|it| &it.findings).rev();
+    findings
+        .map(|it| (Symptom::of_finding(it), Explanation::bare(it).title))
+        .collect()
 }
 
 /// A crash state that the run's verdict is not of has its own text.

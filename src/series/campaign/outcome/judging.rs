@@ -1,9 +1,10 @@
 //! Gives the judge a campaign's runs and its policy, and fills in the report from the judgement.
 
 use super::findings::Findings;
+use super::untested::Untested;
 use crate::plan::Plan;
 use crate::series::Ending;
-use crate::series::campaign::{Answer, Campaign, Row, Status, Strategy, is_decided};
+use crate::series::campaign::{Answer, Campaign, Row, is_decided};
 use crate::series::judge::{Gap, Policy, Standing, judge};
 use crate::series::known::Tally;
 use crate::series::record::Record;
@@ -13,10 +14,6 @@ use crate::verdict::Exit;
 
 /// How often a run with bad luck is tried again.
 const RETRIES_MAX: usize = 1;
-
-fn listed(lead: &str, all: Vec<&str>) -> Option<String> {
-    (!all.is_empty()).then(|| format!("{lead}: {}", all.join("; ")))
-}
 
 fn some(lead: &str, count: usize, noun: &str) -> Option<String> {
     (count > 0).then(|| format!("{lead} {}", counted(count, noun)))
@@ -42,7 +39,7 @@ impl Campaign {
             is_incomplete: self.is_interrupted
                 || !self.unfinished.is_empty()
                 || !self.interrupted_shards.is_empty()
-                || !self.undone().is_empty(),
+                || self.undone() != Untested::default(),
             ..Policy::default()
         };
         self.judgement = judge(&self.evidence, &policy);
@@ -61,6 +58,7 @@ impl Campaign {
         self.findings = Findings::of(self);
         self.fill_rows();
         self.recall();
+        self.untested = self.find_untested();
     }
 
     /// What the judge makes of the run's worst failure, if it has one.
@@ -71,131 +69,67 @@ impl Campaign {
             .standing_of(sightings.find(|it| self.evidence[it.run].key == key)?.run)
     }
 
-    /// The runs that have failed under a fault that is not promised.
-    pub fn excused(&self) -> impl Iterator<Item = &Record> {
-        self.runs()
-            .filter(|it| self.standing_of(it) == Some(Standing::Unpromised))
+    /// The runs that have neither passed nor a finding, the worst first.
+    pub(crate) fn undecided(&self) -> Vec<&Record> {
+        let mut runs = Vec::from_iter(
+            self.runs()
+                .filter(|run| !is_decided(run) || !run.harness.is_empty()),
+        );
+        runs.retain(|run| {
+            run.symptoms().is_empty() || !run.harness.is_empty() || self.standing_of(run).is_none()
+        });
+        runs.sort_by_key(|run| run.exit().rank());
+        runs
     }
 
-    /// The work that the user or the store's assertions ask for, and that no run has done.
-    fn undone(&self) -> Vec<&str> {
-        let tested = self.tests().filter(|it| it.runs.iter().any(is_decided));
-        let is_tested = |name| {
-            tested
-                .clone()
-                .any(|it| it.workload == name || it.fault == name)
-        };
-        // Alone, these strategies promise to try each point.
-        let is_exhaustive = self.only.iter().all(|it| it.has_points());
-        let missing = |strategy, all, some| {
-            let points = self.crash_points.of(strategy);
-            let some = (is_exhaustive && points.lacks_promised(&self.tolerance)).then_some(some);
-            if points.tried() == 0 { Some(all) } else { some }
-        };
-        let strategies = self.only.iter().filter_map(|strategy| match strategy {
-            Strategy::CrashPoints => missing(*strategy, "crash points", "some crash points"),
-            Strategy::Requests => missing(*strategy, "requests", "some requests"),
-            Strategy::CrashStates => {
-                (self.crash_states.states.tried == 0).then_some("crash states")
-            }
-            _ if tested.clone().any(|it| it.strategy == *strategy) => None,
-            Strategy::Swarm => Some("the swarm"),
-            _ => Some("single faults"),
-        });
-        let named = self
-            .asked
-            .iter()
-            .map(String::as_str)
-            .filter(|name| !is_tested(*name));
-        let others = [
-            self.assertions.are_missed().then_some("some assertions"),
-            self.has_overlooked_a_finding()
-                .then_some("some earlier findings, as the shards lacked memory.json"),
-            (!self.silent_shards.is_empty()).then_some("the work of some shards"),
-        ];
-        Vec::from_iter(named.chain(strategies).chain(others.into_iter().flatten()))
-    }
-
-    /// What a pass needs, and no run has tested.
-    pub fn untested(&self) -> Vec<&str> {
-        let mut all = self.undone();
-        for gap in &self.judgement.gaps {
-            let what = match gap {
-                Gap::Untested(class) => &self.tolerance.0[*class].title,
-                Gap::NoFault => "faults",
-                Gap::NeverInjected(fault) => fault,
-                Gap::Unchecked => "the data after a known failure",
-                Gap::NotReplayed(_) => "some earlier findings",
-                _ => continue,
-            };
-            all.extend((!all.contains(&what)).then_some(what));
-        }
-        all
-    }
-
-    /// The sentences of the verdict's line that say what it does not rest on.
-    pub(crate) fn reservations(&self) -> Vec<String> {
-        let mut untested = self.untested();
-        let is_left = |it: &&Row| it.is_promised && it.answer == Answer::NotTested && it.applies();
-        for row in self
-            .tolerance
-            .0
-            .iter()
-            .filter(is_left)
-            .filter(|_| !self.has_named_faults)
-        {
-            untested.extend((!untested.contains(&&*row.title)).then_some(&*row.title));
-        }
-        let hidden = self.tolerance.0.iter().filter(|it| {
-            it.is_promised && it.answer == Answer::Hidden && self.exit() == Exit::Valid
-        });
-        let untried = self
-            .earlier
-            .iter()
-            .filter(|it| it.status == Status::NotReplayed);
-        let early = self.evidence.iter().enumerate().filter(|(at, it)| {
-            it.facts.ended_early
-                && !it.facts.ran_out_of_time
-                && self.judgement.standing_of(*at) != Some(Standing::Counts)
-        });
-        let undecided = self
-            .judgement
-            .gaps
-            .iter()
-            .filter(|it| matches!(it, Gap::NoVerdict { .. }));
-
+    /// Why the runs are too few for a pass, in sentences.
+    pub(crate) fn shortfalls(&self) -> Vec<String> {
+        let gaps = &self.judgement.gaps;
         let shards = Vec::from_iter(
             self.interrupted_shards
                 .iter()
                 .map(|it| format!("shard {}", String::from(*it))),
         );
+        let shards = names::joined(&Vec::from_iter(shards.iter().map(String::as_str)));
+        let is_undecided = gaps.iter().any(|it| matches!(it, Gap::NoVerdict { .. }));
+        let sightings = self.judgement.sightings.iter();
+        let suspect =
+            sightings.filter(|it| it.failure.symptom.is_none() && it.exit() == Exit::Coverage);
         let sentences = [
             self.is_interrupted
                 .then(|| "The search was interrupted".to_owned()),
-            self.has_ended_early
-                .then(|| "The search ended early".to_owned()),
-            listed(
-                "The search was interrupted",
-                shards.iter().map(String::as_str).collect(),
+            shards.map(|it| format!("The search was interrupted in {it}")),
+            some("The campaign did not finish", self.unfinished.len(), "run"),
+            is_undecided.then(|| "Too few runs had a verdict".to_owned()),
+            some(
+                "The store may have prevented a verdict in",
+                suspect.count(),
+                "run",
             ),
+            gaps.contains(&Gap::NoFault)
+                .then(|| "No run with a fault had a verdict".to_owned()),
+        ];
+        sentences.into_iter().flatten().collect()
+    }
+
+    /// The sentences that say what even a pass does not rest on.
+    pub(crate) fn reservations(&self) -> Vec<String> {
+        let hidden = self.tolerance.0.iter().filter(|it| {
+            it.is_promised && it.answer == Answer::Hidden && self.exit() == Exit::Valid
+        });
+        let hidden = names::joined(&Vec::from_iter(hidden.map(|it| it.name)));
+        let early = self.evidence.iter().enumerate().filter(|(at, it)| {
+            it.facts.ended_early
+                && !it.facts.ran_out_of_time
+                && self.judgement.standing_of(*at) != Some(Standing::Counts)
+        });
+        let sentences = [
             some(
                 "The search of crash states ended early in",
                 early.count(),
                 "run",
             ),
-            (undecided.count() > 0).then(|| "Too few runs had a verdict".to_owned()),
-            some("Not finished:", self.unfinished.len(), "run"),
-            some(
-                "The cause is not confirmed for",
-                self.judgement.unconfirmed().count(),
-                "expected finding",
-            ),
-            listed("Not tested", untested),
-            listed(
-                "Hidden by other findings",
-                hidden.map(|it| &*it.title).collect(),
-            ),
-            some("Not tried:", untried.count(), "earlier finding"),
+            hidden.map(|it| format!("Other findings hide the result for {it}")),
         ];
         sentences.into_iter().flatten().collect()
     }
@@ -204,8 +138,10 @@ impl Campaign {
     pub fn conclude(&mut self, ending: Ending) {
         self.is_interrupted |= ending == Ending::Interrupted;
         let why = match ending {
-            Ending::Interrupted => "interrupted. Continue with --resume.",
-            Ending::TimeIsUp => "--time-limit left no room for another run.",
+            Ending::Interrupted => "the search was interrupted. Continue with --resume.",
+            Ending::TimeIsUp => {
+                "--time-limit left no room for another run. Continue with --resume."
+            }
             Ending::Finished => "all that was asked for is done.",
         };
         let why = self.stopped.get_or_insert_with(|| why.to_owned());
@@ -217,20 +153,18 @@ impl Campaign {
         }
         self.learn_from_smallest_plans();
         self.judge();
-        if let Some(untested) = names::joined(&self.untested()) {
-            let is_barred = |gap: &Gap| match gap {
-                Gap::Untested(class) => self.tolerance.0[*class].obstacle.is_some(),
-                _ => false,
-            };
-            let advice = match ending {
-                _ if self.judgement.gaps.iter().any(is_barred) => {
-                    " Remove the obstacle that the table names, or the promise."
-                }
-                Ending::TimeIsUp => " Raise --time-limit, or continue with --resume.",
-                _ => "",
-            };
-            self.notes
-                .insert(format!("Not tested: {untested}.{advice}"));
+        for gap in &self.judgement.gaps {
+            if let Gap::Untested(class) = gap
+                && let Row {
+                    name,
+                    obstacle: Some(why),
+                    ..
+                } = &self.tolerance.0[*class]
+            {
+                self.notes.insert(format!(
+                    "Cannot test {name}: {why}. Remove this obstacle, or the promise."
+                ));
+            }
         }
     }
 

@@ -39,12 +39,13 @@ pub struct Row {
     /// Its crash points, and those of them that were tried.
     pub(crate) points: usize,
     pub(crate) points_tried: usize,
-    /// The numbers of the findings that it causes, or else of those that hide its result.
+    /// The findings that it causes, or else those that hide its result, by position from 1.
     pub findings: Vec<usize>,
     /// How nodes have reacted to its I/O errors or damage in valid runs.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub reactions: BTreeSet<Reaction>,
-    /// The controls that have run under its faults, and have failed under none at all.
+    /// The controls that have run under its faults, and have failed under none at all. Empty if
+    /// another control has failed under them, which shows that the test can see their harm.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub silent_controls: BTreeSet<String>,
     #[serde(skip)]
@@ -188,8 +189,14 @@ impl Campaign {
             let points = self.crash_points.all.iter().filter(|it| it.class == id);
             row.points = points.clone().count();
             row.points_tried = points.filter(|it| it.crashes > 0).count();
+            let is_proven = self.combinations.iter().any(|it| {
+                it.strategy == Strategy::Control
+                    && it.classes.contains(&id)
+                    && it.runs.iter().any(Record::is_finding)
+            });
             let silent = self.combinations.iter().filter(|it| {
                 it.strategy == Strategy::Control
+                    && !is_proven
                     && it.classes.last() == Some(&id)
                     && it.runs.iter().any(is_decided)
                     && !self.is_exposed(it)

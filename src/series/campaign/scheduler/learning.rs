@@ -7,7 +7,7 @@ use crate::plan::schedule::PlannedFault;
 use crate::series::Ran;
 use crate::series::campaign::cases::classes::{ClassId, Cluster, known};
 use crate::series::campaign::cases::crash_points::{Ended, RECORDING};
-use crate::series::campaign::outcome::findings::{Account, text_of};
+use crate::series::campaign::outcome::findings::{Account, names_in, text_of};
 use crate::series::campaign::planning::RUNS_PER_CORE_MAX;
 use crate::series::campaign::scheduler::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
@@ -144,7 +144,9 @@ impl Search<'_> {
             campaign.accounts.push(Account {
                 record: run.clone(),
                 combination: at,
-                circumstances: format!("{}, {}", combination.workload, combination.fault),
+                workload: combination.workload.clone(),
+                faults: combination.fault.clone(),
+                names: names_in(results),
                 during: combination.during.clone(),
                 texts: evidence
                     .facts

@@ -26,7 +26,7 @@ fn a_new_family_gets_its_class_its_checks_its_rerun_and_its_counts() {
     expect(
         &campaign,
         Exit::Safety,
-        &["reboot:hard promised", "lost, under reboot"],
+        &["reboot:hard promised", "Lost write under the fault reboot"],
     );
     assert!(campaign.findings.0[0].is_confirmed);
     let rerun = campaign.runs().find(|it| it.contrast.is_some()).unwrap();

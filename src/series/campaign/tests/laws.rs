@@ -143,6 +143,18 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
         let is_its = |it: &&Bug| it.symptom == finding.symptom && team.may_be_accused_of(it);
         assert!(shown.iter().any(is_its), "a false accusation: {report}");
     }
+    for group in campaign.findings.groups() {
+        assert!(
+            group.main.counts() || !group.all().any(|it| it.counts()),
+            "a hidden finding: {report}"
+        );
+    }
+    if campaign.judgement.unconfirmed().next().is_some() {
+        assert!(
+            report.lines().next().unwrap().contains("not confirmed"),
+            "{report}"
+        );
+    }
     for bug in &shown {
         assert!(
             campaign
@@ -186,8 +198,11 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
             "the table disagrees: {report}"
         );
         if row.is_promised && row.applies() && row.answer == Answer::NotTested {
+            let line = report.lines().find(|it| it.starts_with("Not tested:"));
+            let mut names = line.unwrap_or_default().split([' ', ',', '(', ')']);
+            assert!(names.any(|it| it == row.name), "{report}");
             assert!(
-                report.lines().next().unwrap().contains(&row.title),
+                exit != Exit::Valid || report.lines().next().unwrap().contains("did not test"),
                 "{report}"
             );
             assert!(

@@ -15,6 +15,7 @@ use crate::series::campaign::cases::classes::known;
 use crate::series::campaign::cases::classes::{ClassId, Kind, NODES_WITH_COPIES};
 use crate::series::campaign::cases::lessons::Lessons;
 use crate::series::campaign::cases::space::Space;
+use crate::series::campaign::ledger::SINGLE_NODE;
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::Topology;
 
@@ -51,7 +52,7 @@ impl Victim {
 impl fmt::Display for Victim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let side = |leads| if leads { "leader" } else { "follower" };
-        f.write_str(self.leads.map_or("lone node", side))?;
+        f.write_str(self.leads.map_or(SINGLE_NODE, side))?;
         self.role.iter().try_for_each(|it| write!(f, " of {it}"))
     }
 }

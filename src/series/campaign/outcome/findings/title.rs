@@ -1,73 +1,55 @@
-//! Names a finding by the store's own words and by its cause.
+//! Names a finding in plain words: what went wrong, and after which fault.
 
+use super::message::Message;
 use crate::faults::crash_states::Flaw;
-use crate::series::judge::{Finding, Run};
-use crate::text::clip::clipped;
-use crate::text::pattern;
-use crate::verdict::Symptom;
+use crate::series::campaign::cases::classes::known::OCCASIONS;
+use crate::text::clip::{clipped, escaped};
+use crate::verdict::logs::assertion::Reason;
+use crate::verdict::{Symptom, glossary};
 
-const ERROR_CHARS_MAX: usize = 100;
+const QUOTE_CHARS_MAX: usize = 120;
 
-/// The symptom, with the line that its reason was taken from.
-fn in_own_words(symptom: &Symptom, problem: &str) -> Option<String> {
-    let reason = symptom.detail().filter(|_| symptom.is_of_liveness())?;
-    let line = problem.lines().find(|it| pattern::message(it) == reason)?;
-    // What comes before is a timestamp, a level's letter, or the other fields of a structured line.
-    let first = reason.split(' ').find(|it| it.len() > 1)?;
-    let (before, words) = line.split_at(line.find(first)?);
-    let words = if before.ends_with('"') { words.split('"').next()? } else { words };
-    let bracket = if before.ends_with('[') { "[" } else { "" };
-    Some(format!(
-        "{}: {bracket}{}",
-        symptom.name(),
-        clipped(&words, ERROR_CHARS_MAX)
+/// Such as "Lost write after a kill". `name` is the checker's own for an anomaly.
+pub(super) fn short(
+    symptom: &Symptom,
+    name: Option<&str>,
+    is_a_stop: bool,
+    cause: Option<&str>,
+) -> String {
+    let what = match symptom {
+        Symptom::Anomaly { name: anomaly, .. } => {
+            let usual = glossary::anomaly(anomaly).map(|it| it.title);
+            name.or(usual).unwrap_or(anomaly)
+        }
+        Symptom::Crash { .. } if is_a_stop => "Exit with an error",
+        Symptom::Crash { .. } => "Crash",
+        Symptom::NoStart { .. } if cause.is_some() => "Failed recovery",
+        Symptom::NoStart { .. } => "Failed start",
+        Symptom::NoRecovery => "No recovery",
+        Symptom::MalformedReply => "Malformed response",
+        Symptom::RequirementMissed => "Missed requirement",
+        Symptom::Error { .. } => "Failed operation",
+        Symptom::Other => "Violation",
+    };
+    let occasion = |word| match OCCASIONS.iter().find(|(own, _)| *own == word) {
+        Some((_, occasion)) => (*occasion).to_owned(),
+        None => format!("under the fault {word}"),
+    };
+    escaped(&format!(
+        "{what} {}",
+        cause.map_or("without faults".to_owned(), occasion)
     ))
 }
 
-/// `run` is the finding's best, and `problem` what it said. A trigger is named if no other
-/// fault of the same name came before the failure.
-pub(super) fn of(finding: &Finding, run: &Run, problem: &str) -> String {
-    let what =
-        in_own_words(&finding.symptom, problem).unwrap_or_else(|| finding.symptom.to_string());
-    let best = finding.best();
-    let Some(word) = best.word() else {
-        return format!("{what}, without faults");
-    };
-    let mut alike = run
-        .suspects(&best.failure)
-        .into_iter()
-        .filter(|it| it.word == word);
-    let only = alike.next().filter(|_| alike.next().is_none());
-    let aimed = only
-        .and_then(|it| it.aimed.as_deref())
-        .filter(|it| it.contains(word));
-    let flaw = finding.flaw().map(Flaw::in_words).unwrap_or_default();
-    format!("{what}, under {}{flaw}", aimed.unwrap_or(word))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_title_quotes_the_error_without_its_timestamp() {
-        for (line, expected) in [
-            (
-                "ValueError: can't map 0 bytes",
-                "ValueError: can't map 0 bytes",
-            ),
-            ("7:M 30 Dec 2026 01:25:08.593 # Bad file", "Bad file"),
-            ("12:00:01 [FTL] no log", "[FTL] no log"),
-            (r#"{"level":"fatal","msg":"bad wal","n":1}"#, "bad wal"),
-        ] {
-            let symptom = Symptom::NoStart {
-                reason: Some(pattern::message(line)),
-            };
-            let problem = format!("n1 exited\n    | self.map(f)\n    | {line}");
-            assert_eq!(
-                in_own_words(&symptom, &problem),
-                Some(format!("no start: {expected}"))
-            );
-        }
-    }
+/// What follows the short title: the flaw, and the store's error or the assertion.
+pub(super) fn details(symptom: &Symptom, flaw: Option<&Flaw>, message: Option<&Message>) -> String {
+    let mut text = flaw.map(Flaw::in_words).unwrap_or_default();
+    let reason = symptom.detail().map(Reason::parse);
+    let words = message
+        .map(|it| &*it.text)
+        .or(reason.as_ref().map(|it| it.words));
+    let site = reason.and_then(|it| it.site);
+    text.extend(words.map(|it| format!(": \"{}\"", clipped(&it, QUOTE_CHARS_MAX))));
+    text.extend(site.map(|it| format!(" at {}", clipped(&it, QUOTE_CHARS_MAX))));
+    text
 }

@@ -1,0 +1,117 @@
+//! What the report makes of a campaign's findings.
+
+use super::{Night, expect, loss, search};
+use crate::report::campaign::{ci, page, text};
+use crate::series::campaign::Campaign;
+use crate::series::known::Known;
+use crate::series::tests::model::Bug;
+use crate::text::pattern;
+use crate::verdict::{Exit, Symptom};
+
+const PANIC: &str = "panic: page <7> is missing";
+const OTHER_PANIC: &str = "panic: page <7> is missing twice";
+
+/// A campaign on a store that ends with each line after its fault.
+fn crashing(survives: &[&str], crashes: &[(&'static str, &str)]) -> Campaign {
+    let symptom = |line| Symptom::Crash {
+        reason: Some(pattern::message(line)),
+    };
+    let bugs = crashes.iter().map(|&(fault, line)| Bug {
+        symptom: symptom(line),
+        ..loss(&[fault])
+    });
+    let mut night = Night::new(1, survives);
+    search(&mut night, &Vec::from_iter(bugs));
+    for run in &mut night.journal {
+        let shown = run
+            .symptoms
+            .iter()
+            .filter_map(|own| crashes.iter().find(|it| symptom(it.1) == *own));
+        let problems =
+            shown.map(|it| format!("n1 exited unexpectedly: exit status: 2\n    | {}", it.1));
+        run.problems = problems.collect();
+    }
+    night.merge_as_ended()
+}
+
+fn causes(campaign: &Campaign) -> Vec<Vec<&str>> {
+    let groups = campaign.findings.groups();
+    let mut all = Vec::from_iter(
+        groups
+            .iter()
+            .map(|group| Vec::from_iter(group.all().flat_map(|it| it.cause.as_deref()))),
+    );
+    all.iter_mut().for_each(|it| it.sort_unstable());
+    all.sort();
+    all
+}
+
+#[test]
+fn one_panic_is_one_finding_and_its_entries_match_no_other() {
+    let crashes = [("clock", PANIC), ("power", PANIC), ("cpu", OTHER_PANIC)];
+    let mut campaign = crashing(&["power"], &crashes);
+    assert_eq!(causes(&campaign), [vec!["clock", "power"], vec!["cpu"]]);
+    expect(
+        &campaign,
+        Exit::Liveness,
+        &[
+            "and 1 more finding",
+            &format!(": \"{PANIC}\""),
+            &format!("^{PANIC}$"),
+        ],
+    );
+    assert!(!page(&campaign).contains("<7>"));
+
+    let groups = campaign.findings.groups();
+    let entries = groups
+        .iter()
+        .find(|it| !it.others.is_empty())
+        .unwrap()
+        .as_known();
+    campaign.known = Known::parse(&entries.replace("why = \"\"", "why = 'x'")).unwrap();
+    campaign.judge();
+    let counting = campaign.findings.0.iter().filter(|it| it.counts());
+    assert_eq!(Vec::from_iter(counting.flat_map(|it| &it.cause)), ["cpu"]);
+}
+
+#[test]
+fn an_expected_failure_never_hides_one_that_counts() {
+    let campaign = crashing(&[], &[("power", PANIC), ("clock", PANIC)]);
+    assert_eq!(causes(&campaign), [["clock", "power"]]);
+    let texts = [
+        "Finding 1: Crash under a clock fault",
+        "also Crash after a power cut (not promised",
+    ];
+    expect(&campaign, Exit::Liveness, &texts);
+    assert!(!campaign.findings.groups()[0].as_known().contains("power"));
+    assert!(
+        ci::junit(&campaign)
+            .unwrap()
+            .contains("message=\"Crash under a clock fault")
+    );
+}
+
+#[test]
+fn losses_after_two_faults_stay_two_findings() {
+    let campaign = search(
+        &mut Night::new(1, &["power"]),
+        &[loss(&["clock"]), loss(&["power"])],
+    );
+    assert_eq!(causes(&campaign), [["clock"], ["power"]]);
+}
+
+#[test]
+fn a_refusal_is_no_crash_and_comes_before_the_table() {
+    let campaign = crashing(&["power"], &[("power", "Bad log; run the repair tool")]);
+    let report = text(&campaign, "".as_ref());
+    let (first, rest) = report.split_once('\n').unwrap();
+    assert!(
+        first.ends_with(": Exit with an error after a power cut"),
+        "{report}"
+    );
+    let (_, table) = rest.split_once("Finding 1").unwrap();
+    assert!(
+        table.contains("a node EXITS with an error: finding 1"),
+        "{report}"
+    );
+}
