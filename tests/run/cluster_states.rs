@@ -284,7 +284,7 @@ fn a_new_member_must_accept_its_own_crash_states() -> Outcome {
 fn a_campaign_of_states_alone_looks_for_the_snapshot() -> Outcome {
     let lab = changed("store.toml", "default = 3", "default = 3")?;
     let found = "catch-up by snapshot (about";
-    let run = search_states_until(&lab, "--jobs=2 --time-limit=90s", found);
+    let run = search_states_until(&lab, "-v --jobs=2 --time-limit=90s", found);
     expect(&run, 0, found);
     assert!(!run.stdout.contains("crash points"), "{run}");
     Ok(())

@@ -264,7 +264,7 @@ fn what_a_team_has_kept_is_read() -> Outcome {
     expect(
         &faultbench(&lab, "gate merge store"),
         1,
-        "Duplicate after a failed or late request",
+        "Duplicate element after a failed or late request",
     );
     expect(
         &faultbench(&lab, "gate gate.toml --jobs=3"),
@@ -309,7 +309,7 @@ fn a_rare_exit_at_start_is_a_finding() -> Outcome {
     expect(
         &campaign(&lab, KILLS),
         3,
-        "no start: no luck, without faults",
+        "Failed start without faults: \"no luck\"",
     );
     fs::rename(lab.store(), lab.path("moved")).unwrap();
     let resumed = campaign(&lab, &format!("--resume --store=moved {KILLS}"));
