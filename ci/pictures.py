@@ -25,7 +25,7 @@ RUN = [
     "run fixtures/mystore/mystore.toml --with reads=fallback",
     "--nemesis partition:n3 --rate 100 --time-limit 6s --seed 1",
 ]
-PAGE = (1280, 1440)
+PAGE = (1280, 1460)
 
 COLUMNS = 110
 ROW, COLUMN, EDGE = 18, 7.83, 14

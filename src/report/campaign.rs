@@ -19,7 +19,7 @@ use faultbench_checkers::check::assertions::Listed;
 use super::assertions;
 use super::layout::{Text, counted, field, fields, fitted};
 use super::text::word;
-use crate::series::campaign::{Campaign, Combination, Status, Strategy};
+use crate::series::campaign::{Campaign, Combination, Status, Strategy, shown_name};
 use crate::series::record::Record;
 use crate::text::clip::escaped;
 use crate::text::shell::typed_path;
@@ -38,7 +38,7 @@ pub fn ended(campaign: &Campaign, run: &Record) -> String {
     format!(
         "{}{}, seed {}: {}: {}{}",
         if is_control { "control: " } else { "" },
-        crate::series::campaign::shown_name(&run.case),
+        shown_name(&run.case),
         run.seed,
         word(run.exit()),
         run.sentence,
@@ -109,7 +109,11 @@ fn undecided(out: &mut Text, campaign: &Campaign) {
         let _ = writeln!(out, "\nNo verdict in {}", counted(undecided.len(), "run"));
     }
     for run in undecided.into_iter().take(NAMED_MAX) {
-        fields(out, run.exit().word(), [&run.case, &run.problem()]);
+        fields(
+            out,
+            run.exit().word(),
+            [&shown_name(&run.case), &run.problem()],
+        );
         out.copyable(
             "again",
             [run.dir.as_ref().map_or_else(|| run.command(), replay)],

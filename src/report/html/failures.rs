@@ -71,7 +71,17 @@ fn about(finding: &Finding) -> Option<u64> {
 }
 
 fn failure(finding: &Finding, rows: &BTreeMap<u64, u32>) -> Failure {
-    let about = about(finding).and_then(|index| rows.get(&index).copied());
+    let stuck = about(finding).and_then(|index| rows.get(&index).copied());
+    // The search may have stopped at another operation than the one that the finding marks.
+    let wrong = Vec::from_iter(
+        finding
+            .wrong()
+            .iter()
+            .filter_map(|it| rows.get(it).copied()),
+    );
+    let about = stuck
+        .filter(|it| wrong.is_empty() || wrong.contains(it))
+        .or(stuck.and(wrong.first().copied()));
     let mut ops: Vec<u32> = Vec::new();
     let mut beyond = Vec::new();
     for index in finding.ops.iter().take(FAILURE_OPS_MAX) {
@@ -82,7 +92,9 @@ fn failure(finding: &Finding, rows: &BTreeMap<u64, u32>) -> Failure {
         }
     }
     ops.extend(about.filter(|row| !ops.contains(row)));
-    let states = finding.details["possible_states"].as_array();
+    let states = finding.details["possible_states"]
+        .as_array()
+        .filter(|_| about == stuck);
     let state = |state: &Json| match state {
         Json::String(text) => clipped(text, STATE_CHARS_MAX),
         other => clipped(other, STATE_CHARS_MAX),

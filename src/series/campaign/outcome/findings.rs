@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use crate::faults::crash_states::Flaw;
 use crate::series::campaign::Campaign;
+use crate::series::campaign::cases::crash_points::shown_name;
 use crate::series::judge::{self, Standing, Status};
 use crate::series::known;
 use crate::series::record::Record;
@@ -256,7 +257,7 @@ impl Sighting {
             text: text.cloned().unwrap_or_default(),
             circumstances: format!("{}, {}", account.workload, account.faults),
             workload: account.workload.clone(),
-            faults: account.faults.clone(),
+            faults: shown_name(&account.faults),
             is_rerun: account.record.contrast.is_some(),
             command: account.record.command(),
             dir: account.record.dir.clone(),
