@@ -121,7 +121,7 @@ def test(hub):
     assert b"results.json" in subprocess.check_output(["tar", "tf", archive])
 
     options = "-w bank --nemesis kill --seeds 1 --until-fails --no-shrink --jobs 1"
-    for expected in "wrong-total", "(still there)":
+    for expected in "Wrong total", "(still there)":
         job = Job(hub, campaign="raft", args=f"{options} -- --bug split-transfer --rate 500 --time-limit 2s")
         assert job.code == 1 and expected in (job.temp / "summary").read_text()
 

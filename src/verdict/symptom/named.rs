@@ -61,10 +61,10 @@ impl Named {
                 let reason = reason.as_deref().unwrap_or_default();
                 let readable = message.and_then(|message| {
                     // The letter of a log level may come first.
-                    let text = format!(
-                        "{}{message}",
-                        reason.strip_suffix(&pattern::message(message))?
-                    );
+                    let letters = reason
+                        .split_inclusive(' ')
+                        .take_while(|it| it.trim_end().len() == 1);
+                    let text = String::from_iter(letters.chain([message]));
                     let is_exact =
                         pattern::message(&text) == reason && Reason::parse(&text).site.is_none();
                     is_exact.then_some(text)
