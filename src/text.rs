@@ -6,6 +6,7 @@ mod terminal;
 pub mod clip;
 pub(crate) mod duration;
 pub(crate) mod file;
+pub(crate) mod json;
 pub mod log;
 pub(crate) mod names;
 pub mod pattern;

@@ -8,7 +8,8 @@ pub(crate) mod names;
 pub mod op;
 pub mod pairing;
 pub(crate) mod plural;
-pub(crate) mod sorting;
+#[doc(hidden)]
+pub mod sorting;
 mod span;
 pub mod value;
 

@@ -25,6 +25,7 @@ use crate::host::handover;
 use crate::host::process::exit_code;
 use crate::runner::demands::Unmet;
 use crate::runner::stop::{Stop, stop_pair};
+use crate::text::json;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 use faults::{Answer, Question};
 
@@ -207,5 +208,5 @@ fn write(mut stream: &UnixStream, message: &impl Serialize) -> io::Result<()> {
 fn read<T: DeserializeOwned>(stream: &UnixStream) -> io::Result<T> {
     let mut line = String::new();
     BufReader::new(stream.take(MESSAGE_BYTES_MAX)).read_line(&mut line)?;
-    Ok(serde_json::from_str(&line)?)
+    Ok(json::from_str(&line)?)
 }

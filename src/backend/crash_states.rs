@@ -19,6 +19,8 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::cluster::Cluster;
 use super::outcome::FinishedRun;
 use crate::faults::crash_states::{CrashStates, FAMILY, Flaw, Variant};
@@ -150,7 +152,9 @@ impl Recording {
         let doubt = trials.doubt.take();
         tally.warnings.append(&mut trials.warnings);
         // The verdict is of the first failure, unless a violation follows it.
-        found.sort_by_key(|it| !matches!(it.failure.problem, Problem::Violation));
+        sort_few(&mut found, |it| {
+            !matches!(it.failure.problem, Problem::Violation)
+        });
         tally.fails_without_loss = !found.is_empty() && found.iter().all(Found::needs_only_kills);
         if let Some(ending) = trials.stray_failure.take() {
             tally.fails_without_loss &= self.asked.variant == Variant::Kills;

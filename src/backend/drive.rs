@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_workloads::Workload;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -264,7 +265,7 @@ async fn supervised(
         let mut facts = run_and_poll(context, &nodes).await;
         facts.steps.extend(started);
         facts.faults.extend(early);
-        facts.faults.sort_by_key(|fault| fault.id);
+        sort_few(&mut facts.faults, |fault| fault.id);
         Ok::<_, String>(facts)
     };
     let facts = tokio::select! {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::{Deserialize, Serialize};
 
 use crate::text::names::counted;
@@ -168,7 +169,7 @@ impl Discarded {
 
 fn foremost(all: &[Loss], each_max: usize) -> Vec<Loss> {
     let mut data = Vec::from_iter(all.iter().filter(|it| !it.is_of_a_name()));
-    data.sort_by_key(|it| Reverse(it.bytes));
+    sort_few(&mut data, |it| Reverse(it.bytes));
     data.truncate(each_max);
     // The name of a file without synced data is no loss of its own.
     let is_implied = |name: &Loss| {

@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::history::sorting::sort_few;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 
@@ -114,7 +115,7 @@ impl Process {
     /// The ids of the process and its descendants that are alive, the process's own first.
     pub fn pids(&self) -> Result<Vec<i32>, ProcessError> {
         let mut pids = Vec::from_iter(self.scan()?.iter().map(|member| member.pid));
-        pids.sort_by_key(|pid| (*pid != self.pid(), *pid));
+        sort_few(&mut pids, |pid| (*pid != self.pid(), *pid));
         Ok(pids)
     }
 

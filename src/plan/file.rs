@@ -15,6 +15,7 @@ use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
 use crate::text::file::{Replacement, editable};
+use crate::text::json;
 
 const PLAN_BYTES_MAX: u64 = OPS_MAX * 128;
 
@@ -74,7 +75,7 @@ impl Plan {
     /// Writes the plan. Equal plans produce identical output.
     pub fn write(&self, mut out: impl Write) -> io::Result<()> {
         write!(out, "{{\n\"setting\": ")?;
-        serde_json::to_writer_pretty(&mut out, &self.setting)?;
+        out.write_all(&serde_json::to_vec_pretty(&self.setting)?)?;
         write_lines(&mut out, "faults", &self.faults)?;
         write_lines(&mut out, "ops", &self.ops)?;
         out.write_all(b"\n}\n")
@@ -129,21 +130,20 @@ impl Plan {
         let text = String::from_utf8(bytes).map_err(|_| PlanFileError::NoText)?;
         // Some Windows editors prepend a byte-order mark.
         let mut text = Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(&text));
-        let head: Head = serde_json::from_str(&text).or_else(|error| {
+        let head: Head = json::from_str(&text).or_else(|error| {
             text = Cow::Owned(without_trailing_commas(&text));
-            serde_json::from_str(&text).map_err(|_| PlanFileError::NoPlan(error))
+            json::from_str(&text).map_err(|_| PlanFileError::NoPlan(error))
         })?;
         let version = head.setting.version;
         let wrong = |error| PlanFileError::Json { version, error };
         let mut plan = match version {
             OLDEST => {
-                let old: Document<OldFault> = serde_json::from_str(&text).map_err(wrong)?;
+                let old: Document<OldFault> = json::from_str(&text).map_err(wrong)?;
                 let nodes = old.setting.nodes;
                 old.with_faults(|fault| fault.converted(nodes))
             }
             PLAN_VERSION => {
-                let document: Document<PlannedFault> =
-                    serde_json::from_str(&text).map_err(wrong)?;
+                let document: Document<PlannedFault> = json::from_str(&text).map_err(wrong)?;
                 document.with_faults(|fault| fault)
             }
             found => return Err(PlanFileError::Version { found }),
@@ -191,7 +191,7 @@ fn write_lines<T: Serialize>(out: &mut impl Write, name: &str, items: &[T]) -> i
     write!(out, ",\n\"{name}\": [")?;
     for (n, item) in items.iter().enumerate() {
         out.write_all(if n == 0 { b"\n" } else { b",\n" })?;
-        serde_json::to_writer(&mut *out, item)?;
+        out.write_all(&serde_json::to_vec(item)?)?;
     }
     out.write_all(b"\n]")
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use faultbench_checkers::check::assertions::{Listed, Status};
+use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, html};
 
 use super::markup::{row, table};
@@ -14,7 +15,9 @@ pub const NAMED_MAX: usize = 5;
 /// The failed ones come first, and then those that were missed.
 fn in_order<'a>(all: impl IntoIterator<Item = &'a Listed>) -> Vec<&'a Listed> {
     let mut all = Vec::from_iter(all);
-    all.sort_by_key(|it| Reverse((it.status == Status::Failed, it.is_missed())));
+    sort_few(&mut all, |it| {
+        Reverse((it.status == Status::Failed, it.is_missed()))
+    });
     all
 }
 

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::style::DIM;
 use super::text::word;
 use crate::verdict::Exit;
@@ -49,7 +51,7 @@ pub fn line(row: &Row) -> String {
 /// Lists the results, worst first, and counts each verdict.
 pub fn table(rows: &[Row]) -> String {
     let mut sorted: Vec<&Row> = rows.iter().collect();
-    sorted.sort_by_key(|row| (row.exit.rank(), &row.source));
+    sort_few(&mut sorted, |row| (row.exit.rank(), &row.source));
     let widest = sorted
         .iter()
         .map(|row| row.model.len())

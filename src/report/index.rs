@@ -5,6 +5,7 @@ pub mod campaigns;
 
 use std::collections::BTreeMap;
 
+use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, PreEscaped, html};
 
 use self::campaigns::Listed;
@@ -114,7 +115,7 @@ fn matrix(runs: &[Entry]) -> Markup {
         return html! { p { "There are no runs yet: " code { (command) } " starts one." } };
     }
     let mut columns: Vec<(&str, usize)> = columns.into_iter().collect();
-    columns.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+    sort_few(&mut columns, |(_, runs)| std::cmp::Reverse(*runs));
     let hidden = columns.len().saturating_sub(COLUMNS_MAX);
     columns.truncate(COLUMNS_MAX);
     let mut head = vec!["System, workload"];

@@ -8,6 +8,7 @@ use std::fmt::Write;
 
 use faultbench_checkers::OpType;
 use faultbench_checkers::check::times::with_digits;
+use faultbench_checkers::history::sorting::sort_few;
 
 use super::explanation;
 use crate::plan::manifest::{COPIES, Manifest};
@@ -124,7 +125,7 @@ impl Issue<'_> {
             ),
         };
         let mut faults = Vec::from_iter(self.results.faults.iter().filter(|it| it.was_injected()));
-        faults.sort_by_key(|it| it.begin_ns);
+        sort_few(&mut faults, |it| it.begin_ns);
         let at = |ns: Option<i64>| with_digits(ns.unwrap_or_default(), 2);
         let faults = faults.iter().map(|it| {
             let when = it

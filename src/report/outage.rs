@@ -1,5 +1,6 @@
 //! Formats the longest outage.
 
+use faultbench_checkers::history::sorting::sort_few;
 pub use faultbench_checkers::statistics::outages::{Outage, Outages};
 
 const NODES_SHOWN_MAX: usize = 3;
@@ -20,7 +21,7 @@ pub fn longest(outages: &Outages) -> String {
         return all.text();
     };
     let mut nodes: Vec<&str> = worse.map(|(node, _)| node.as_str()).collect();
-    nodes.sort_by_key(|node| (node.len(), *node));
+    sort_few(&mut nodes, |node| (node.len(), *node));
     let (bound, nodes) = match nodes.len() {
         1 => ("", nodes.join(" ")),
         ..=NODES_SHOWN_MAX => ("up to ", nodes.join(" ")),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde_json::Value as Json;
 
 use super::layout::{Text, field, fields, fitted};
@@ -82,7 +83,7 @@ pub fn roles(description: &Description) -> String {
         depths[node] = awaited.max().unwrap_or(0);
     }
     let mut nodes = Vec::from_iter(layout.iter().zip(depths));
-    nodes.sort_by_key(|(_, depth)| *depth);
+    sort_few(&mut nodes, |(_, depth)| *depth);
     let heading = ["node", "role", "runs", ""].map(str::to_owned);
     let rows = nodes.iter().map(|(kind, _)| row(description, kind));
     let rows = Vec::from_iter([heading].into_iter().chain(rows));

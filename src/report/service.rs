@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use faultbench_checkers::check::suite::Prefix;
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::statistics::availability::Availability;
 use faultbench_checkers::statistics::{FunctionStatistics, Statistics};
 
@@ -69,16 +70,16 @@ pub fn commands(statistics: &Statistics) -> Vec<String> {
 pub fn faults(results: &Results, all: bool) -> Vec<(String, String)> {
     let mut shown: Vec<&FaultRecord> = results.faults.iter().collect();
     if !all && shown.len() > FAULTS_SHOWN {
-        shown.sort_by_key(|fault| {
+        sort_few(&mut shown, |fault| {
             let in_finding = overlaps_wrong_answer(results, fault);
             Reverse((in_finding, !fault.observed(), outage_ns(results, fault)))
         });
         shown.truncate(FAULTS_SHOWN);
-        shown.sort_by_key(|fault| fault.id);
+        sort_few(&mut shown, |fault| fault.id);
     }
     // A fault with a trigger may come after faults that were planned for later.
     if shown.iter().any(|fault| fault.when.is_some()) {
-        shown.sort_by_key(|fault| (!fault.was_injected(), fault.begin_ns));
+        sort_few(&mut shown, |fault| (!fault.was_injected(), fault.begin_ns));
     }
     let line = |fault: &&FaultRecord| {
         let name = format!("fault {}", fault.id);

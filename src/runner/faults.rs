@@ -13,6 +13,7 @@ mod until;
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::{Process, Value};
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
@@ -71,7 +72,7 @@ pub(super) async fn carry_out(
         });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
-    records.sort_by_key(|record| record.id);
+    sort_few(&mut records, |record| record.id);
     records
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_workloads::Call;
 use faultbench_workloads::custom::as_final_updates;
 use serde::{Deserialize, Serialize};
@@ -97,7 +98,7 @@ pub(super) async fn until_accepted(context: &Arc<RunContext>, facts: &mut RunFac
     if context.lacks_majority() {
         refused.clear();
     }
-    refused.sort_by_key(|refused| refused.node);
+    sort_few(&mut refused, |refused| refused.node);
     (facts.updates_declined, refused) = refused.into_iter().partition(|it| it.may_be_right);
     StepOutcome::of(refused.iter().map(|it| {
         let node = context.topology.name(it.node);

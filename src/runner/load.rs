@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -109,7 +110,7 @@ async fn end_faults(
     }
     // Faults keep their planned duration, even if the workload finishes first.
     facts.faults.extend(planned.join_all().await.concat());
-    facts.faults.sort_by_key(|record| record.id);
+    sort_few(&mut facts.faults, |record| record.id);
     facts.steps.extend(context.fault_steps.lock().drain(..));
     for (number, waited) in (1..).zip(waits) {
         let outcome = waited.outcome(&facts.faults, &context.topology);

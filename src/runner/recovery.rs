@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -145,7 +146,7 @@ async fn probe(
         });
     }
     let mut recovery = probes.join_all().await;
-    recovery.sort_by_key(|(node, _)| *node);
+    sort_few(&mut recovery, |(node, _)| *node);
     recovery
 }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -41,7 +42,7 @@ impl StartUpFaults {
     pub async fn finish(self) -> Vec<FaultRecord> {
         self.started.request();
         let mut records = self.running.join_all().await;
-        records.sort_by_key(|record| record.id);
+        sort_few(&mut records, |record| record.id);
         records
     }
 }

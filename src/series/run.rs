@@ -8,6 +8,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::journal::{Journal, Records, RunId};
 use super::record::Record;
 use super::source::{Deadline, Ending, Job, Keep, Listed, Next, Ran, Source, Tries};
@@ -325,7 +327,7 @@ fn checked(
     for plan in plans {
         backend::images::announce(&plan.setting).map_err(RunError::Refused)?;
     }
-    backends.sort_by_key(|backend| backend.name());
+    sort_few(&mut backends, |backend| backend.name());
     backends.dedup_by_key(|backend| backend.name());
     if !backends.is_empty() {
         options.check(&backends)?;

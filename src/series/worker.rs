@@ -20,6 +20,7 @@ use crate::backend::{self, Options, RunError, outcome};
 use crate::plan::Plan;
 use crate::plan::images::Ids;
 use crate::runner::stop::{Stop, stop_pair};
+use crate::text::json;
 use crate::text::log;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -112,13 +113,13 @@ fn supervise(
     };
     // The pipe closes once the worker's sandbox is gone too.
     let said = said.join().expect("reading does not panic")?;
-    serde_json::from_str(&said)
+    json::from_str(&said)
         .map_err(|_| io::Error::other(format!("it ended without a result ({status})")))
 }
 
 /// The hidden command `faultbench worker`.
 pub fn main(dir: &Path, options: &str) -> serde_json::Result<Exit> {
-    let done = work(RunDir::open(dir), serde_json::from_str(options)?);
+    let done = work(RunDir::open(dir), json::from_str(options)?);
     outln!("{}", serde_json::to_string(&done)?);
     Ok(Exit::Valid)
 }

@@ -9,6 +9,8 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::description::{ClientKind, Description};
 use super::{NodeCommand, Target};
 use crate::text::secret;
@@ -62,7 +64,7 @@ fn search_dirs(given: &Given) -> Vec<PathBuf> {
         let versions = fs::read_dir(versions).into_iter().flatten().flatten();
         let mut versions: Vec<PathBuf> = versions.map(|version| version.path()).collect();
         // Newest first. Compare numerically, so that `15` is newer than `9.6`.
-        versions.sort_by_key(|version| Reverse(number(version)));
+        sort_few(&mut versions, |version| Reverse(number(version)));
         search_dirs.extend(versions.into_iter().map(|version| version.join(below)));
     }
     search_dirs

@@ -16,6 +16,7 @@ use std::fmt;
 use std::ops::Range;
 use std::path::Path;
 
+use faultbench_checkers::history::sorting::sort_few;
 use parking_lot::Mutex;
 
 use names::{has_random_word, is_in_name, is_secret_name, may_be_secret_name};
@@ -270,7 +271,7 @@ fn change_arguments(
                 .iter()
                 .filter(|it| start <= it.start && it.end <= start + word.len());
             parts.extend(own.map(|it| it.start - start..it.end - start));
-            parts.sort_by_key(|it| it.start);
+            sort_few(&mut parts, |it| it.start);
         }
         shown.push(change(name, word, parts));
         start += word.len() + 1;

@@ -9,6 +9,7 @@ use faultbench_checkers::Op;
 use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::check::spelling::Spelling;
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
@@ -225,7 +226,7 @@ fn events(finding: &Finding) -> Vec<u64> {
 /// Lists the operations' nodes, as in "n1, n2 and n4". Returns `None` if no nodes were recorded.
 fn nodes<'a>(operations: impl Iterator<Item = &'a Operation>) -> Option<String> {
     let mut nodes: Vec<&str> = operations.filter_map(|op| op.node.as_deref()).collect();
-    nodes.sort_by_key(|node| (node.len(), *node));
+    sort_few(&mut nodes, |node| (node.len(), *node));
     nodes.dedup();
     crate::text::names::joined(&nodes)
 }

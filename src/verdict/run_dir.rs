@@ -14,6 +14,7 @@ use std::time::SystemTime;
 
 use faultbench_checkers::Op;
 use faultbench_checkers::formats::{self, Format, OpReader, ReadOptions};
+use faultbench_checkers::history::sorting::sort_few;
 
 use crate::plan::Setting;
 use crate::text::secret::stored;
@@ -163,7 +164,7 @@ impl RunDir {
         let relative =
             starts.filter_map(|it| Some(it.path().strip_prefix(&self.path).ok()?.to_owned()));
         let mut starts = Vec::from_iter(relative);
-        starts.sort_by_key(|it| (it.as_os_str().len(), it.clone()));
+        sort_few(&mut starts, |it| (it.as_os_str().len(), it.clone()));
         starts
     }
 

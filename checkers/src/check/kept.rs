@@ -23,11 +23,17 @@ impl<K, T, const EACH: usize> Default for Kept<K, T, EACH> {
 impl<K: Ord + Copy, T, const EACH: usize> Kept<K, T, EACH> {
     /// Counts an item. Calls `make` only if the item will be kept.
     pub fn add(&mut self, kind: K, make: impl FnOnce() -> T) {
-        let count = self.counts.entry(kind).or_default();
-        *count += 1;
-        if *count <= EACH as u64 {
+        if self.count_one(kind) <= EACH as u64 {
             self.first.push((kind, make()));
         }
+    }
+
+    /// Apart from `add`, which is compiled once for each caller.
+    #[inline(never)]
+    fn count_one(&mut self, kind: K) -> u64 {
+        let count = self.counts.entry(kind).or_default();
+        *count += 1;
+        *count
     }
 
     /// Counts items without keeping any.

@@ -24,7 +24,7 @@ pub(crate) fn sort_by_numbers<T, const N: usize>(
 }
 
 /// A stable sort by any key, for short lists. It is slower than the standard library's sort.
-pub(crate) fn sort_few<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+pub fn sort_few<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     let keys: Vec<K> = items.iter().map(key).collect();
     arrange(items, order_by(keys.len(), &|a, b| keys[a].cmp(&keys[b])));
 }

@@ -4,6 +4,8 @@
 use std::os::unix::process::ExitStatusExt;
 use std::time::Instant;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::member::{Crash, Exit};
 use super::nodes::Nodes;
 use super::{Cluster, deliberate, log};
@@ -271,7 +273,7 @@ impl Cluster {
         let members = self.members.iter();
         let mut all = Vec::from_iter(members.flat_map(|m| m.lock().crashes.clone()));
         // The first crash is usually the cause of the others.
-        all.sort_by_key(|it| it.noticed);
+        sort_few(&mut all, |it| it.noticed);
         all
     }
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt::Write;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::{Deserialize, Serialize};
 
 use super::snapshot::{Snapshot, Victim};
@@ -230,7 +231,7 @@ impl<'a> Crash<'a> {
         symptoms: &[Symptom],
     ) -> Result<Needed, String> {
         let mut losses = Vec::from_iter(state.losses.all.iter().filter(|it| !it.is_of_a_name()));
-        losses.sort_by_key(|it| Reverse(it.bytes));
+        sort_few(&mut losses, |it| Reverse(it.bytes));
         let mut spared = Vec::new();
         for loss in losses {
             let class = file_class(&loss.file);

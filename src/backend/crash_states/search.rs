@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, Instant, SystemTime};
 
+use faultbench_checkers::history::sorting::sort_few;
 use rand_chacha::ChaCha8Rng;
 
 use super::account::{Account, Crash, are_alike};
@@ -73,7 +74,7 @@ pub struct Search<'a> {
 /// The states in which every write survives, in the order of their times.
 fn kills_among(recipes: &[Recipe]) -> Vec<Recipe> {
     let mut kills = Vec::from_iter(recipes.iter().filter(|it| it.shape == Shape::All).cloned());
-    kills.sort_by_key(|it| it.at);
+    sort_few(&mut kills, |it| it.at);
     kills
 }
 
@@ -228,7 +229,7 @@ impl<'a> Search<'a> {
             })
         }));
         phases.extend(recorded.sequel.map(|at| PhaseStart { at, name: SEQUEL }));
-        phases.sort_by_key(|it| it.at);
+        sort_few(&mut phases, |it| it.at);
         let mut recipes = states.derive_in(&phases, recorded.time.clone(), &mut self.rng);
         recipes.retain(|it| recorded.victim.can_crash(it));
         for first in recipes.iter().filter(|it| is_first_crash && it.rank == 0) {
@@ -253,14 +254,14 @@ impl<'a> Search<'a> {
             // The next compaction may well cover up what an error or a kill has done.
             let aftermaths = recorded.story.aftermaths();
             let is_near = |it: &Recipe| aftermaths.iter().any(|time| time.contains(&it.at));
-            recipes.sort_by_key(|it| {
+            sort_few(&mut recipes, |it| {
                 !(is_near(it) && matches!(it.shape, Shape::All | Shape::Nothing))
             });
             tracing::info!(states = recipes.len(), "crash states derived");
         } else {
             // After the last update, the store has the most to lose.
             let last = recipes.iter().map(|it| it.at).max();
-            recipes.sort_by_key(|it| Some(it.at) != last);
+            sort_few(&mut recipes, |it| Some(it.at) != last);
             recipes.truncate(if self.trials.is_slow() {
                 SLOW_STATES_OF_RECOVERY
             } else {

@@ -14,6 +14,7 @@ use crate::host::uml::init::SHARED;
 use crate::host::uml::{Guest, Heard};
 use crate::runner::stop::Stop;
 use crate::runner::{LoadSoFar, Progress, Silent};
+use crate::text::json;
 use crate::verdict::run_dir::RunDir;
 
 /// The limit in place of [`STALL_MAX`] after an interrupt, which a stalled guest cannot notice.
@@ -102,7 +103,7 @@ impl<'a> Follower<'a> {
         let (limit, mut has_advanced) = (self.time_limit, false);
         while self.events.read_until(b'\n', &mut self.line)? > 0 && self.line.ends_with(b"\n") {
             let event = String::from_utf8(mem::take(&mut self.line))?.replace(SHARED, host_path);
-            match serde_json::from_str(&event)? {
+            match json::from_str(&event)? {
                 Event::Heartbeat => has_advanced = true,
                 Event::Phase(name) => progress.phase(Phase::from_name(&name).ok_or(name)?),
                 Event::Load(load) => progress.load(LoadSoFar { limit, ..load }),

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once, OnceLock};
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use parking_lot::Mutex;
 
 use super::exchange::{self, KERNEL_LOG};
@@ -102,7 +103,7 @@ impl Known {
         };
         // The start of the cluster stays the most valuable checkpoint, so it is used last.
         let mut fitting = Vec::from_iter(self.checkpoints.extract_if(.., |it| fits(it)));
-        fitting.sort_by_key(|it| std::cmp::Reverse(it.script.steps()));
+        sort_few(&mut fitting, |it| std::cmp::Reverse(it.script.steps()));
         let best = fitting.first().cloned();
         let steps = match best.as_ref().map(|it| it.script.steps()) {
             None => Some(if self.is_halving { shared } else { 0 }),

@@ -14,6 +14,7 @@ use crate::series::campaign::{Campaign, Combination, Earlier, Memory, Selection,
 use crate::series::gate::journal::{Folder, Reader};
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
+use crate::text::json;
 use crate::text::secret::{echoes, stored};
 use crate::verdict::run_dir::cannot_write;
 
@@ -54,7 +55,7 @@ pub fn read<T: DeserializeOwned>(file: &Path) -> Result<Option<T>, RunError> {
         return Ok(None);
     }
     let text = fs::read_to_string(file).map_err(|error| wrong(&error))?;
-    serde_json::from_str(&echoes::with_placeholders(&text)).map_err(|error| wrong(&error))
+    json::from_str(&echoes::with_placeholders(&text)).map_err(|error| wrong(&error))
 }
 
 pub fn json(value: &impl Serialize) -> Result<String, RunError> {

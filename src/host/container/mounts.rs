@@ -7,6 +7,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
+use faultbench_checkers::history::sorting::sort_few;
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::stat::{Mode, umask};
@@ -185,7 +186,7 @@ impl FileSystem {
         bind(root, root).map_err(failed("mounting the container's root"))?;
         mount_kernel_files(root)?;
         let mut mounts: Vec<&Mount> = self.mounts.iter().collect();
-        mounts.sort_by_key(|one| one.target.components().count());
+        sort_few(&mut mounts, |one| one.target.components().count());
         for one in mounts {
             let at = one.attach(root)?;
             // At once, or a mount point below it would be created among the user's files.

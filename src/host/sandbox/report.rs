@@ -6,6 +6,7 @@ use std::os::fd::OwnedFd;
 use serde::{Deserialize, Serialize};
 
 use crate::host::refused::Refused;
+use crate::text::json;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -33,7 +34,7 @@ impl Report {
         let mut line = String::new();
         match pipe.read_line(&mut line)? {
             0 => Ok(None),
-            _ => Ok(Some(serde_json::from_str(&line)?)),
+            _ => Ok(Some(json::from_str(&line)?)),
         }
     }
 }

@@ -6,6 +6,8 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 /// The names of the files, which the kernel writes to its working directory.
 pub const PROGRAMS: &str = "programs";
 pub const FILE_OPERATIONS: &str = "file-operations";
@@ -35,7 +37,7 @@ pub fn costs(text: &str) -> Vec<Cost> {
         })
     };
     let mut costs = Vec::from_iter(text.lines().filter_map(cost));
-    costs.sort_by_key(|cost| std::cmp::Reverse(cost.time));
+    sort_few(&mut costs, |cost| std::cmp::Reverse(cost.time));
     costs
 }
 

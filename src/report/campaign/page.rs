@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, html};
 
 use super::finding::{OPEN, again, as_a_test, cause, in_brief, label, seen};
@@ -291,7 +292,7 @@ fn rows(campaign: &Campaign) -> Vec<Row<'_>> {
             .iter()
             .map(move |run| Row { combination, run })
     }));
-    rows.sort_by_key(|it| {
+    sort_few(&mut rows, |it| {
         (
             it.combination.strategy == Strategy::Control,
             it.run.exit().rank(),

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use crate::report::layout::counted;
 use crate::runner::disks::Reaction;
 use crate::series::campaign::{Answer, Campaign, Row};
@@ -26,7 +28,9 @@ pub fn lines(campaign: &Campaign) -> Vec<Line<'_>> {
         _ => true,
     };
     let mut rows = Vec::from_iter(campaign.tolerance.0.iter().filter(is_shown));
-    rows.sort_by_key(|it| (!it.is_promised, it.answer == Answer::NotTested));
+    sort_few(&mut rows, |it| {
+        (!it.is_promised, it.answer == Answer::NotTested)
+    });
     let line = |row| line(row, campaign);
     rows.into_iter().map(line).collect()
 }

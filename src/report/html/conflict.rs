@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::check::times::with_digits;
+use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, html};
 
 use super::axis::{Axis, LINE_PIXELS};
@@ -52,7 +53,7 @@ pub fn figure(picture: &Picture, failure: &Failure, found: &Finding, told: &Expl
     let mut faults = faults_around(picture, &rows, first, last);
     let caption = caption(picture.clock, &rows, told.operations.len(), faults.len());
     faults.truncate(FAULTS_MAX);
-    faults.sort_by_key(|it| it.begin);
+    sort_few(&mut faults, |it| it.begin);
     instants.extend(
         faults
             .iter()
@@ -80,7 +81,7 @@ fn chosen(all: &[Operation]) -> Vec<&Operation> {
     let (mut wrong, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.wrong);
     wrong.truncate(OPERATIONS_MAX - others.len().min(OPERATIONS_MAX / 2));
     let mut chosen = Vec::from_iter(wrong.into_iter().chain(others).take(OPERATIONS_MAX));
-    chosen.sort_by_key(|it| it.indices);
+    sort_few(&mut chosen, |it| it.indices);
     chosen
 }
 
@@ -94,7 +95,7 @@ fn faults_around<'a>(picture: &'a Picture, rows: &[Row], first: i64, last: i64) 
     if faults.is_empty() {
         faults.extend(all().filter(|it| it.begin < first).max_by_key(|it| it.end));
     }
-    faults.sort_by_key(|it| {
+    sort_few(&mut faults, |it| {
         let during = rows.iter().filter(|row| overlaps(it, row.begin, row.end));
         Reverse(during.map(|row| row.is_wrong).max())
     });

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -84,7 +85,7 @@ pub fn list(store: &Path) -> Vec<Listed> {
             summary: json.and_then(|it| serde_json::from_slice(&it).ok()),
         })
     }));
-    all.sort_by_key(|it| (Reverse(it.written), it.page.clone()));
+    sort_few(&mut all, |it| (Reverse(it.written), it.page.clone()));
     all
 }
 

@@ -13,6 +13,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 
 use super::cases::crash_points::Rounds;
@@ -140,7 +141,9 @@ impl<'a> Exploration<'a> {
         let all = &self.campaign.combinations;
         let shard = self.campaign.shard;
         let mut order = Vec::from_iter(0..all.len());
-        order.sort_by_key(|at| self.campaign.memory.tries_of(&all[*at].case.name));
+        sort_few(&mut order, |at| {
+            self.campaign.memory.tries_of(&all[*at].case.name)
+        });
         for fault in self.campaign.required.iter().rev() {
             let has_it =
                 |at: &usize| all[*at].strategy == Strategy::Single && all[*at].has_family(fault);

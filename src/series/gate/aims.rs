@@ -1,6 +1,8 @@
 //! Aims the trigger of a regression case again. In a new build, a file may have another name, or a
 //! count may reach another event, while the bug is still there.
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::expect::Surroundings;
 use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Side, Trigger};
 use crate::plan::Plan;
@@ -108,7 +110,7 @@ impl Aiming {
             }
         }
         aims.retain(|it| it.event != self.trigger.event || it.nth != self.trigger.nth);
-        aims.sort_by_key(|it| it.rank);
+        sort_few(&mut aims, |it| it.rank);
         // Unless the trigger has fired, each seed needs an event that does come.
         let is_dealt = seeds >= HANDS && (self.has_fired || aims.len() > AIMS_MAX);
         let hands = if is_dealt { HANDS } else { 1 };
@@ -230,7 +232,9 @@ impl Aiming {
                 .map(|it| count.abs_diff(nth.saturating_mul(it)))
                 .min()
         };
-        counts.sort_by_key(|it| distance(*it).filter(|_| ![1, class.count].contains(it)));
+        sort_few(&mut counts, |it| {
+            distance(*it).filter(|_| ![1, class.count].contains(it))
+        });
         counts
     }
 

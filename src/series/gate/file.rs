@@ -18,6 +18,7 @@
 use std::collections::HashSet;
 use std::path::Path;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -387,7 +388,9 @@ fn options(common: &Table, own: &Table) -> Result<Vec<Axis>, String> {
         axes.push((option, values));
     }
     let rank = |option: &str| NAMING_OPTIONS.iter().position(|name| *name == option);
-    axes.sort_by_key(|(option, _)| rank(option).unwrap_or(NAMING_OPTIONS.len()));
+    sort_few(&mut axes, |(option, _)| {
+        rank(option).unwrap_or(NAMING_OPTIONS.len())
+    });
     Ok(axes)
 }
 

@@ -19,6 +19,7 @@ use super::shard::Shard;
 pub use crate::series::journal::Journal;
 use crate::series::journal::Records;
 use crate::series::record::Record;
+use crate::text::json;
 use crate::text::secret::echoes;
 
 const CASES: &str = "cases.json";
@@ -244,7 +245,7 @@ impl Reader {
             let whole = whole.map_or(0, |end| end + 1);
             for line in text[..whole].split_inclusive(|&byte| byte == b'\n') {
                 let record = echoes::with_placeholders(&String::from_utf8_lossy(line));
-                records.push(serde_json::from_str(&record).map_err(|error| {
+                records.push(json::from_str(&record).map_err(|error| {
                     invalid(&path, format!("invalid run record at byte {read}: {error}"))
                 })?);
                 *read += line.len() as u64;

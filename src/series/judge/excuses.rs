@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::policy::Policy;
 use super::reruns::{PASSES_MIN, Reruns, TRIES_MAX};
 use super::ruling::{Sighting, Standing};
@@ -37,7 +39,7 @@ struct Claim<'a> {
 /// Every failure, in the order of the runs' keys.
 pub(super) fn weigh(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>) -> Vec<Sighting> {
     let mut order = Vec::from_iter(0..runs.len());
-    order.sort_by_key(|at| &runs[*at].key);
+    sort_few(&mut order, |at| &runs[*at].key);
     let scales = Scales {
         runs,
         policy,
@@ -54,7 +56,7 @@ pub(super) fn weigh(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>) -> V
         sightings.extend(failures.map(|it| scales.weigh(at, it, &[])));
     }
     let mut roots = Vec::from_iter(sightings.iter().filter(|it| !it.is_explained));
-    roots.sort_by_key(|it| (it.standing, harshness(it.cause.as_ref())));
+    sort_few(&mut roots, |it| (it.standing, harshness(it.cause.as_ref())));
     sightings
         .iter()
         .map(|it| scales.by_mildest(it, &roots))

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::ruling::{Need, Odds, Sighting, Standing};
 use super::run::Run;
 use crate::faults::crash_states::Flaw;
@@ -49,7 +51,7 @@ impl Sighting {
 
 pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
     let mut easiest_first = sightings.to_vec();
-    easiest_first.sort_by_key(|it| {
+    sort_few(&mut easiest_first, |it| {
         let size = (it.failure.after.len(), runs[it.run].counts.ok);
         (
             it.is_explained,
@@ -84,7 +86,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
             }),
         }
     }
-    findings.sort_by_key(|it| {
+    sort_few(&mut findings, |it| {
         (
             it.best().standing,
             !runs[it.best().run].has_served(),

@@ -11,6 +11,8 @@
 
 use std::collections::BTreeMap;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::findings::Finding;
 use super::policy::Policy;
 use super::ruling::{Need, Odds, Sighting, Standing};
@@ -62,7 +64,7 @@ impl<'a> Reruns<'a> {
             }
         }
         for own in tries.values_mut() {
-            own.sort_by_key(|at| &runs[*at].key);
+            sort_few(own, |at| &runs[*at].key);
         }
         Reruns {
             runs,
@@ -145,7 +147,7 @@ impl<'a> Reruns<'a> {
             }
         }
         // The findings take turns, so that a rare one does not use up the time of the others.
-        needs.sort_by_key(|(runs, _)| *runs);
+        sort_few(&mut needs, |(runs, _)| *runs);
         needs.into_iter().flat_map(|(_, own)| own).collect()
     }
 

@@ -1,6 +1,7 @@
 //! Builds an example from a failing run of a shrunk plan: a list of its calls, answers and faults.
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
 
@@ -33,7 +34,7 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
     // An operation may have two rows: one from the finding and one from the history. The sort is
     // stable, so deduplication keeps the finding's row. That row may abbreviate a transaction's
     // steps, so copy the full steps into it.
-    rows.sort_by_key(|row| row.indices);
+    sort_few(rows, |row| row.indices);
     rows.dedup_by(|copy, kept| {
         if copy.indices == kept.indices {
             kept.steps.clone_from(&copy.steps);

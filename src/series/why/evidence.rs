@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::UNIX_EPOCH;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::Serialize;
 
 use crate::host::uml::init::SHARED;
@@ -125,7 +126,7 @@ impl Evidence {
         }
         last.add_files(results, traced, &span)?;
         let mut events = Vec::from_iter(last.events.into_values().flatten());
-        events.sort_by_key(|event| event.time_ns);
+        sort_few(&mut events, |event| event.time_ns);
         Ok(Evidence {
             faults,
             events,
@@ -145,9 +146,9 @@ impl Evidence {
             *later += 1;
             rank[*n] = *later * event.kind as usize;
         }
-        events.sort_by_key(|(n, _)| rank[*n]);
+        sort_few(&mut events, |(n, _)| rank[*n]);
         events.truncate(count);
-        events.sort_by_key(|(n, _)| *n);
+        sort_few(&mut events, |(n, _)| *n);
         events.into_iter().map(|(_, event)| event).collect()
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::container::Container;
 use super::restart::Restart;
 use super::role::{RoleTable, Stage};
@@ -66,7 +68,7 @@ impl<'a> Expanded<'a> {
             nodes.push((node.clone(), settings));
         }
         // `db10` comes after `db9`.
-        nodes.sort_by_key(|(node, _)| node.len());
+        sort_few(&mut nodes, |(node, _)| node.len());
         if nodes.is_empty() {
             let named = |n| if count == 1 { name.to_owned() } else { format!("{name}-{n}") };
             nodes.extend((1..=count).map(|n| (named(n), table.clone())));
@@ -206,7 +208,7 @@ impl Description {
             let role = Expanded::of(name, table);
             roles.push(role.map_err(|problem| format!("[role.{name}]: {problem}"))?);
         }
-        roles.sort_by_key(|role| {
+        sort_few(&mut roles, |role| {
             let is_numbered = role.nodes[0].0.parse::<NodeId>().is_ok();
             (
                 role.once,

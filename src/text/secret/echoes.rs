@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::sync::Once;
 
+use faultbench_checkers::history::sorting::sort_few;
 use memchr::memmem;
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
@@ -152,7 +153,7 @@ pub(crate) fn find(bytes: &[u8]) -> Vec<Echo> {
             }
         }
     }
-    found.sort_by_key(|it| (it.range.start, Reverse(it.range.end)));
+    sort_few(&mut found, |it| (it.range.start, Reverse(it.range.end)));
     found
 }
 

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use faultbench_checkers::history::sorting::sort_few;
 use memchr::memmem;
 
 use super::echoes::{self, FILE_SECRETS_MAX};
@@ -136,7 +137,7 @@ pub(crate) fn clean(path: &Path, bytes: &[u8]) -> Result<Cleaned, String> {
     let syntax = Syntax::of(path, text);
     let mut secrets = Vec::from_iter(forms::secrets(syntax, text).take(FILE_SECRETS_MAX + 1));
     secrets.extend(known);
-    secrets.sort_by_key(|it| (it.start, std::cmp::Reverse(it.end)));
+    sort_few(&mut secrets, |it| (it.start, std::cmp::Reverse(it.end)));
     secrets.dedup_by(|later, first| later.end <= first.end);
     if secrets.len() > FILE_SECRETS_MAX {
         return Err(format!(

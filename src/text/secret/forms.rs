@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use faultbench_checkers::history::sorting::sort_few;
 use memchr::memmem;
 
 use super::names::{has_random_word, is_in_name, is_secret_name, is_telling};
@@ -139,7 +140,7 @@ pub(crate) fn secrets(syntax: Syntax, text: &str) -> impl Iterator<Item = Range<
                 secrets.extend(led(text));
             }
             secrets.retain(|it| is_literal(syntax, &text[it.clone()]));
-            secrets.sort_by_key(|it| it.start);
+            sort_few(&mut secrets, |it| it.start);
             secrets.dedup_by(|later, first| later.start < first.end);
             secrets
                 .into_iter()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use faultbench_checkers::check::suite::PROGRAM;
 use faultbench_checkers::history::events::Clients;
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,7 @@ pub fn find(
             found.push(Operation::new(&clients.renamed(first), &last, words));
         }
     }
-    found.sort_by_key(|operation| operation.indices);
+    sort_few(&mut found, |operation| operation.indices);
     found
 }
 

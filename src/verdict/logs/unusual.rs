@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde_json::Value as Json;
 
 use super::Logs;
@@ -87,7 +88,9 @@ pub fn within(logs: &Logs, baseline: &Baseline, window: &Window, count: usize) -
     let kinds = rare_kinds(logs, baseline, window);
     let mut left = Vec::from_iter(kinds.into_iter().map(candidate));
     // Of equals, the earliest wins: a cause comes before its effects.
-    left.sort_by_key(|it| std::cmp::Reverse((it.kind.line.time_ns, it.kind.line.number)));
+    sort_few(&mut left, |it| {
+        std::cmp::Reverse((it.kind.line.time_ns, it.kind.line.number))
+    });
     let mut chosen = Vec::new();
     while chosen.len() < count {
         let best = (0..left.len()).max_by(|a, b| left[*a].score.total_cmp(&left[*b].score));
@@ -101,7 +104,7 @@ pub fn within(logs: &Logs, baseline: &Baseline, window: &Window, count: usize) -
         });
         chosen.push(best.kind);
     }
-    chosen.sort_by_key(|kind| (kind.line.time_ns, kind.line.number));
+    sort_few(&mut chosen, |kind| (kind.line.time_ns, kind.line.number));
     let unusual = |Kind { line, count, .. }| UnusualLine {
         time_ns: line.time_ns,
         node: line.source.node.clone(),

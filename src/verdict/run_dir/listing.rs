@@ -208,7 +208,7 @@ pub fn setting(dir: &RunDir) -> Option<Setting> {
     let lines = plan.lines().map_while(Result::ok);
     let text: String = lines.take_while(|line| !line.starts_with('}')).collect();
     let setting = text.strip_prefix("{\"setting\": ")?.to_owned() + "}";
-    let mut values = serde_json::Deserializer::from_str(&setting).into_iter();
+    let mut values = serde_json::Deserializer::from_slice(setting.as_bytes()).into_iter();
     values.next()?.ok()
 }
 

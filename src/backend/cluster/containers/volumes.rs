@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::recipe::Recipe;
 use crate::host::files::resolve;
 use crate::targets::description::Description;
@@ -157,7 +159,9 @@ fn groups(description: &Description, recipes: &[Option<Recipe>]) -> Vec<Group> {
 /// the outer one, unless that would take a volume off its node's disk. It then stays a volume of
 /// its own, which the users of the outer one mount too.
 fn nested(mut groups: Vec<Group>, recipes: &[Option<Recipe>], project: &Path) -> Vec<Group> {
-    groups.sort_by_key(|it| it.source().map(|path| path.components().count()));
+    sort_few(&mut groups, |it| {
+        it.source().map(|path| path.components().count())
+    });
     let mut all: Vec<Group> = Vec::new();
     for mut inner in groups.iter().cloned() {
         let nearest = all

@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::host::Host;
 use crate::faults::Scope;
 use crate::targets::description::Description;
@@ -141,7 +143,7 @@ impl Survey {
         };
         let named = host.name.parse().ok().or_else(by_ssh);
         let mut candidates = self.listening();
-        candidates.sort_by_key(|address| Some(*address) != named);
+        sort_few(&mut candidates, |address| Some(*address) != named);
         // Also try the address that the host's name resolves to. Behind NAT, it is not among the
         // addresses of the host's interfaces.
         candidates.extend(named.filter(|named| !candidates.contains(named)));

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::{Recorded, STATES_PER_REPLAY_MAX, Search, kills_among};
 use crate::backend::crash_states::snapshot::{Restored, Traces};
 use crate::backend::crash_states::trial::Depth;
@@ -58,7 +60,7 @@ impl Search<'_> {
                 conduct: self.conduct(),
             };
             let mut recipes = self.derive(&states, &recorded);
-            recipes.sort_by_key(|it| (it.rank, it.context.phase.is_none()));
+            sort_few(&mut recipes, |it| (it.rank, it.context.phase.is_none()));
             self.tally.distinct += recipes.len() as u64;
             members.push(Member {
                 kills: kills_among(&recipes),

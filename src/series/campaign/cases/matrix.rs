@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use crate::faults::choice::{ALL, LEADER, ONE};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
@@ -118,7 +120,7 @@ impl Matrix {
         let is_any_fair = workloads.iter().any(is_fair);
         let unfair_workloads =
             Vec::from_iter(workloads.extract_if(.., |it| is_any_fair && !is_fair(it)));
-        workloads.sort_by_key(|name| {
+        sort_few(&mut workloads, |name| {
             FIRST_WORKLOADS
                 .iter()
                 .position(|first| first == name)
@@ -204,7 +206,7 @@ impl Matrix {
             let first_rank = CONTROL_RANK + step * CONTROL_RANK_STEP;
             ranked.extend((first_rank..).zip(self.controls(fault)));
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
+        sort_few(&mut ranked, |(rank, _)| *rank);
         ranked.into_iter().map(|(_, cell)| cell).collect()
     }
 

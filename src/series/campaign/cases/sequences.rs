@@ -8,6 +8,7 @@ mod states;
 
 use std::collections::BTreeSet;
 
+use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -132,7 +133,7 @@ impl Sequences<'_> {
         workloads.retain(|it| is_of_load || !space.maintenance(it, nodes).is_empty());
         // Races show best in transactions, and maintenance in what a watch gets.
         let best = if is_of_load { "list-append" } else { "watch" };
-        workloads.sort_by_key(|it| *it != best);
+        sort_few(&mut workloads, |it| *it != best);
         workloads.truncate(if runs == 0 { 1 } else { usize::MAX });
         let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
         // Stress slows a store down.

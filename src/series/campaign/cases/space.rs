@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use faultbench_workloads::{Pace, Paces};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
@@ -181,7 +182,7 @@ impl Space {
             .filter(|it| it.is_possible);
         let mut requests = Vec::from_iter(kinds.map(|it| &it.request).filter(is_open).cloned());
         requests.retain(|it| it.effects().restarts_empty() || it.effects().is_upgrade());
-        requests.sort_by_key(|it| it.effects().is_upgrade());
+        sort_few(&mut requests, |it| it.effects().is_upgrade());
         requests
     }
 

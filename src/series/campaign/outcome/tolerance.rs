@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::Serialize;
 
 use crate::faults::effects::FollowUp;
@@ -123,7 +124,7 @@ impl Tolerance {
         let is_due =
             |id: &ClassId| classes[*id].is_drawn() && self.0[id.0].answer == Answer::NotTested;
         let mut due = Vec::from_iter(classes.ids().rev().filter(is_due));
-        due.sort_by_key(|id| {
+        sort_few(&mut due, |id| {
             let class = &classes[*id];
             (
                 !class.is_promised,

@@ -1,7 +1,5 @@
 //! Adds a run to the campaign, whether it has just ended or comes from a journal.
 
-use serde::Deserialize;
-
 use super::{Attempt, Search};
 use crate::plan::schedule::PlannedFault;
 use crate::series::Ran;
@@ -15,6 +13,7 @@ use crate::series::gate::shard::Shard;
 use crate::series::judge::{Purpose, Reach, Run, Standing};
 use crate::series::record::{Record, record_of};
 use crate::series::unplanned::Unplanned;
+use crate::text::json;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
 
@@ -42,7 +41,7 @@ impl Seen {
         let note = run
             .campaign
             .take()
-            .and_then(|it| Note::deserialize(it).ok());
+            .and_then(|it| json::from_value::<Note>(&it).ok());
         let mut seen = note.map(Seen::from).unwrap_or_else(|| Seen {
             results: results_in_dir(run),
             faults: combination

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::time::TimeLeft;
 use super::{Attempt, Search};
 use crate::seed::Seed;
@@ -212,7 +214,7 @@ impl<'s> Search<'s> {
         let mut sizes = choice.among([Offer::new(CLUSTER, true), Offer::new(ALONE, false)]);
         // A lone node is so much cheaper that it would get many runs before each phase has had one.
         if tours.has_untried(&choice.with(CLUSTER)) && choice.with(ALONE).runs() > 0 {
-            sizes.sort_by_key(|it| !it.value);
+            sort_few(&mut sizes, |it| !it.value);
         }
         sizes.into_iter().find_map(|it| match it.value {
             true => tours.next(&it.choice),

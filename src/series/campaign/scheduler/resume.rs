@@ -15,6 +15,7 @@ use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
 use crate::series::spec::{RunSpec, Schedule};
+use crate::text::json;
 use crate::text::names::counted;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -85,7 +86,7 @@ impl Worker {
 
     /// `None` for a run of an older version.
     pub fn of(run: &Record) -> Option<Worker> {
-        Worker::deserialize(run.campaign.as_ref()?.get("worker")?).ok()
+        json::from_value(run.campaign.as_ref()?.get("worker")?).ok()
     }
 }
 
@@ -121,7 +122,11 @@ impl Earlier {
         let mut combinations: Vec<Combination> = Vec::new();
         let mut positions = BTreeMap::new();
         for run in &journal {
-            let note = run.campaign.as_ref().map(Note::deserialize).transpose();
+            let note = run
+                .campaign
+                .as_ref()
+                .map(json::from_value::<Note>)
+                .transpose();
             let note = note.map_err(|error| format!("invalid record of {}: {error}", run.case))?;
             let has_it = |it: &&Combination| {
                 it.runs

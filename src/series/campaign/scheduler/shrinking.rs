@@ -6,6 +6,8 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use crate::series::campaign::{Campaign, cores};
 use crate::series::shrink::of_run::ShrinkError;
 use crate::text::shell::typed_path;
@@ -78,7 +80,7 @@ fn unshrunk(campaign: &Campaign) -> Vec<String> {
     let mut findings = campaign.findings.distinct();
     findings.retain(|it| it.counts() && it.runs[0].is_main && symptoms.insert(&it.symptom));
     let mut best = Vec::from_iter(findings.into_iter().map(|it| &it.runs[0]));
-    best.sort_by_key(|run| run.calls);
+    sort_few(&mut best, |run| run.calls);
     let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
     dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
     dirs

@@ -12,6 +12,7 @@ use crate::series::campaign::{Combination, Strategy};
 use crate::series::gate::file::Case;
 use crate::series::record::Record;
 use crate::series::spec::RunSpec;
+use crate::text::json;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Unfinished {
@@ -34,7 +35,10 @@ impl Unfinished {
             .iter()
             .filter_map(|it| it.campaign.as_ref()?.get(UNFINISHED));
         let mut all = Vec::<Unfinished>::new();
-        for run in lists.flat_map(Vec::<Unfinished>::deserialize).flatten() {
+        for run in lists
+            .flat_map(json::from_value::<Vec<Unfinished>>)
+            .flatten()
+        {
             let is_made = journal.iter().any(|it| run.is(&it.case, it.seed));
             if !is_made && !all.iter().any(|it| run.is(&it.case, it.seed)) {
                 all.push(run);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::{Deserialize, Serialize};
 
 use crate::series::gate::file::Case;
@@ -122,6 +123,6 @@ impl Measurements {
         }
         let place = |measured: &Measured| cases.iter().position(|case| case.name == measured.case);
         self.0.retain(|measured| place(measured).is_some());
-        self.0.sort_by_key(place);
+        sort_few(&mut self.0, place);
     }
 }

@@ -5,6 +5,7 @@ mod requests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use faultbench_checkers::history::sorting::sort_few;
 use sha2::{Digest, Sha256};
 
 use super::{CrashPoint, rounds};
@@ -289,7 +290,7 @@ impl Recording<'_> {
         });
         // An operation that is tried in one activity is tried where it comes most reliably.
         let mut seen = Vec::from_iter(seen);
-        seen.sort_by_key(|it| (it.during == START_UP, it.during != LOAD));
+        sort_few(&mut seen, |it| (it.during == START_UP, it.during != LOAD));
         let of_operations = seen.into_iter().flat_map(|it| self.of_operation(it));
         let of_files = self
             .results

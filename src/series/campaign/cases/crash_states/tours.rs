@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::{MAINTENANCE_MS, classes_of, is_open};
 use crate::faults::choice::ALL;
 use crate::faults::crash_states::{STARTS_PER_REJOIN, Variant};
@@ -87,7 +89,9 @@ impl Tours<'_> {
         let mut variants = choice.among(offers);
         // A variant that is not promised gets one run, and then waits until each phase has had one.
         if self.has_untried(choice) {
-            variants.sort_by_key(|it| !is_promised(it.value) && it.choice.runs() > 0);
+            sort_few(&mut variants, |it| {
+                !is_promised(it.value) && it.choice.runs() > 0
+            });
         }
         variants.into_iter().find_map(|variant| {
             let is_promised = is_promised(variant.value);

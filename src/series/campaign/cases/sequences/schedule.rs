@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
@@ -441,7 +442,7 @@ impl<'a> Schedule<'a> {
             nodes: &self.topology,
             leaderless: self.space.target.is_leaderless(),
         };
-        self.entries.sort_by_key(|it| it.at);
+        sort_few(&mut self.entries, |it| it.at);
         let entries = self.entries;
         let mut script = Script::default();
         for entry in (Script { entries }).squeezed(self.at_ms, length_ms).entries {

@@ -1,5 +1,7 @@
 //! The points at the requests of a recording.
 
+use faultbench_checkers::history::sorting::sort_few;
+
 use super::super::{CrashPoint, rounds};
 use super::Recording;
 use crate::faults::KILL;
@@ -31,7 +33,7 @@ impl Recording<'_> {
             all.iter()
                 .filter(|it| it.during != START_UP && rounds::can_crash(self.space, &it.during)),
         );
-        seen.sort_by_key(|it| it.during != LOAD);
+        sort_few(&mut seen, |it| it.during != LOAD);
         seen.into_iter()
             .filter_map(|it| self.of_request(it))
             .flatten()
