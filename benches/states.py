@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures the crash states of a correct cluster: what they cost, and whether they raise false alarms.
 
-    benches/states.py target/release/faultbench cost etcd --binary etcd=PATH
-    benches/states.py target/release/faultbench alarms nats --with sync=always
+    benches/states.py target/dist/faultbench cost etcd --binary etcd=PATH
+    benches/states.py target/dist/faultbench alarms nats --with sync=always
 
 Options after the target are passed to each run.
 """

@@ -40,9 +40,9 @@ make_root() {
 build() (
     export PATH=$PWD/target/arm-rust/bin:$PATH CARGO_TARGET_DIR=$work
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
-    cargo test --locked --release --target $triple --features databases --test host --test run --no-run \
+    cargo test --locked --profile dist --target $triple --features databases --test host --test run --no-run \
         --message-format json-render-diagnostics >"$work/tests.json"
-    PROCESSOR=aarch64 DIST=$work/dist ci/release.sh
+    PROCESSOR=aarch64 DIST=$work/packages ci/release.sh
     CGO_ENABLED=0 GOARCH=arm64 go build -o "$work/go-time-reporter" tests/host/clock/reporter.go
 )
 
@@ -50,12 +50,12 @@ build() (
 boot() {
     local own=$work/own suite
     rm -rf "$own"
-    mkdir -p "$own$work/$triple"/{release,tmp}
-    dpkg-deb --extract "$work"/dist/*.deb "$own"
-    ln "$own/usr/bin/faultbench" "$own$work/$triple/release/"
+    mkdir -p "$own$work/$triple"/{dist,tmp}
+    dpkg-deb --extract "$work"/packages/*.deb "$own"
+    ln "$own/usr/bin/faultbench" "$own$work/$triple/dist/"
     cp "$work/go-time-reporter" "$own/usr/bin/"
     for suite in host run; do
-        cp "$(grep -o "$work/$triple/release/deps/$suite-[0-9a-f]*" "$work/tests.json" | tail -1)" \
+        cp "$(grep -o "$work/$triple/dist/deps/$suite-[0-9a-f]*" "$work/tests.json" | tail -1)" \
             "$own/usr/bin/test-$suite"
     done
     git ls-files ci fixtures | cpio --quiet --pass-through --make-directories "$own$PWD"

@@ -37,7 +37,7 @@ if ! test -x target/maturin/bin/wheel; then
     target/maturin/bin/pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2' wheel
 fi
 
-profile=(--release)
+profile=(--profile dist)
 if [ "${PROFILE:-}" = dev ]; then profile=(--profile dev --features default --strip); fi
 # The static flag applies to the final crate only, so an existing build is just relinked.
 target/maturin/bin/maturin build "${profile[@]}" "${cross[@]}" --locked --out "$dist" --auditwheel skip \
