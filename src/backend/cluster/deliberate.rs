@@ -13,19 +13,31 @@ const PHRASES: [&str; 6] = [
     "short write",
 ];
 const CODES: [&str; 3] = ["EIO", "ENOSPC", "EROFS"];
+/// The numbers of these codes, which count only after one of [`BEFORE_NUMBERS`].
+const NUMBERS: [&str; 3] = ["5", "28", "30"];
+const BEFORE_NUMBERS: [&str; 3] = ["errno", "sync() returned", "operating system error number"];
+/// MariaDB and MySQL catch their own abort, and print a long report from this line on.
+const CAUGHT_ABORT: &str = " got signal 6 ";
 /// How far back a logger's line may be, because other threads go on logging.
 const LAST_LINES: usize = 32;
 
 fn names_io_error(line: &str) -> bool {
     let lower = line.to_lowercase();
     let mut words = line.split(|c: char| !c.is_alphanumeric());
-    PHRASES.iter().any(|it| lower.contains(it)) || words.any(|it| CODES.contains(&it))
+    let mut numbers = BEFORE_NUMBERS.iter().filter_map(|it| {
+        let rest = lower.split_once(it)?.1.trim_start_matches([' ', ':', '=']);
+        rest.split(|c: char| !c.is_alphanumeric()).next()
+    });
+    PHRASES.iter().any(|it| lower.contains(it))
+        || numbers.any(|it| NUMBERS.contains(&it))
+        || words.any(|it| CODES.contains(&it))
 }
 
 /// Whether the output gives an I/O error as the reason for its first panic, or else for its end.
 /// It is not enough that the error was logged: the code that handles it may have a bug.
 pub(super) fn blames_io_error(output: &str) -> bool {
-    let lines = Vec::from_iter(output.lines().map(plain).filter(|it| !it.is_empty()));
+    let lines = output.lines().take_while(|it| !it.contains(CAUGHT_ABORT));
+    let lines = Vec::from_iter(lines.map(plain).filter(|it| !it.is_empty()));
     let at = lines.iter().position(|it| is_panic(it));
     let (before, panic) = lines.split_at(at.unwrap_or(lines.len()));
     let reason = match panic {
@@ -61,6 +73,11 @@ mod tests {
             "msg=cannot save error=read-only file system\nserved\npanic: cannot save",
             "PANIC:  could not fsync: Input/output error\nLOG:  shutting down",
             "fsync: EIO\n",
+            "cannot write (errno: 28)",
+            &format!(
+                "[FATAL] InnoDB: fdatasync() returned 5\nmariadbd got signal 6 ;{}",
+                "\nframe".repeat(60)
+            ),
         ] {
             assert!(blames_io_error(output), "{output}");
         }
@@ -68,6 +85,9 @@ mod tests {
             "error: input/output error\npanic: runtime error: index out of range",
             "panic: bad index\npanic: input/output error",
             "warning: input/output error\nthe tree is unbalanced",
+            "cannot write (errno: 52)",
+            "[FATAL] the lookup returned 5",
+            "errno 5\nInnoDB: Failing assertion: n > 0\nmariadbd got signal 6 ;",
             "",
         ] {
             assert!(!blames_io_error(output), "{output}");
