@@ -10,14 +10,16 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
-use super::{RunError, echoes, images};
+use super::{RunError, images};
 use crate::plan::Setting;
 pub(crate) use crate::plan::digest::digest;
 use crate::plan::digest::{FileDigest, secret_digest};
 use crate::targets::{self, Target};
-use crate::text::secret;
+use crate::text::secret::syntax::Syntax;
+use crate::text::secret::{self, echoes};
 use named::Named;
 
 /// Beyond this many bytes of a build's other files than programs, a file is known by its size and
@@ -103,6 +105,27 @@ impl Build {
     }
 }
 
+/// Learns the secrets that a run's programs get from their files and their environment.
+pub(super) fn learn_secrets(setting: &Setting) {
+    static LEARNED: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
+    let mut learned = LEARNED.lock();
+    if setting.simulated || !learned.insert((setting.target.clone(), setting.given_text())) {
+        return;
+    }
+    echoes::note_environment();
+    let target = targets::build(setting).ok();
+    let login = target.as_ref().and_then(|it| it.description.login.as_ref());
+    if let Some(password) = login.and_then(|it| std::env::var(&it.password_env).ok()) {
+        echoes::note(&password);
+    }
+    for (path, contents) in &Build::of(setting, target.as_ref()).named.files {
+        let text = String::from_utf8_lossy(contents.as_deref().unwrap_or_default());
+        if !text.contains('\0') {
+            echoes::note_file(Syntax::of(path, &text), &text);
+        }
+    }
+}
+
 fn combined(parts: impl Iterator<Item = String>) -> String {
     format!(
         "{:x}",
@@ -174,7 +197,7 @@ impl Digests {
     fn of_commands(&mut self, setting: &Setting) -> Result<FileDigest, RunError> {
         let mut setting = setting.clone();
         images::pin(&mut setting).map_err(RunError::Refused)?;
-        echoes::learn(&setting);
+        learn_secrets(&setting);
         let target = targets::build(&setting).map_err(RunError::Refused)?;
         let mut files = target.files();
         files.extend(

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest, Sha256};
 
 use super::build::named::Named;
-use super::build::{Build, Digests};
+use super::build::{Build, Digests, learn_secrets};
 use super::echoes::{self, Reach};
 use crate::plan::Setting;
 use crate::plan::digest::{FileDigest, digest};
@@ -46,7 +46,7 @@ pub(crate) fn save(dir: &RunDir, results: &Results, is_running: bool) -> Result<
 
 /// Copies what may be copied of a build, and returns the manifest.
 pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, String> {
-    echoes::learn(setting);
+    learn_secrets(setting);
     let target = targets::build(setting).ok();
     let build = Build::of(setting, target.as_ref()).without_faultbench();
     let mut manifest = Manifest {
@@ -207,7 +207,7 @@ pub(crate) fn differences(original: &RunDir, results: &Results) -> Vec<String> {
 
 /// The programs and files of a run that the manifest does not know.
 pub(super) fn changed_files(then: &Manifest, setting: &Setting) -> Vec<String> {
-    echoes::learn(setting);
+    learn_secrets(setting);
     let target = targets::build(setting).ok();
     let build = Build::of(setting, target.as_ref()).without_faultbench();
     let known = [&then.programs, &then.files, &then.changed_copies].into_iter();

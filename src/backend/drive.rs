@@ -147,18 +147,7 @@ pub fn drive(
     if facts.steps.problems().any(|it| crashes.contains(&it.text)) {
         crashes.clear();
     }
-    if let Some(result) = stop_command {
-        // It runs after all evidence is in, so its failure can hide nothing.
-        let outcome = result.map_or_else(
-            |reason| StepOutcome::Inconclusive { reason },
-            |()| StepOutcome::Done,
-        );
-        facts.steps.record(RunStep::StopCommand, outcome, stop);
-    }
-    if let Some(damage) = damage {
-        let outcome = StepOutcome::failed(ProblemKind::Harness, damage);
-        facts.steps.record(RunStep::Teardown, outcome, stop);
-    }
+    record_release(&mut facts, stop_command, damage, stop);
     let mut harness = Vec::new();
     let recorder = reached.context.as_ref().map(|context| &context.recorder);
     let recorder = recorder.or(reached.recorder.as_ref());
@@ -180,6 +169,26 @@ pub fn drive(
         target_version: None,
     };
     Ok((run, recorder.map(Recorder::take).unwrap_or_default()))
+}
+
+fn record_release(
+    facts: &mut RunFacts,
+    stop_command: Option<Result<(), String>>,
+    damage: Option<String>,
+    stop: &Stop,
+) {
+    if let Some(result) = stop_command {
+        // It runs after all evidence is in, so its failure can hide nothing.
+        let outcome = result.map_or_else(
+            |reason| StepOutcome::Inconclusive { reason },
+            |()| StepOutcome::Done,
+        );
+        facts.steps.record(RunStep::StopCommand, outcome, stop);
+    }
+    if let Some(damage) = damage {
+        let outcome = StepOutcome::failed(ProblemKind::Harness, damage);
+        facts.steps.record(RunStep::Teardown, outcome, stop);
+    }
 }
 
 /// The times of the crashes, and of the first malformed reply.

@@ -2,19 +2,13 @@
 //!
 //! A file keeps its length, because the times of a log's lines are stored by their positions.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use parking_lot::Mutex;
-
-use super::build::Build;
-use crate::plan::Setting;
-use crate::targets;
 use crate::text::secret::echoes;
-use crate::text::secret::syntax::Syntax;
 use crate::verdict::run_dir::RunDir;
 
 const SEARCHED_BYTES_MAX: u64 = 1 << 30;
@@ -22,27 +16,6 @@ const SEARCHED_ENTRIES_MAX: usize = 50_000;
 const CHUNK_BYTES: usize = 1 << 20;
 /// The files at the top of a run's directory that have what other programs said.
 const RECORDS: [&str; 3] = ["log", "jsonl", "pcapng"];
-
-/// Learns the secrets that a run's programs get from their files and their environment.
-pub(super) fn learn(setting: &Setting) {
-    static LEARNED: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
-    let mut learned = LEARNED.lock();
-    if setting.simulated || !learned.insert((setting.target.clone(), setting.given_text())) {
-        return;
-    }
-    echoes::note_environment();
-    let target = targets::build(setting).ok();
-    let login = target.as_ref().and_then(|it| it.description.login.as_ref());
-    if let Some(password) = login.and_then(|it| std::env::var(&it.password_env).ok()) {
-        echoes::note(&password);
-    }
-    for (path, contents) in &Build::of(setting, target.as_ref()).named.files {
-        let text = String::from_utf8_lossy(contents.as_deref().unwrap_or_default());
-        if !text.contains('\0') {
-            echoes::note_file(Syntax::of(path, &text), &text);
-        }
-    }
-}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reach {

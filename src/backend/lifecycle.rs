@@ -106,7 +106,7 @@ impl<'a> Running<'a> {
     pub fn execute(mut self) -> Result<Judged, RunError> {
         let backend = super::check(&self.plan)?;
         super::images::pin(&mut self.plan.setting).map_err(RunError::Refused)?;
-        echoes::learn(&self.plan.setting);
+        super::build::learn_secrets(&self.plan.setting);
         // Such a run has its process to itself.
         let is_measured = !self.plan.setting.simulated && self.plan.setting.virtual_time.is_none();
         let has_local_nodes =
