@@ -1,7 +1,7 @@
 //! Reads JSON into types, always from bytes.
 //!
-//! serde compiles the code of a type, and of all types in it, once for each kind of input. Use these
-//! functions for plans, results and journals, whose types are large.
+//! serde compiles the code of a type, and of all types in it, once for each kind of input.
+//! Use these functions for plans, results and journals, whose types are large.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

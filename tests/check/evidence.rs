@@ -126,7 +126,7 @@ fn what_a_write_answers_is_judged() {
     expect(&[], &appends(["a", "a"]), 1, "VIOLATION");
     expect(&[], &appends(["ab", "abc"]), 0, "the new value");
     expect(&[], &appends(["ab", "ac"]), 1, "VIOLATION");
-    expect(&[], &appends(["2", "3"]), 0, "answers are ignored");
+    expect(&[], &appends(["2", "3"]), 0, "responses are ignored");
 }
 
 #[test]

@@ -103,7 +103,7 @@ fn a_refused_cas_may_show_the_value_that_it_found() {
         ]
     };
     for (right, stale) in forms("4").iter().zip(forms("3")) {
-        expect(&[], right, 0, "answers are ignored");
+        expect(&[], right, 0, "responses are ignored");
         expect(&[], &stale, 2, "a violation with --map 'current=cas'");
         expect(&["--map", "current=cas"], &stale, 1, "Stale read");
         expect(&["--map", "void=cas"], &stale, 0, "valid");

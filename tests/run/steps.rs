@@ -137,7 +137,7 @@ fn a_full_disk_below_a_virtual_one_is_the_hosts() -> Outcome {
         &disk("size=8m"),
         &["--schedule=power at 1s for 100ms"],
     )?;
-    expect_host(&run, "--store");
+    expect_host(&run, "--results-dir");
     Ok(())
 }
 
