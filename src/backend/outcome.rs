@@ -170,6 +170,7 @@ impl FinishedRun {
         statistics: Option<&Statistics>,
     ) -> Vec<String> {
         let mut warnings = clients::warnings(setting, &self.facts);
+        warnings.extend(self.facts.steps.stop_warning());
         let states = self.facts.crash_states.as_ref();
         warnings.extend(states.into_iter().flat_map(|it| it.warnings.clone()));
         if verdict.exit() != verdict::Exit::Safety {

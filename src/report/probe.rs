@@ -58,6 +58,7 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
         }
         field(&mut rest, "what to do", &missing.advice);
     }
+    fields(&mut rest, "warning", &probed.warning);
     rest.copyable(
         "run",
         (exit != Exit::Valid).then(|| typed_path(&probed.dir)),

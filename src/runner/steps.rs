@@ -284,6 +284,16 @@ impl Steps {
             .any(|it| it.outcome == StepOutcome::Interrupted)
     }
 
+    /// The warning for a `stop` command that has failed. It is due whatever the verdict.
+    pub fn stop_warning(&self) -> Option<String> {
+        self.iter().find_map(|it| match it {
+            (step @ RunStep::StopCommand, StepOutcome::Inconclusive { reason }) => Some(format!(
+                "{step} failed, so it may not have cleaned up: {reason}"
+            )),
+            _ => None,
+        })
+    }
+
     /// Tells of the first step that is missing, was interrupted or has failed.
     pub fn why_incomplete(&self) -> Option<String> {
         self.iter().find_map(|(step, outcome)| match outcome {

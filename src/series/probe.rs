@@ -26,6 +26,8 @@ pub struct Probed {
     pub dir: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<Missing>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) warning: Option<String>,
     /// The sentence names what is missing, in place of a deadline or a busy machine.
     #[serde(skip)]
     pub(crate) is_explained: bool,
@@ -82,6 +84,7 @@ pub fn read(results: &Results) -> Result<Probed, String> {
         dir: results.dir.clone(),
         missing,
         is_explained,
+        warning: results.steps.as_ref().and_then(|it| it.stop_warning()),
     })
 }
 

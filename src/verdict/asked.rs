@@ -194,16 +194,13 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
              not served"
         )
     }));
-    let mut inconclusive = Vec::from_iter(facts.steps.iter().filter_map(|it| match it {
-        (RunStep::Fault { .. }, _) => None,
-        (step, StepOutcome::Inconclusive { reason }) => Some((step, reason)),
+    // A test may poll with many short waits, so only the first is told.
+    warnings.extend(facts.steps.iter().find_map(|it| match it {
+        (RunStep::Fault { .. } | RunStep::StopCommand, _) => None,
+        (step, StepOutcome::Inconclusive { reason }) => {
+            Some(format!("{step} showed nothing about the store: {reason}"))
+        }
         _ => None,
-    }));
-    // A test may poll with many short waits, so only the first step of each kind is told.
-    inconclusive.dedup_by_key(|(step, _)| std::mem::discriminant(*step));
-    warnings.extend(inconclusive.into_iter().map(|(step, reason)| match step {
-        RunStep::StopCommand => format!("{step} failed, so it may not have cleaned up: {reason}"),
-        _ => format!("{step} showed nothing about the store: {reason}"),
     }));
     warnings
 }

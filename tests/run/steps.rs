@@ -78,6 +78,8 @@ fn a_stop_command_that_fails_is_reported_and_still_runs_on_every_node() -> Outco
         assert_eq!(step.unwrap()["outcome"]["state"], state);
         assert_eq!(fs::read_to_string(lab.path(state)).unwrap(), "\n\n");
     }
+    let failed = lab.faultbench(&["run", "t.toml", "--seed=1", "--", "false"]);
+    expect(&failed, 1, "the stop command failed");
     Ok(())
 }
 
