@@ -54,9 +54,15 @@ fn meanings(typed: &str) -> Vec<String> {
     let model = MODELS
         .iter()
         .find(|kind| is_typed(kind.name) || kind.aliases.iter().any(|alias| is_typed(alias)));
+    // Several anomalies may share a title, which the glossary then defines as a term.
+    let is_term = glossary::terms().any(|[term, _]| is_typed(term))
+        && glossary::anomalies()
+            .filter(|it| is_typed(it.title))
+            .count()
+            > 1;
     let anomaly = glossary::anomalies()
         .find(|entry| is_typed(entry.name))
-        .or_else(|| glossary::anomalies().find(|entry| is_typed(entry.title)));
+        .or_else(|| glossary::anomalies().find(|entry| !is_term && is_typed(entry.title)));
     let mut all = Vec::new();
     if let Some(mut out) = model
         .map(|it| explain_model(it.model))

@@ -161,7 +161,11 @@ pub fn notes(class: &str, notes: &[String]) -> Markup {
     html! {
         @if !notes.is_empty() {
             ul.(class) {
-                @for note in notes { li { (with_code(&clipped(note, STORY_CHARS_MAX))) } }
+                @for note in notes {
+                    // `clipped` has escaped the breaks before the lines of a quoted log.
+                    @let text = clipped(note, STORY_CHARS_MAX).replace(r"\u{a}    | ", "\n| ");
+                    li { (with_code(&text)) }
+                }
             }
         }
     }

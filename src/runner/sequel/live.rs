@@ -197,7 +197,7 @@ impl Live<'_> {
                 _ => StepOutcome::of(self.take(step).await.err().map(|why| {
                     let what = match step {
                         Step::Read(call) | Step::Update(call) => format!("`{}`", call.f()),
-                        _ => "a restart".to_owned(),
+                        _ => "the restart in the post-recovery check".to_owned(),
                     };
                     why.as_problem(&format!("the store had recovered, but then {what} failed"))
                 })),

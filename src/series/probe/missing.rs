@@ -153,8 +153,8 @@ impl Subject<'_> {
                 "remove it from `unsupported`".to_owned()
             }
             ClientKind::Http(_) => format!(
-                "check the client's `url`, and set the request's `method` and `path` in \
-                 [client.http.ops.{f}]"
+                "check the client's `url`, and set `method`, `path`, `body` or `pointer` in \
+                 [client.http.ops.{f}]. `faultbench logs` shows what the nodes printed"
             ),
             ClientKind::Command(_) => "make the client program handle it".to_owned(),
             ClientKind::Stdio => "make the driver handle it".to_owned(),

@@ -153,6 +153,12 @@ impl Campaign {
         }
         self.learn_from_smallest_plans();
         self.judge();
+        if self.judgement.gaps.contains(&Gap::Unchecked) {
+            let note = "A known failure has ended every run with its fault before the data was \
+                        read, so it could hide lost writes. Fix it, or name only other faults in \
+                        --nemesis.";
+            self.notes.insert(note.to_owned());
+        }
         for gap in &self.judgement.gaps {
             if let Gap::Untested(class) = gap
                 && let Row {
