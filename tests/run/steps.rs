@@ -55,18 +55,12 @@ fn a_stop_command_that_fails_is_reported_and_still_runs_on_every_node() -> Outco
     let lab = Lab::new()?;
     target(&lab, "touch {dir}/ready; exec sleep 600", "");
     let text = fs::read_to_string(lab.path("t.toml")).unwrap();
+    let options = "run t.toml --seed=1 --without=disk,clock,relay -- sh -ec";
+    let run_test = |script| lab.faultbench(&Vec::from_iter(options.split(' ').chain([script])));
     for (code, state) in [(0, "done"), (7, "inconclusive")] {
         let stop = format!("nodes = 2\nstop = ['sh', '-c', 'echo >>{{dir}}/{state}; exit {code}']");
         fs::write(lab.path("t.toml"), text.replace("nodes = 1", &stop)).unwrap();
-        let run = lab.faultbench(&[
-            "run",
-            "t.toml",
-            "--seed=1",
-            "--",
-            "faultbench",
-            "fault",
-            "kill:n1 for 100ms",
-        ]);
+        let run = run_test("faultbench fault start kill:n1; faultbench fault end");
         expect(
             &run,
             0,
@@ -78,7 +72,7 @@ fn a_stop_command_that_fails_is_reported_and_still_runs_on_every_node() -> Outco
         assert_eq!(step.unwrap()["outcome"]["state"], state);
         assert_eq!(fs::read_to_string(lab.path(state)).unwrap(), "\n\n");
     }
-    let failed = lab.faultbench(&["run", "t.toml", "--seed=1", "--", "false"]);
+    let failed = run_test("false");
     expect(&failed, 1, "the stop command failed");
     Ok(())
 }
