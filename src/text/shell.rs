@@ -45,7 +45,6 @@ pub fn quote(arg: &str) -> String {
 }
 
 /// A path as a user would type it: quoted, and relative if it is below the working directory.
-#[cfg(can_run)]
 pub fn typed_path(path: impl AsRef<std::path::Path>) -> String {
     quote(&relative(path))
 }
