@@ -171,11 +171,8 @@ impl Digests {
     pub(crate) fn identify(&mut self, setting: &Setting) -> Result<Identity, RunError> {
         let commands = self.of_commands(setting)?;
         let target = targets::build(setting).map_err(RunError::Refused)?;
-        let files = Vec::from_iter(
-            Build::of(setting, Some(&target))
-                .digests(self)
-                .into_values(),
-        );
+        let build = Build::of(setting, Some(&target));
+        let files = Vec::from_iter(build.digests(self).into_values());
         let all = of_all(&files);
         // Options name a secret only by its placeholder, so nothing else would show a change.
         let text = setting.given_text();
@@ -187,6 +184,11 @@ impl Digests {
         let wholes = files.iter().map(|it| it.whole.clone());
         Ok(Identity {
             has_secrets: commands.whole != commands.public || all.whole != all.public,
+            has_private_files: build
+                .named
+                .files
+                .keys()
+                .any(|it| build.named.may_be_secret(it)),
             files: combined([commands.public, all.public].into_iter()),
             secrets: combined(of_files.chain(given.clone())),
             earlier: [commands.whole, combined(wholes.chain(given))],
@@ -222,6 +224,8 @@ pub(crate) struct Identity {
     earlier: [String; 2],
     /// Whether `earlier` would confirm a guess of a secret in a file.
     has_secrets: bool,
+    /// Whether `files` would confirm a guess of a file that a run's directory leaves out.
+    has_private_files: bool,
     files: String,
     secrets: String,
 }
@@ -232,8 +236,6 @@ pub(crate) enum Purpose {
     /// It is only compared with a stored one.
     Comparison,
     Journal,
-    /// A run's directory is meant to be published.
-    Run,
 }
 
 impl Identity {
@@ -244,7 +246,6 @@ impl Identity {
     /// A digest that is left out is empty.
     pub fn digests(&self, purpose: Purpose) -> [&str; 4] {
         match purpose {
-            Purpose::Run => ["", "", &self.files, ""],
             Purpose::Journal if self.has_secrets => ["", "", &self.files, &self.secrets],
             _ => [
                 &self.earlier[0],
@@ -257,6 +258,11 @@ impl Identity {
 
     pub fn text(&self, purpose: Purpose) -> String {
         self.digests(purpose).join("-")
+    }
+
+    /// The [`Identity::text`] for a run's directory, which is meant to be published.
+    pub fn public_text(&self) -> Option<String> {
+        (!self.has_private_files).then(|| format!("--{}-", self.files))
     }
 
     /// Whether this or an earlier version has stored this [`Identity::text`] for the same build.
@@ -361,7 +367,7 @@ mod tests {
             let manifest = bundle::copy_build(&RunDir::open(&at("run")), &setting).unwrap();
             assert!(bundle::changed_files(&manifest, &setting).is_empty());
             let identity = Identity::of(&setting).unwrap();
-            let run = serde_json::json!([manifest, identity.text(Purpose::Run)]);
+            let run = serde_json::json!([manifest, identity.public_text()]);
             (run, identity.text(Purpose::Journal))
         };
         fs::create_dir(at("run")).unwrap();
@@ -380,5 +386,8 @@ mod tests {
         let (other_run, other_journal) = stored("Xq7-another", &alone[0]);
         assert_eq!(other_run, run);
         assert!(!are_one_build([&other_journal, &journal]));
+        let with_user = alike("admin\nXq7-third").map(|it| stored(&in_text[0], &it).0);
+        assert_eq!(with_user[0], with_user[1]);
+        assert_ne!(with_user[0], run);
     }
 }

@@ -59,7 +59,8 @@ pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, St
     let copied = copy(&build.named, &copies, setting, &mut manifest);
     copied.map_err(|error| cannot_write(&copies, &error))?;
     let mut others = BTreeMap::new();
-    for (path, FileDigest { public: hash, .. }) in build.digests(&mut Digests::default()) {
+    for (path, digest) in build.digests(&mut Digests::default()) {
+        let hash = if build.named.may_be_secret(&path) { digest.short() } else { digest.public };
         let below = path.strip_prefix(&manifest.root).unwrap_or(&path);
         if build.programs.contains(&path) {
             manifest.programs.insert(path, hash);
@@ -74,16 +75,6 @@ pub(super) fn copy_build(dir: &RunDir, setting: &Setting) -> Result<Manifest, St
     Ok(manifest)
 }
 
-/// What the copy of a file has, or why there is none.
-fn cleaned(named: &Named, path: &Path) -> Result<files::Cleaned, String> {
-    if named.secrets.contains(path) {
-        return Err(files::NAMED_AS_SECRET.to_owned());
-    }
-    let bytes = named.files[path].as_ref()?;
-    files::check_place(path, &named.bases)?;
-    files::clean(path, bytes)
-}
-
 fn copy(
     named: &Named,
     copies: &Path,
@@ -96,7 +87,7 @@ fn copy(
         let (below, is_target) = (shown(path), path == Path::new(&setting.target));
         let (copy, what) = (copies.join(&below), below.display().to_string());
         fs::create_dir_all(copy.parent().unwrap_or(copies))?;
-        let mut cleaned = match cleaned(named, path) {
+        let mut cleaned = match named.cleaned(path) {
             Ok(cleaned) => cleaned,
             Err(why) => {
                 let text = String::from_utf8_lossy(contents.as_deref().unwrap_or_default());

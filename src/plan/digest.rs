@@ -76,9 +76,15 @@ impl FileDigest {
         digest
     }
 
+    /// For a file that may have a secret which was not recognized.
+    pub fn short(&self) -> String {
+        format!("{:.SECRET_DIGEST_CHARS$}", self.public)
+    }
+
     /// Whether this or an earlier version has stored this digest for the file.
     pub fn matches(&self, stored: &str) -> bool {
         stored == self.public
+            || stored == self.short()
             || stored == self.whole
             || Some(stored) == self.whole.get(..SECRET_DIGEST_CHARS)
     }

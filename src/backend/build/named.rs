@@ -11,6 +11,7 @@ use std::path::{Component, Path, PathBuf};
 use crate::plan::Setting;
 use crate::plan::digest::FILE_BYTES_MAX;
 use crate::targets::{Target, programs};
+use crate::text::secret::files;
 use crate::text::secret::names::{is_in_name, is_secret_name};
 use crate::text::secret::syntax::Syntax;
 
@@ -50,6 +51,22 @@ pub(in crate::backend) struct Named {
 }
 
 impl Named {
+    /// What the copy of one of its files has, or why there is none.
+    pub fn cleaned(&self, path: &Path) -> Result<files::Cleaned, String> {
+        if self.secrets.contains(path) {
+            return Err(files::NAMED_AS_SECRET.to_owned());
+        }
+        let bytes = self.files[path].as_ref()?;
+        files::check_place(path, &self.bases)?;
+        files::clean(path, bytes)
+    }
+
+    /// Whether the file is not copied, and someone might guess its contents.
+    pub fn may_be_secret(&self, path: &Path) -> bool {
+        matches!(self.files.get(path), Some(Ok(bytes)) if !bytes.starts_with(b"\x7fELF"))
+            && self.cleaned(path).is_err()
+    }
+
     pub fn of(setting: &Setting, target: Option<&Target>) -> Named {
         let mut named = Named::default();
         let mut descriptions =

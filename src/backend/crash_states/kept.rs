@@ -15,7 +15,7 @@ use super::found::Found;
 use super::snapshot::{Restored, Snapshot, Start};
 use super::story::{Crash, Story};
 use super::trial::{Depth, Trials, Tried};
-use crate::backend::build::{Identity, Purpose};
+use crate::backend::build::Identity;
 use crate::backend::bundle::changed_files;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::fate::{self, FileStep};
@@ -85,7 +85,7 @@ pub fn in_results(of: &Recording, found: &[Found]) -> Vec<FailedState> {
 pub fn save(of: &Recording, found: &[Found]) -> Result<(), String> {
     let build = found
         .first()
-        .and_then(|_| Some(Identity::of(&of.plan.setting).ok()?.text(Purpose::Run)));
+        .and_then(|_| Identity::of(&of.plan.setting).ok()?.public_text());
     for (number, it) in (1..).zip(found) {
         let dir = folder(of, &of.dir, NodeId(0), number);
         let kept = Kept {
