@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::gate::file::Case;
+use super::record::Builds;
 use crate::backend::build::{Digests, Purpose, digest};
 use crate::plan::Plan;
 
@@ -31,7 +32,7 @@ pub(crate) fn identify(cases: &mut [Case], outlines: &[Plan]) {
         let keys = [
             target.to_string(),
             own.to_string(),
-            format!("files of {own}"),
+            format!("{}{own}", Builds::PUBLIC),
             format!("secrets of {own}"),
         ];
         let identity = known

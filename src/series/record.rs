@@ -107,7 +107,51 @@ pub struct Retried {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Builds(pub BTreeMap<String, String>);
 
+/// The digests that a record has of a build.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct DigestKinds {
+    /// Of the whole files. This is left out if they have secrets.
+    pub whole: bool,
+    /// Of the files without their secrets. Earlier versions lack it.
+    pub public: bool,
+}
+
+impl DigestKinds {
+    /// Takes each record's shard and digests. A resumed shard may have records of two versions,
+    /// whose builds it has compared itself.
+    pub fn check_comparable<S: Ord>(
+        records: impl Iterator<Item = (S, DigestKinds)>,
+    ) -> Result<(), &'static str> {
+        let mut shards = BTreeMap::<S, Vec<DigestKinds>>::new();
+        for (shard, kinds) in records.filter(|(_, it)| it.whole || it.public) {
+            shards.entry(shard).or_default().push(kinds);
+        }
+        let is_earlier = |all: &Vec<DigestKinds>| all.iter().all(|it| !it.public);
+        let lacks_whole = |all: &Vec<DigestKinds>| {
+            all.iter().all(|it| it.public) && all.iter().any(|it| !it.whole)
+        };
+        if shards.values().any(is_earlier) && shards.values().any(lacks_whole) {
+            return Err(
+                "cannot tell whether the shards have tested the same build, because its files have \
+                 secrets and some shards are from an earlier faultbench; run those shards again",
+            );
+        }
+        Ok(())
+    }
+}
+
 impl Builds {
+    /// Before the key of a build, this names the digest of its files without their secrets.
+    pub const PUBLIC: &str = "files of ";
+
+    pub fn kinds(&self) -> DigestKinds {
+        DigestKinds {
+            // The key of a build is a JSON array, and that of a plan is a path.
+            whole: self.0.keys().any(|it| it.starts_with('[')),
+            public: self.0.keys().any(|it| it.starts_with(Builds::PUBLIC)),
+        }
+    }
+
     fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

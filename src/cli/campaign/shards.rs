@@ -17,6 +17,7 @@ use crate::series::gate::engine::{Engine, Job, Work};
 use crate::series::gate::journal::Folder;
 use crate::series::gate::merge::Part;
 use crate::series::gate::shard::Shard;
+use crate::series::record::DigestKinds;
 use crate::text::names::{self, counted};
 use crate::verdict::Exit;
 
@@ -128,6 +129,10 @@ fn sum_up(selection: &Selection, home: &Home, shards: usize) -> Result<Campaign,
     campaign.inherit(&home.memory(selection, false)?);
     let earlier = home.earlier(selection)?;
     let workers = Vec::from_iter(earlier.journal.iter().filter_map(Worker::of));
+    let kinds = workers
+        .iter()
+        .map(|it| (it.shard.number(), it.digest_kinds()));
+    DigestKinds::check_comparable(kinds).map_err(Failure::usage)?;
     if !backend::build::are_one_build(workers.iter().map(|it| &it.build)) {
         return Err(Failure::usage(
             "the shards have tested different builds of the store; build it once, and give each \

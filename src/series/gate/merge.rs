@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::file::Case;
 use super::journal::{Folder, Reader};
-use crate::series::record::{Builds, Record};
+use crate::series::record::{Builds, DigestKinds, Record};
 use runs::Importer;
 
 /// A campaign has this file beside its journals, unless an early version made it.
@@ -159,12 +159,16 @@ fn copy(parts: &[Part], cases: &[Case], store: &Path, into: &Folder) -> io::Resu
     let _held = (!is_a_part).then(|| into.hold(false)).transpose()?;
     let earlier = Reader::new(into).new_records()?;
     let importer = Importer::new(store, &earlier);
-    let mut records = Vec::new();
-    for part in parts {
-        for record in part.records(cases)?.into_iter().filter(|_| !is_here(part)) {
-            records.push(importer.import(record, &part.store)?);
+    let (mut records, mut kinds) = (Vec::new(), Vec::new());
+    for (shard, part) in parts.iter().enumerate() {
+        for record in part.records(cases)? {
+            kinds.push((shard, record.builds.kinds()));
+            if !is_here(part) {
+                records.push(importer.import(record, &part.store)?);
+            }
         }
     }
+    DigestKinds::check_comparable(kinds.into_iter()).map_err(io::Error::other)?;
     let own = earlier.iter().filter(|_| is_a_part);
     if !Builds::agree(own.chain(&records).map(|it| &it.builds)) {
         return Err(io::Error::other(
@@ -339,6 +343,29 @@ mod tests {
         assert!(merge(&parts[..2], folder.path()).is_ok());
         let refusal = merge(&parts, folder.path()).unwrap_err();
         assert!(refusal.contains("different builds"), "{refusal}");
+    }
+
+    #[test]
+    fn shards_whose_builds_cannot_be_compared_are_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let cases = file::parse("[[case]]\nseeds = '1-3'").unwrap().cases;
+        let built = |seed, keys: &[&str]| {
+            let part = part(folder.path(), &cases, seed);
+            let mut run = known(&part.folder).remove(0);
+            run.builds
+                .0
+                .extend(keys.iter().map(|it| (it.to_string(), "same".to_owned())));
+            part.folder.journal(None).unwrap().write(&run).unwrap();
+            part
+        };
+        let parts = [
+            built(1, &["[]", "files of []"]),
+            built(2, &["[]"]),
+            built(3, &["files of []"]),
+        ];
+        assert!(merge(&parts[..2], folder.path()).is_ok());
+        let refusal = merge(&parts[1..], folder.path()).unwrap_err();
+        assert!(refusal.contains("run those shards again"), "{refusal}");
     }
 
     #[test]

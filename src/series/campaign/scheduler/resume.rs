@@ -13,7 +13,7 @@ use crate::series::campaign::cases::space::{REPEAT_FACTOR, Space};
 use crate::series::campaign::{Campaign, Combination, Strategy};
 use crate::series::gate::file::Case;
 use crate::series::gate::shard::Shard;
-use crate::series::record::Record;
+use crate::series::record::{DigestKinds, Record};
 use crate::series::spec::{RunSpec, Schedule};
 use crate::text::json;
 use crate::text::names::counted;
@@ -82,6 +82,19 @@ impl Worker {
             .get_mut("worker")?
             .get_mut("has_ended")? = true.into();
         Some(run)
+    }
+
+    pub(crate) fn digest_kinds(&self) -> DigestKinds {
+        let has = |at| {
+            self.build
+                .split('-')
+                .nth(at)
+                .is_some_and(|it| !it.is_empty())
+        };
+        DigestKinds {
+            whole: has(0),
+            public: has(2),
+        }
     }
 
     /// `None` for a run of an older version.
