@@ -466,8 +466,9 @@ fn released_searches_go_on_where_they_stopped() -> Outcome {
         Vec::from_iter(runs.map(|run| text(&run).rsplit('-').next().unwrap().to_owned()))
     };
     let before = seeds();
-    let args =
-        "campaign store.toml --only swarm,crash-points --rate 10 --seeds 1 --no-shrink --resume";
+    // These runs mostly wait. Without `--jobs`, a busy machine would make them one at a time.
+    let args = "campaign store.toml --only swarm,crash-points --rate 10 --seeds 1 --no-shrink \
+                --resume --jobs 4";
     let resumed = lab.faultbench(&Vec::from_iter(args.split(' ')));
     assert_code(&resumed, 0);
     let after = seeds();

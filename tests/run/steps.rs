@@ -12,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     a_late_wait_fails_the_run_of_a_test_that_goes_on,
     a_stop_command_that_fails_is_reported_and_still_runs_on_every_node,
+    a_probe_warns_of_a_stop_command_that_fails,
     maintenance_that_has_stopped_working_is_tried_again,
     a_time_limit_ends_the_crash_states_of_a_gate_without_a_pass,
     a_disk_is_full_only_if_the_host_says_so,
@@ -74,6 +75,20 @@ fn a_stop_command_that_fails_is_reported_and_still_runs_on_every_node() -> Outco
     }
     let failed = run_test("false");
     expect(&failed, 1, "the stop command failed");
+    Ok(())
+}
+
+fn a_probe_warns_of_a_stop_command_that_fails() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    fs::write(lab.path("counters.py"), COUNTERS).unwrap();
+    let target = "client = 'stdio'\nworkloads = ['monotonic']\nstop = ['false']\n\
+                  [[process]]\ncommand = ['python3', '{dir}/counters.py', 'keeps']";
+    fs::write(lab.path("t.toml"), target).unwrap();
+    let probed = lab.faultbench(&["probe", "t.toml"]);
+    assert!(
+        probed.stdout.contains("the stop command failed"),
+        "{probed}"
+    );
     Ok(())
 }
 

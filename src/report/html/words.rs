@@ -301,3 +301,16 @@ fn scopes(named: &str, scopes: &[Scope]) -> Markup {
     });
     html! { (table(None, &head, rows)) (more(scopes.len())) }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_note_keeps_the_lines_of_a_quoted_log() {
+        let note = "n1 has crashed\n    | <first>\n    | second".to_owned();
+        let page = super::notes("notes", &[note]).into_string();
+        assert!(
+            page.contains("crashed\n| &lt;first&gt;\n| second"),
+            "{page}"
+        );
+    }
+}

@@ -4,7 +4,7 @@ use super::{Night, expect, loss, search};
 use crate::report::campaign::{ci, page, text};
 use crate::series::campaign::Campaign;
 use crate::series::known::Known;
-use crate::series::tests::model::Bug;
+use crate::series::tests::model::{Bug, known};
 use crate::text::pattern;
 use crate::verdict::{Exit, Symptom};
 
@@ -72,6 +72,22 @@ fn one_panic_is_one_finding_and_its_entries_match_no_other() {
     campaign.judge();
     let counting = campaign.findings.0.iter().filter(|it| it.counts());
     assert_eq!(Vec::from_iter(counting.flat_map(|it| &it.cause)), ["cpu"]);
+}
+
+#[test]
+fn a_known_crash_before_every_read_comes_with_advice() {
+    let crash = [Bug {
+        symptom: Symptom::Crash { reason: None },
+        is_prompt: true,
+        ..loss(&["kill"])
+    }];
+    let mut night = Night::new(1, &[]);
+    night.selection.known = known(&crash);
+    expect(
+        &search(&mut night, &crash),
+        Exit::Coverage,
+        &["could hide lost writes"],
+    );
 }
 
 #[test]
