@@ -5,6 +5,7 @@ pub mod breaker;
 pub mod comments;
 pub mod counter_bounds;
 pub mod dirty_reads;
+pub mod dumps;
 pub mod echo;
 pub mod etcd;
 pub mod g2;

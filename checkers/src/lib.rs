@@ -58,3 +58,5 @@ pub mod transactions;
 pub use history::{Op, OpType, Process, Value};
 #[doc(hidden)]
 pub use invariants::bank::{Bank, FUNCTIONS as BANK_FUNCTIONS};
+#[doc(hidden)]
+pub use invariants::dumps;

@@ -6,9 +6,9 @@ use super::claims::Judged;
 use crate::check::commands::NoModel;
 use crate::check::{Checker, Params, suite};
 use crate::invariants::{
-    bank, breaker, comments, counter_bounds, dirty_reads, echo, etcd, g2, kafka, leader_per_term,
-    lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys, set, storage,
-    total_queue, unique_ids, watch,
+    bank, breaker, comments, counter_bounds, dirty_reads, dumps, echo, etcd, g2, kafka,
+    leader_per_term, lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys,
+    set, storage, total_queue, unique_ids, watch,
 };
 use crate::linearizable::Linearizable;
 use crate::linearizable::models::drains::Drains;
@@ -41,6 +41,16 @@ pub static SUITE: ModelKind = ModelKind {
     functions: &[],
     judged: Judged::Invariant,
     build: |_| Box::<suite::Suite>::default(),
+};
+
+/// The operations of a workload with a grammar. It accepts any function too.
+pub static DUMPS: ModelKind = ModelKind {
+    name: dumps::NAME,
+    aliases: &[],
+    about: "requests in a store's own syntax: faults change no data and no response",
+    functions: &[],
+    judged: Judged::Invariant,
+    build: |_| Box::<dumps::Dumps>::default(),
 };
 
 /// All models. This is a `static` because each use of a `const` would compile the checkers again.
@@ -437,6 +447,6 @@ fn versioned(numbering: Numbering, params: &Params) -> Box<dyn Checker> {
 pub fn model_named(name: &str) -> Option<&'static ModelKind> {
     MODELS
         .iter()
-        .chain([&SUITE])
+        .chain([&SUITE, &DUMPS])
         .find(|kind| kind.name == name || kind.aliases.contains(&name))
 }

@@ -8,13 +8,13 @@ use super::clock::{self, TimeUnit};
 use super::counter_transactions;
 use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
-use super::models::{ModelKind, SUITE, model_named};
+use super::models::{DUMPS, ModelKind, SUITE, model_named};
 use super::quoted_numbers::{QuotedNumbers, may_have_quoted_keys};
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
 use crate::history::events::says_sessions_only;
-use crate::invariants::lock_safety;
+use crate::invariants::{dumps, lock_safety};
 use crate::{Op, OpType, Value};
 
 /// The user's explicit choices. Fields left as `None` are inferred.
@@ -78,6 +78,8 @@ const ENDS_ALONE: &str =
 pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let is_command = |op: &Op| Prefix::of(&op.f).is_some_and(Prefix::is_of_load);
     let model = asked.model.or(ops.iter().any(is_command).then_some(&SUITE));
+    let is_grammar = |op: &Op| op.f == dumps::GRAMMAR && op.process.client().is_none();
+    let model = model.or(ops.iter().any(is_grammar).then_some(&DUMPS));
     let asked = Asked { model, ..asked };
     let mut first = Words {
         named_clients: words::name_clients(ops),

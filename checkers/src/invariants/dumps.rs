@@ -1,0 +1,162 @@
+//! Compares a store with itself: across faults, between replicas, and with reference instances.
+//!
+//! The key of an operation names a group, whose operations come one at a time.
+//!
+//! | `f` | invocation | `ok` |
+//! |---|---|---|
+//! | `read` | nil, `local` for a node's own copy, or `retry` | a map from each read to its response |
+//! | `admin` | requests that must change no dump | their responses |
+//! | any other | requests, one on each line | a list with the response to each |
+//!
+//! The harness adds three events: `grammar` with the [`Ignore`] entries, `clock-step`, and
+//! `reference` with a [`Replay`].
+
+mod comparison;
+mod difference;
+mod findings;
+mod ignored;
+mod names;
+mod recorded;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use crate::Op;
+use crate::check::budget::Budget;
+use crate::check::report::{Report, Validity};
+use crate::check::{Checker, OpError};
+use crate::history::CallId;
+use comparison::{Comparison, Mismatch};
+pub use difference::nodes_agree;
+pub use ignored::{Ignore, Only};
+pub use names::*;
+use recorded::Recorded;
+pub use recorded::{Position, Replay};
+
+/// A difference that could be chance counts once this many reference instances have agreed.
+pub const INSTANCES_MIN: usize = 4;
+/// Further instances get this many of the groups that differ in the same way.
+const GROUPS_PER_DIFFERENCE: usize = 3;
+const LISTED_GROUPS_MAX: usize = 1000;
+
+#[derive(Default)]
+pub struct Dumps(Recorded);
+
+/// A group with a difference that more reference instances might show to be chance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Suspect {
+    pub group: String,
+    pub until: Position,
+    /// The instances that have come so far.
+    pub instances: usize,
+    /// Only a value differs, which may be a time.
+    pub may_be_time: bool,
+}
+
+impl Dumps {
+    pub fn suspects(&self) -> Vec<Suspect> {
+        let mut comparison = Comparison::of(&self.0);
+        let found = comparison
+            .mismatches(&Budget::unlimited())
+            .unwrap_or_default();
+        let mut counts = BTreeMap::new();
+        let first = found.iter().filter(|it| it.may_be_chance()).filter(|it| {
+            let count = counts.entry(it.signature()).or_insert(0);
+            *count += 1;
+            *count <= GROUPS_PER_DIFFERENCE
+        });
+        first
+            .map(|it| Suspect {
+                group: it.group.name.clone(),
+                until: it.position,
+                instances: it.instances(),
+                may_be_time: it.difference.kind == ignored::Kind::Value,
+            })
+            .collect()
+    }
+
+    fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>) {
+        let is_certain =
+            |it: &&Mismatch<'_>| !it.may_be_chance() || it.instances() >= INSTANCES_MIN;
+        let certain = BTreeSet::from_iter(found.iter().filter(is_certain).map(Mismatch::signature));
+        let open = Vec::from_iter(found.extract_if(.., |it| !certain.contains(&it.signature())));
+        let listed = found.iter().take(LISTED_GROUPS_MAX).map(|it| {
+            json!({
+                "group": it.group.name, "anomaly": it.anomaly, "subject": it.subject(),
+                "operations": it.position.operations, "index": it.end.index,
+            })
+        });
+        if !found.is_empty() {
+            report.figure("failed_groups", Vec::from_iter(listed));
+        }
+        let mut seen = BTreeSet::new();
+        let distinct = found
+            .iter()
+            .filter(|it| seen.insert((it.anomaly, it.subject())));
+        report.add_violations(
+            distinct
+                .take(Report::FINDINGS_MAX)
+                .map(|it| findings::of(it, &self.0)),
+        );
+        if let Some(open) = open.first() {
+            report.doubt(format!(
+                "`{}` differs in group {}, but fewer than {INSTANCES_MIN} reference instances have \
+                 shown whether it varies by itself",
+                open.subject(),
+                open.group.name
+            ));
+        }
+    }
+}
+
+impl Checker for Dumps {
+    fn take(&mut self, _: CallId, op: &Op) -> Result<(), OpError> {
+        self.0.take(op)
+    }
+
+    fn event(&mut self, op: &Op) {
+        self.0.event(op);
+    }
+
+    fn finish(self: Box<Self>, budget: &Budget) -> Report {
+        let mut report = Report::new(NAME, "the same data and responses as without faults");
+        let mut comparison = Comparison::of(&self.0);
+        match comparison.mismatches(budget) {
+            Ok(found) => self.add_findings(&mut report, found),
+            Err(exhausted) => report.doubt(exhausted.to_string()),
+        }
+        report.figure("groups", self.0.groups.len());
+        report.figure("compared_with_earlier", comparison.with_earlier);
+        report.figure("compared_between_nodes", comparison.between_nodes);
+        report.figure("compared_with_reference", comparison.with_reference);
+        findings::add_list(
+            &mut report,
+            "never_succeeded",
+            "never succeeded",
+            self.0.never_succeeded(),
+        );
+        findings::add_list(
+            &mut report,
+            "varying",
+            "ignored, because it varies by itself",
+            comparison.ignored.learned(),
+        );
+        report.figure(
+            "ignored",
+            Vec::from_iter(self.0.ignore.iter().map(Ignore::to_string)),
+        );
+        if let Some(problem) = &self.0.unreadable {
+            report.withdraw(problem);
+        } else if report.validity == Validity::Valid
+            && let Some(why) = comparison.why_nothing_was_shown()
+        {
+            report.doubt(why);
+            report.shows_nothing = true;
+        }
+        report
+    }
+}
+
+#[cfg(test)]
+mod tests;

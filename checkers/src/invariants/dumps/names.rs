@@ -1,0 +1,35 @@
+//! The words that such a history uses, and the names of requests.
+
+pub const NAME: &str = "dumps";
+
+pub const DUMP: &str = "read";
+pub const LOCAL: &str = "local";
+pub const RETRY: &str = "retry";
+pub const ADMIN: &str = "admin";
+pub const GRAMMAR: &str = "grammar";
+pub const CLOCK_STEP: &str = "clock-step";
+pub const REFERENCE: &str = "reference";
+/// The only field of the response to a refused request.
+pub const ERROR: &str = "error";
+/// Stands for the group's name in the reads of a dump.
+pub const GROUP: &str = "{group}";
+
+pub const CHANGED: &str = "changed-dump";
+pub const REPLICAS_DIFFER: &str = "replicas-differ";
+pub const DIFFERS: &str = "differs-from-reference";
+pub const PARTIAL: &str = "partial-operation";
+pub const NO_RESPONSE: &str = "no-response";
+
+const WORDS_MAX: usize = 4;
+
+/// A short name for requests like this one.
+pub fn first_words(request: &str) -> String {
+    let request = request.replace(GROUP, " ");
+    let words = request.split(|c: char| !c.is_alphanumeric() && !"_-./$".contains(c));
+    let words = words.map(|it| {
+        it.trim_end_matches(['.', '/'])
+            .trim_matches(['_', '-', '.'])
+    });
+    let words = words.filter(|it| it.chars().filter(|c| c.is_alphabetic()).count() > 1);
+    Vec::from_iter(words.take(WORDS_MAX)).join(" ")
+}
