@@ -21,6 +21,7 @@ mod log_search;
 pub mod log_watch;
 pub mod maelstrom;
 pub mod outcome;
+mod reference;
 pub mod simulation;
 pub mod suites;
 
@@ -278,6 +279,12 @@ pub fn check_faults(plan: &Plan) -> Result<(), RunError> {
         let name = backend.name();
         return Err(RunError::Refused(format!(
             "a test program needs a local cluster, not this backend ({name})"
+        )));
+    }
+    if plan.setting.grammar().is_some() && backend.why_not_kept().is_some() {
+        let name = backend.name();
+        return Err(RunError::Refused(format!(
+            "a workload with a grammar needs a local cluster, not this backend ({name})"
         )));
     }
     if plan.faults_clients() && !backend.has_packets() {

@@ -77,6 +77,9 @@ pub struct Setting {
     /// Maps each program's name to the binary that replaces it during an upgrade.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, PathBuf>,
+    /// Maps each program's name to the binary that replaces it in a reference instance.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub references: BTreeMap<String, PathBuf>,
     /// The container images, by the names that the target gives them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub images: BTreeMap<String, PlannedImage>,
@@ -372,7 +375,10 @@ impl Plan {
                 .zip(calls)
                 .map(|(n, call)| paced(setting, n, call))
                 .collect(),
-            None => draw_ops(setting, &*workload),
+            None => match setting.grammar_generator()? {
+                Some(generator) => draw::draw_groups(setting, &generator)?,
+                None => draw_ops(setting, &*workload),
+            },
         };
         Ok(plan)
     }

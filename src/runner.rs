@@ -16,6 +16,7 @@ pub mod faults;
 pub mod feed;
 mod final_reads;
 mod final_updates;
+pub(crate) mod groups;
 mod health;
 mod load;
 pub mod overload;
@@ -93,6 +94,8 @@ pub struct RunContext {
     answers: Answers,
     reactions: Reactions,
     updates: Updates,
+    /// Present if the workload has a grammar.
+    groups: Option<groups::Groups>,
     injections: Mutex<Vec<Range<i64>>>,
     pub stop: Stop,
     pub progress: Box<dyn Progress>,
@@ -120,8 +123,11 @@ impl RunContext {
             Driver::HealthCheck => Box::new(health::HealthChecks),
             Driver::Commands => Box::new(suite::Commands::of(&plan.setting)?),
         };
+        let has_replicas = plan.setting.topology().servers().count() > 1;
+        let generator = plan.setting.grammar_generator()?;
         Ok(RunContext {
             workload,
+            groups: generator.map(|it| groups::Groups::new(it, has_replicas)),
             topology: plan.setting.topology(),
             answers: Answers::new(plan.setting.topology()),
             reactions: Reactions::default(),
@@ -277,6 +283,10 @@ pub struct RunFacts {
     pub zero: Option<std::time::Instant>,
     #[serde(skip)]
     pub crash_states: Option<StatesTried>,
+    #[serde(skip)]
+    pub(crate) made: groups::Made,
+    /// Why the wall clocks were not held, although the plan asks for that.
+    pub(crate) clock_warning: Option<String>,
 }
 
 impl RunFacts {
@@ -338,6 +348,11 @@ fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> 
     let nodes = context.topology.nodes();
     facts.last_served_ns = nodes.map(|it| context.answers.last_made_ns(it)).collect();
     facts.lapses = context.updates.lapses();
+    facts.made = context
+        .groups
+        .as_ref()
+        .map(|it| it.take_made())
+        .unwrap_or_default();
     facts.unsupported = context.answers.unsupported();
     facts
 }
@@ -402,7 +417,7 @@ async fn prepare(
     facts: &mut RunFacts,
     spares: &[NodeId],
 ) -> StepOutcome {
-    if let Err(why) = set_up(context).await {
+    if let Err(why) = set_up(context, facts).await {
         StepOutcome::failed(ProblemKind::NotStarted, why)
     } else if let Err(why) = checks::before_load(context).await {
         StepOutcome::failed(ProblemKind::CheckBroken, why)
@@ -427,7 +442,7 @@ pub(crate) fn phase_event(phase: Phase) -> Value {
     Value::Map(vec![(Value::keyword("phase"), Value::str(phase.name()))])
 }
 
-async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
+async fn set_up(context: &Arc<RunContext>, facts: &mut RunFacts) -> Result<(), String> {
     let mut worker = Worker::before_faults(context.first_server(), context);
     for call in context.workload.setup() {
         let served = worker.call_until_ok(&call, Instant::now() + MUST_SUCCEED_WITHIN);
@@ -436,6 +451,7 @@ async fn set_up(context: &Arc<RunContext>) -> Result<(), String> {
             format!("`{f}` did not succeed within {MUST_SUCCEED_WITHIN:?}: {why}")
         })?;
     }
+    facts.clock_warning = worker::grammar::set_up(context).await?;
     warm_up_clients(context).await;
     context.driver.before_load(context).await
 }

@@ -13,6 +13,7 @@ mod driver;
 #[cfg(feature = "run")]
 pub mod embedded;
 mod etcd;
+pub mod grammars;
 pub mod http;
 mod http_kv;
 mod lease;
@@ -274,6 +275,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         client_error: OnceLock::new(),
     };
     target.check_upgrades()?;
+    target.check_references(setting)?;
     Ok(target)
 }
 

@@ -47,7 +47,11 @@ impl Build {
         let found = target
             .into_iter()
             .flat_map(|it| it.found_programs().into_values());
-        let given = setting.binaries.values().chain(setting.upgrades.values());
+        let given = setting
+            .binaries
+            .values()
+            .chain(setting.upgrades.values())
+            .chain(setting.references.values());
         let programs = BTreeSet::from_iter(found.chain(given.cloned()));
         // An embedded store is all in faultbench, whose argument `node` is not the program.
         let is_embedded = faultbench_stores::store_named(&setting.target).is_some();

@@ -383,6 +383,7 @@ impl Deployment for Cluster {
     }
 
     fn poll(&self) {
+        self.clocks.renew();
         self.watch();
         self.sdk.catch_up();
     }

@@ -10,6 +10,7 @@ use super::drive::drive;
 use super::images::{self, Images};
 use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
+use super::reference::{self, Reference};
 use super::{Backend, Options, RunError, control};
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Attachment, Fabric, FabricChoice};
@@ -181,12 +182,14 @@ pub(super) fn record(
         begun.map_err(|why| format!("crash-states needs a virtual disk: {why}"))?;
     }
     let takes_requests = plan.setting.suite.is_some() && options.in_guest.is_none();
-    let nodes = Arc::clone(&cluster);
+    let (nodes, setting) = (Arc::clone(&cluster), plan.setting.clone());
     let run = || drive(&runtime, nodes, plan, Some(&dir.history()), options, stop);
     let driven = if takes_requests { control::beside(&cluster, dir, run)? } else { run() };
     let driven = driven.and_then(|it| cluster.save_requests().map(|()| it));
     drop(cluster);
-    let finished = driven.and_then(|(run, _)| match recording {
+    let driven =
+        driven.and_then(|(run, _)| with_reference(run, &setting, &images, dir, options, stop));
+    let finished = driven.and_then(|run| match recording {
         None => Ok(run),
         Some(recording) => {
             (options.progress)().waiting("the store to recover from each crash state");
@@ -200,6 +203,42 @@ pub(super) fn record(
         target_version,
         ..finished?
     })
+}
+
+/// Does nothing unless the workload has a grammar.
+fn with_reference(
+    mut run: FinishedRun,
+    setting: &Setting,
+    images: &Images,
+    dir: &RunDir,
+    options: &Options,
+    stop: &Stop,
+) -> Result<FinishedRun, String> {
+    let generator = setting.grammar_generator().map_err(|it| it.to_string())?;
+    let has_run = run.facts.zero.is_some() && run.facts.client_broken.is_none();
+    let Some(generator) = generator.filter(|_| has_run && !stop.is_requested()) else {
+        return Ok(run);
+    };
+    (options.progress)().waiting("the reference instance");
+    let setting = reference::setting_of(setting)?;
+    let options = Options {
+        capture: false,
+        ..options.clone()
+    };
+    let reference = Reference {
+        fabric: network(&targets::build(&setting)?, &setting, dir, &options)?,
+        has_crash_states: run
+            .facts
+            .faults
+            .iter()
+            .any(|it| it.effects().is_after_the_run()),
+        setting,
+        generator,
+        images,
+        dir,
+        stop,
+    };
+    reference.compare(&mut run).map(|()| run)
 }
 
 fn attachments(target: &Target, setting: &Setting) -> Vec<Attachment> {

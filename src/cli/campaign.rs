@@ -174,6 +174,7 @@ impl Offer for CampaignArgs {
             "with",
             "binary",
             "upgrade-to",
+            "reference",
             "image",
             "ids",
             "op-timeout",

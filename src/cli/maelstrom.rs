@@ -157,6 +157,7 @@ impl TestOptions {
             images: [].into(),
             ids: None,
             upgrades: [].into(),
+            references: [].into(),
             nodes: self.node_count,
             leaderless: true,
             workload: self.workload.clone(),

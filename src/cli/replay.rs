@@ -75,6 +75,7 @@ impl Offer for ReplayArgs {
             "with",
             "binary",
             "upgrade-to",
+            "reference",
             "image",
         ]
         .contains(&option)

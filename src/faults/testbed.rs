@@ -254,6 +254,11 @@ pub trait Clocks: Sync {
 
     /// Reads the wall clock from a process on the node.
     fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String>;
+
+    /// Makes every node's wall clock stand still at this Unix time. Healing does not undo that.
+    fn hold_all(&self, _ns: i64) -> Result<(), String> {
+        unsupported("clocks that stand still")
+    }
 }
 
 /// The CPU time and memory of real processes.

@@ -101,6 +101,28 @@ impl Clock {
         });
     }
 
+    /// Makes the clock stand still. A wait for a later time still ends, as on the slowest clock. It
+    /// is counted from the last [`Clock::renew`], so call that often, or such waits end at once.
+    pub fn hold(&self, node_ns: i64) {
+        self.change(|host_ns, _| Line {
+            rate: 0.0,
+            ..clamped(host_ns, node_ns, 1.0)
+        });
+    }
+
+    pub fn is_held(&self) -> bool {
+        self.line.lock().rate == 0.0
+    }
+
+    /// Changes neither the time nor the rate.
+    pub fn renew(&self) {
+        self.change(|host_ns, line| Line {
+            host_ns,
+            node_ns: line.at(host_ns),
+            rate: line.rate,
+        });
+    }
+
     pub fn reset(&self) {
         self.change(|host_ns, _| Line::unskewed(host_ns));
     }

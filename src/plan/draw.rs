@@ -1,9 +1,11 @@
 //! Draws the calls of a plan.
 
+use faultbench_workloads::grammar::Generator;
 use faultbench_workloads::{Call, Workload};
 use proptest::strategy::{Strategy, ValueTree};
 
-use super::{PlannedOp, Setting};
+use super::origin::AssignedClient;
+use super::{PlanError, PlannedOp, Setting};
 use crate::seed::Seed;
 
 /// A workload may have nothing but reads.
@@ -30,6 +32,29 @@ pub(super) fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<Planne
     };
     let count = setting.ops().min(workload.calls_max());
     (0..count).map(draw).collect()
+}
+
+/// Assigns each call to the client of its group.
+pub(super) fn draw_groups(
+    setting: &Setting,
+    generator: &Generator,
+) -> Result<Vec<PlannedOp>, PlanError> {
+    let loads = generator.load(setting.ops(), setting.concurrency);
+    let tree = loads.new_tree(&mut Seed(setting.seed).runner("grammar", 0));
+    let load = tree
+        .expect("a grammar uses no filters, so it never rejects")
+        .current();
+    let servers = Vec::from_iter(setting.topology().servers());
+    let planned = (0..)
+        .zip(load.map_err(PlanError::Workload)?)
+        .map(|(n, (client, call))| PlannedOp {
+            by: Some(AssignedClient {
+                client: client as u64 + 1,
+                node: servers[client % servers.len()],
+            }),
+            ..paced(setting, n, call.into())
+        });
+    Ok(planned.collect())
 }
 
 /// Schedules the `n`th call of the load at the configured rate.

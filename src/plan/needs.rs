@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::Plan;
+use super::PlanError;
 use faultbench_checkers::check::spelling::Spelling;
+use faultbench_workloads::grammar::{Generator, Grammar};
 
 use super::Setting;
 use super::program::Device;
@@ -14,6 +16,18 @@ use crate::faults::trigger::{Event, FileEvent, Operation};
 use crate::topology::node::NodeId;
 
 impl Setting {
+    pub fn grammar(&self) -> Option<&Grammar> {
+        self.custom_workload.as_ref()?.grammar.as_ref()
+    }
+
+    pub(crate) fn grammar_generator(&self) -> Result<Option<Generator>, PlanError> {
+        let generator = self
+            .custom_workload
+            .as_ref()
+            .map_or(Ok(None), |it| it.grammar_generator());
+        generator.map_err(PlanError::Workload)
+    }
+
     /// How the store gets the keys and values of the history.
     pub(crate) fn spelling(&self) -> Spelling {
         let is_engine =
@@ -27,6 +41,7 @@ impl Plan {
     pub fn needs(&self) -> Needs {
         let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
         needs.disks |= self.watches_files();
+        needs.clocks |= self.holds_clock();
         needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
         if let Some(program) = &self.setting.program {
             program.add_to(&mut needs);
@@ -39,6 +54,16 @@ impl Plan {
             needs.refusals |= kept.refusals;
         }
         needs
+    }
+
+    /// Whether the wall clocks stand still, and advance only in steps.
+    pub(crate) fn holds_clock(&self) -> bool {
+        let mut faults = self.faults.iter().map(|it| &it.fault);
+        self.setting
+            .grammar()
+            .is_some_and(|it| !it.clock_steps_ms.is_empty())
+            && !Needs::of(faults.clone()).clocks
+            && !faults.any(|it| it.effects().is_after_the_run())
     }
 
     /// Whether a fault may crash a real node, replace it or fail its disk.

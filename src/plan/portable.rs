@@ -51,6 +51,7 @@ impl Setting {
             .binaries
             .values_mut()
             .chain(self.upgrades.values_mut())
+            .chain(self.references.values_mut())
             .chain(archives)
         {
             if let Some(changed) = change(path) {

@@ -13,6 +13,7 @@ pub(crate) fn setting() -> Setting {
         images: BTreeMap::new(),
         ids: None,
         upgrades: BTreeMap::new(),
+        references: BTreeMap::new(),
         roles: Vec::new(),
         nodes: 5,
         leaderless: false,

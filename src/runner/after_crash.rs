@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use faultbench_checkers::history::events::Phase;
 use faultbench_workloads::closing::Element;
+use faultbench_workloads::grammar::Group;
 
 use super::steps::RunStep;
 use super::{RunContext, RunFacts, after_load, enter, recovery, sum_up};
@@ -19,6 +20,7 @@ pub(crate) struct Earlier {
     /// A number that no process has yet.
     pub process: i64,
     pub published: Vec<Element>,
+    pub groups: Vec<Group>,
 }
 
 /// Waits for recovery, reads and checks each node, and gives the `harmed` one the sequel.
@@ -31,6 +33,9 @@ pub(crate) async fn run(
         .next_process
         .store(earlier.process, Ordering::Relaxed);
     context.answers.note_published(&earlier.published);
+    if let Some(groups) = &context.groups {
+        groups.add(&earlier.groups, context.first_server());
+    }
     let mut facts = RunFacts {
         calls_planned: earlier.planned,
         ..RunFacts::default()

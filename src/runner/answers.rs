@@ -179,7 +179,10 @@ impl Noted {
         self.succeeded.insert(call.f());
         self.published.extend(call.publishes());
         // Nothing tells a custom workload's reads from its updates.
-        if !self.has_fault_begun && !self.all_took_updates && !matches!(call, Call::Custom { .. }) {
+        if !self.has_fault_begun
+            && !self.all_took_updates
+            && !matches!(call, Call::Custom { .. } | Call::Grammar { .. })
+        {
             let takes = |node: &NodeId| self.nodes[*node].updates_in_a_row >= UPDATES_IN_A_ROW;
             self.all_took_updates = self.servers.iter().all(takes);
         }

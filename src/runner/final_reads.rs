@@ -83,7 +83,8 @@ impl Reading {
             let node = context.topology.name(node);
             read.map_err(|why| (format!("{} through {node}", call.f()), why))?;
         }
-        Ok(())
+        let dumped = reader.dump_all(patience).await;
+        dumped.map_err(|why| (format!("dump through {}", context.topology.name(node)), why))
     }
 
     async fn read(

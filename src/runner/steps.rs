@@ -36,6 +36,8 @@ pub(crate) enum RunStep {
         name: String,
     },
     FinalUpdates,
+    /// The operations of a grammar are repeated without faults.
+    Reference,
     CrashStates,
     /// The target's `stop` command.
     StopCommand,
@@ -146,6 +148,7 @@ impl fmt::Display for RunStep {
             RunStep::PostRecoveryCheck => "the post-recovery check",
             RunStep::Maintenance { name } => return write!(f, "the maintenance `{name}`"),
             RunStep::FinalUpdates => "the final updates",
+            RunStep::Reference => "the comparison with a reference instance",
             RunStep::CrashStates => "the crash states",
             RunStep::StopCommand => "the stop command",
             RunStep::Teardown => "the teardown",
@@ -248,6 +251,9 @@ impl Steps {
     pub fn close(&mut self, plan: &Plan, stop: &Stop) {
         for planned in &plan.faults {
             self.expect(RunStep::of_fault(planned));
+        }
+        if plan.setting.grammar().is_some() {
+            self.expect(RunStep::Reference);
         }
         if plan.setting.sequel {
             self.expect(RunStep::PostRecoveryCheck);

@@ -3,11 +3,13 @@
 //! A process in a history makes one call at a time. A call with an unknown outcome may still take
 //! effect later, so the worker continues with a new process id and connection, as in Jepsen.
 
+pub(super) mod grammar;
 mod stuck_client;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::Value;
 use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Serialize};
@@ -39,8 +41,8 @@ pub struct Worker {
     failing: Option<Failing>,
     /// The lock that the client holds. A client never holds more than one lock.
     holds: Option<i64>,
-    /// While a caller asks for them, the elements in the last result.
-    shown: Option<Vec<Element>>,
+    /// While a caller asks for it, the last result.
+    result: Option<Value>,
     /// The next call has this much more time than usual.
     extension: Duration,
 }
@@ -94,7 +96,7 @@ impl Worker {
             grace: Duration::ZERO,
             failing: None,
             holds: None,
-            shown: None,
+            result: None,
             extension: Duration::ZERO,
         }
     }
@@ -117,7 +119,10 @@ impl Worker {
         let answer = self.answer(number, call).await;
         let late = answer.is_err();
         let no_answer = |waited| Outcome::Info(format!("no answer within {waited:?}"));
-        let outcome = answer.unwrap_or_else(no_answer);
+        let mut outcome = answer.unwrap_or_else(no_answer);
+        if let (Some(groups), Call::Grammar { call }) = (&self.context.groups, call) {
+            outcome = groups.note(self.caller.node, call, outcome);
+        }
         let served = match self.served(call, &outcome) {
             Err(Unserved::Unavailable(why)) if late => Err(Unserved::Late(why)),
             served => served,
@@ -138,8 +143,8 @@ impl Worker {
         }
         let span_ns = || made..self.context.time_ns(Instant::now());
         self.context.updates.note(call, &outcome, span_ns);
-        if let (Some(shown), Outcome::Ok(Some(result))) = (&mut self.shown, &outcome) {
-            *shown = call.shown(result);
+        if let (Some(kept), Outcome::Ok(Some(result))) = (&mut self.result, &outcome) {
+            kept.clone_from(result);
         }
         let retire = !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_));
         self.holds = self.holds_after(call, &served);
@@ -172,9 +177,9 @@ impl Worker {
 
     /// Like [`Worker::call`], but returns the elements in the result.
     pub async fn read(&mut self, call: &Call) -> Result<Vec<Element>, Unserved> {
-        self.shown = Some(Vec::new());
+        self.result = Some(Value::Nil);
         let served = self.call(call).await;
-        served.and(Ok(self.shown.take().unwrap_or_default()))
+        served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
     }
 
     /// Like [`Worker::call_until_ok`], but returns the elements in the result.
@@ -183,9 +188,9 @@ impl Worker {
         call: &Call,
         deadline: Instant,
     ) -> Result<Vec<Element>, Unserved> {
-        self.shown = Some(Vec::new());
+        self.result = Some(Value::Nil);
         let served = self.call_until_ok(call, deadline).await;
-        served.and(Ok(self.shown.take().unwrap_or_default()))
+        served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
     }
 
     pub fn holds_a_lock(&self) -> bool {
@@ -437,6 +442,11 @@ impl Worker {
     }
 
     async fn call_as_planned(&mut self, call: &Call, tally: &Tally) {
+        if let Call::Grammar { call } = call
+            && let Some(groups) = &Arc::clone(&self.context).groups
+        {
+            return Box::pin(self.call_on_group(groups, call, tally)).await;
+        }
         let planned = LoadCall {
             call,
             process: &mut self.caller.process,

@@ -30,6 +30,7 @@ pub struct RunSpec {
     pub options: BTreeMap<String, String>,
     pub binaries: BTreeMap<String, PathBuf>,
     pub upgrades: BTreeMap<String, PathBuf>,
+    pub references: BTreeMap<String, PathBuf>,
     /// Archives, by image name.
     pub images: BTreeMap<String, PathBuf>,
     pub ids: Option<Ids>,
@@ -144,6 +145,7 @@ impl RunSpec {
             options: base.options.into_iter().chain(self.options).collect(),
             binaries: base.binaries.into_iter().chain(self.binaries).collect(),
             upgrades: base.upgrades.into_iter().chain(self.upgrades).collect(),
+            references: base.references.into_iter().chain(self.references).collect(),
             images: base.images.into_iter().chain(self.images).collect(),
             consistency: or(self.consistency, base.consistency),
             bursts: or(self.bursts, base.bursts),

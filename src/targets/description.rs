@@ -8,6 +8,7 @@ mod client;
 mod composed;
 pub mod container;
 mod custom;
+mod grammar;
 mod hosts;
 pub mod http;
 pub mod layout;
@@ -273,6 +274,7 @@ impl Description {
         let mut description: Description =
             toml::from_str(text).map_err(|error| error.to_string())?;
         description.expand_compose(text, &dir)?;
+        description.complete_grammars(text)?;
         description.completed(name, dir)
     }
 

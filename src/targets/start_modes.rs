@@ -92,6 +92,32 @@ impl Target {
         is_this || program == name || Path::new(program).file_name() == Some(name.as_ref())
     }
 
+    /// Fails if `--reference` would change nothing.
+    pub(super) fn check_references(&self, setting: &Setting) -> Result<(), String> {
+        for (name, path) in &setting.references {
+            let programs = Vec::from_iter(self.programs().into_iter().map(|it| it.0));
+            let problem = if !self
+                .description
+                .workloads
+                .iter()
+                .any(|it| self.description.has_grammar(it))
+            {
+                "the target has no workload with a grammar".to_owned()
+            } else if !path.is_file() {
+                format!("there is no program {}", path.display())
+            } else if !programs.iter().any(|it| self.is_called(it, name)) {
+                format!(
+                    "the target does not run this program, but {}",
+                    programs.join(", ")
+                )
+            } else {
+                continue;
+            };
+            return Err(format!("--reference {name}: {problem}"));
+        }
+        Ok(())
+    }
+
     /// Fails if `--upgrade-to` names a program that no node runs.
     pub(super) fn check_upgrades(&self) -> Result<(), String> {
         let nowhere = [Ipv4Addr::LOCALHOST];

@@ -97,7 +97,7 @@ impl Request {
             },
             map: Map::default(),
             // A custom workload records whatever its client returns.
-            is_recorded: setting.custom_workload.is_none(),
+            is_recorded: setting.custom_workload.is_none() || setting.grammar().is_some(),
             may_lose_writes: targets::describe(&setting.target)
                 .is_ok_and(|it| it.may_lose_writes()),
             model_program,

@@ -175,6 +175,7 @@ pub fn warnings(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let unseen = crate::text::names::joined(&Vec::from_iter(unseen)).filter(|_| setting.mixed);
     warnings.extend(unseen.map(|kinds| format!("in this mix, no effect was observed of {kinds}")));
     warnings.extend(setting.workload().iter().flat_map(|it| it.warnings()));
+    warnings.extend(facts.clock_warning.clone());
     let is_hit = |node: &NodeId| facts.faults.iter().any(|it| it.nodes.contains(node));
     let unprobed = Vec::from_iter(facts.unprobed.iter().copied().filter(is_hit));
     warnings.extend((!unprobed.is_empty()).then(|| {

@@ -125,6 +125,12 @@ impl RunDir {
         self.path.join(SMALLEST)
     }
 
+    /// The nodes of a reference instance, while it runs.
+    #[cfg(can_run)]
+    pub(crate) fn reference(&self) -> PathBuf {
+        self.path.join("reference")
+    }
+
     /// The store for the runs that `shrink` tries.
     pub fn scratch(&self) -> PathBuf {
         self.path.join("shrinking")

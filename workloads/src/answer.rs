@@ -25,6 +25,8 @@ enum Returns {
     /// The optional revision of a write or a delete.
     Revision,
     Events,
+    /// So many responses in the store's own form.
+    Responses(usize),
     /// Any value, which the checker interprets.
     Anything,
 }
@@ -47,6 +49,7 @@ impl Returns {
             Call::Read { .. } | Call::Dequeue => Returns::NumberOrNull,
             Call::Acquire { .. } => Returns::Token,
             Call::Custom { .. } => Returns::Optional,
+            Call::Grammar { call } => Returns::Responses(call.requests().len()),
             Call::Generate => Returns::Identifier,
             Call::ReadSet | Call::Drain => Returns::Numbers,
             Call::ReadAccounts { .. } => Returns::Balances,
@@ -71,6 +74,7 @@ impl Returns {
                  \"events\": [[5, 7]]}"
             }
             Returns::Anything => "a value",
+            Returns::Responses(_) => "a list with one response for each request",
             Returns::Number => "a whole number",
             Returns::NumberOrNull => "a whole number, or null if there is none",
             Returns::Token => "a fencing token (a whole number) or null",
@@ -126,6 +130,9 @@ impl Call {
                     .as_items()
                     .filter(|events| events.iter().all(fits))
                     .map(|_| value.clone())
+            }
+            (Returns::Responses(count), Some(Value::List(all))) if all.len() == count => {
+                value.cloned()
             }
             (Returns::Anything, value) => value.cloned(),
             (Returns::Balances, Some(value)) => balances(value),

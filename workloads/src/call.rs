@@ -1,5 +1,6 @@
 //! The calls that a client can make, and their representation in a history.
 
+pub(crate) mod grammar;
 pub(crate) mod storage;
 
 use faultbench_checkers::Value;
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::name::Name;
+use grammar::GrammarCall;
 use storage::StorageCall;
 
 /// A client request. Each target translates calls to its own protocol. In a history, a call is
@@ -79,6 +81,8 @@ pub enum Call {
     Pay { key: i64, amount: i64 },
     /// A call of a storage engine.
     Storage { call: StorageCall },
+    /// Requests in the store's own syntax.
+    Grammar { call: Box<GrammarCall> },
 }
 
 /// A past revision. Only the client knows its number.
@@ -117,6 +121,14 @@ pub struct CustomCall {
 impl From<CustomCall> for Call {
     fn from(call: CustomCall) -> Call {
         Call::Custom {
+            call: Box::new(call),
+        }
+    }
+}
+
+impl From<GrammarCall> for Call {
+    fn from(call: GrammarCall) -> Call {
+        Call::Grammar {
             call: Box::new(call),
         }
     }
@@ -196,6 +208,7 @@ impl Call {
             }
             Call::Custom { call } => call.f,
             Call::Storage { call } => call.f(),
+            Call::Grammar { call } => call.f(),
             Call::Write { .. } | Call::Put { .. } => "write",
             Call::Watch { .. } => "watch",
             Call::Delete { .. } => "delete",
@@ -228,6 +241,7 @@ impl Call {
         match self {
             Call::Txn { ops } => ops.iter().all(Step::is_read),
             Call::Custom { call } => call.f == "read",
+            Call::Grammar { call } => matches!(**call, GrammarCall::Dump(_)),
             Call::Storage { call } => {
                 matches!(call, StorageCall::Get(_) | StorageCall::Scan { .. })
             }
@@ -254,6 +268,7 @@ impl Call {
             }
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
+            Call::Grammar { call } => Some(Value::str(&call.group()?.to_string())),
             Call::Custom { call } => json::value(call.key.as_ref()?),
             _ => None,
         }
@@ -265,6 +280,7 @@ impl Call {
             Call::Txn { ref ops } => Value::List(ops.iter().map(|step| step.value(None)).collect()),
             Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
             Call::Storage { ref call } => call.value(),
+            Call::Grammar { ref call } => call.value(),
             Call::Increment { by } | Call::Pay { amount: by, .. } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
             Call::Write { value, .. } | Call::Put { value, .. } => Value::Int(value),
@@ -297,7 +313,10 @@ impl Call {
 
     /// The value recorded on success: the result if there is one, otherwise the arguments.
     pub fn ok_value(&self, returned: Option<Value>) -> Value {
-        returned.unwrap_or_else(|| self.value())
+        match (self, returned) {
+            (Call::Grammar { call }, Some(responses)) => call.recorded(responses),
+            (_, returned) => returned.unwrap_or_else(|| self.value()),
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::call::{Call, CustomCall};
+use crate::grammar::{Generator, Grammar};
 use crate::name::Name;
 use crate::workload::{Claim, Workload};
 
@@ -30,6 +31,10 @@ pub struct CustomWorkload {
     pub ops: Vec<Pattern>,
     /// A program that prints the calls for the load phase, as an alternative to `ops`.
     pub generator: Option<String>,
+    /// Rules for operations in the store's own syntax, in place of all other fields but `rate`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grammar: Option<Grammar>,
+    #[serde(default)]
     pub final_reads: Vec<Pattern>,
 }
 
@@ -171,8 +176,27 @@ fn draw(patterns: &[Pattern], last_unique: &mut i64, round: u64) -> Result<Vec<C
 }
 
 impl CustomWorkload {
+    /// `None` if it has no grammar.
+    pub fn grammar_generator(&self) -> Result<Option<Generator>, String> {
+        let Some(grammar) = &self.grammar else {
+            return Ok(None);
+        };
+        let has_patterns = [&self.setup, &self.ops, &self.final_reads]
+            .iter()
+            .any(|it| !it.is_empty());
+        if has_patterns || self.model.is_some() || self.generator.is_some() {
+            return Err("beside `grammar`, a workload can have only `rate`".to_owned());
+        }
+        Generator::of(grammar, self.rate)
+            .map(Some)
+            .map_err(|error| error.to_string())
+    }
+
     /// Validates the definition.
     pub fn build(&self) -> Result<Box<dyn Workload>, String> {
+        if let Some(generator) = self.grammar_generator()? {
+            return Ok(Box::new(generator));
+        }
         let ops: Vec<Pattern> = self
             .ops
             .iter()
@@ -180,7 +204,7 @@ impl CustomWorkload {
             .cloned()
             .collect();
         if ops.is_empty() == self.generator.is_none() {
-            return Err("set exactly one of `ops` and `generator`".to_owned());
+            return Err("set exactly one of `ops` and `generator`, or a `grammar`".to_owned());
         }
         if self.final_reads.is_empty() {
             return Err(

@@ -11,6 +11,8 @@ pub mod call;
 pub mod closing;
 pub mod counter;
 pub mod custom;
+#[doc(hidden)]
+pub mod grammar;
 pub mod health;
 pub mod kv_mixed;
 pub mod last_write;

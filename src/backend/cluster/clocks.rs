@@ -49,11 +49,29 @@ impl Clocks {
 
     /// Each node's offset from the host's clock, in nanoseconds. Empty if clocks are not faked.
     pub fn ahead(&self) -> Vec<i64> {
-        self.0.iter().flatten().map(Clock::offset_ns).collect()
+        self.running().map(Clock::offset_ns).collect()
     }
 
     pub fn reset_all(&self) {
-        self.0.iter().flatten().for_each(Clock::reset);
+        self.running().for_each(Clock::reset);
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Clock> {
+        self.0.iter().flatten().filter(|it| !it.is_held())
+    }
+
+    pub fn hold_all(&self, ns: i64) -> Result<(), String> {
+        self.0.as_ref()?.iter().for_each(|it| it.hold(ns));
+        Ok(())
+    }
+
+    /// See [`Clock::hold`].
+    pub fn renew(&self) {
+        self.0
+            .iter()
+            .flatten()
+            .filter(|it| it.is_held())
+            .for_each(Clock::renew);
     }
 }
 

@@ -372,6 +372,10 @@ impl Clocks for Cluster {
     fn read_clock(&self, node: NodeId) -> Result<ClockSeen, String> {
         self.clock_seen(node)
     }
+
+    fn hold_all(&self, ns: i64) -> Result<(), String> {
+        self.clocks.hold_all(ns)
+    }
 }
 
 impl Resources for Cluster {

@@ -1,16 +1,18 @@
 //! A history that branches off from a run's own at a crash.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::Cursor;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::durability::RECOVERED;
+use faultbench_checkers::dumps;
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::closing::Element;
+use faultbench_workloads::grammar::Group;
 use faultbench_workloads::{Call, Outcome, Workload};
 
 use crate::faults::crash_states::{FAMILY, Variant};
@@ -32,6 +34,8 @@ pub struct Story {
     run: Arc<[Op]>,
     shared: usize,
     own: Vec<Op>,
+    /// The events of the reference instances, which hold wherever the story ends.
+    replays: Arc<[Op]>,
     pub crashes: Vec<Crash>,
     /// The moment `since` has the time `since_ns` in the history.
     since: Instant,
@@ -56,6 +60,12 @@ fn begins(op: &Op, phase: Phase) -> bool {
     op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == Some(phase.name())
 }
 
+fn take_replays(ops: &mut Vec<Op>) -> Arc<[Op]> {
+    let is_replay =
+        |it: &mut Op| it.f == dumps::REFERENCE && it.process == Process::Named(HARNESS.into());
+    ops.extract_if(.., is_replay).collect()
+}
+
 impl Story {
     pub fn of_run(
         mut ops: Vec<Op>,
@@ -66,6 +76,7 @@ impl Story {
         topology: Topology,
     ) -> Story {
         ops.retain(|it| it.f != FAMILY.name);
+        let replays = take_replays(&mut ops);
         (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
         let own = faults.iter().find(|it| it.family == FAMILY.name);
         Story {
@@ -78,6 +89,7 @@ impl Story {
             run: ops.into(),
             own: Vec::new(),
             crashes: Vec::new(),
+            replays,
             since: zero,
             since_ns: 0,
             fault_ids: [own.map_or(free_id, |it| it.id), free_id],
@@ -87,7 +99,8 @@ impl Story {
     }
 
     /// One that an earlier run has kept, and that ends with its last crash.
-    pub fn of_kept(ops: Vec<Op>, crashes: Vec<Crash>, like: &Story) -> Story {
+    pub fn of_kept(mut ops: Vec<Op>, crashes: Vec<Crash>, like: &Story) -> Story {
+        let replays = take_replays(&mut ops);
         let processes = ops.iter().filter_map(|it| it.process.client());
         Story {
             process: processes.max().unwrap_or(0) + 1,
@@ -95,6 +108,7 @@ impl Story {
             shared: ops.len(),
             run: ops.into(),
             own: Vec::new(),
+            replays,
             crashes,
             ..like.clone()
         }
@@ -104,6 +118,19 @@ impl Story {
         self.run[..self.shared].iter().chain(&self.own)
     }
 
+    /// All that a checker needs.
+    pub fn with_replays(&self) -> impl Iterator<Item = &Op> {
+        self.ops().chain(&*self.replays)
+    }
+
+    /// The key groups of a workload with a grammar.
+    pub fn groups(&self) -> Vec<Group> {
+        let all = self
+            .ops()
+            .filter_map(|it| Group::from_name(it.key.as_ref()?.as_name()?));
+        Vec::from_iter(BTreeSet::from_iter(all.filter(|it| *it != Group::EMPTY)))
+    }
+
     pub fn has_lost_nothing(&self) -> bool {
         self.crashes.iter().all(|it| it.discarded.is_none())
     }
@@ -111,6 +138,17 @@ impl Story {
     pub fn lines(&self) -> Vec<u8> {
         let mut lines = Vec::new();
         self.ops().for_each(|op| json_lines::write(op, &mut lines));
+        let time = self.ops().last().and_then(|it| it.time);
+        for (index, op) in (self.ops().count() as u64..).zip(&*self.replays) {
+            json_lines::write(
+                &Op {
+                    index,
+                    time,
+                    ..op.clone()
+                },
+                &mut lines,
+            );
+        }
         lines
     }
 
@@ -126,8 +164,12 @@ impl Story {
         let mut load = self.ops().skip_while(|it| !begins(it, Phase::Load));
         let mut updates = workload.examples();
         updates.retain(|it| !it.is_read() && !it.is_optional());
-        let first =
-            load.find(|op| op.kind == OpType::Ok && updates.iter().any(|it| op.f == it.f()))?;
+        // The examples of a grammar have only some of its operations.
+        let is_update = |op: &Op| {
+            !self.replays.is_empty() && op.f != dumps::DUMP
+                || updates.iter().any(|it| op.f == it.f())
+        };
+        let first = load.find(|op| op.kind == OpType::Ok && is_update(op))?;
         Some(self.moment(first)? + Duration::from_nanos(1))
     }
 

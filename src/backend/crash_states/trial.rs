@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_workloads::Workload;
+use faultbench_workloads::grammar::{Generator, GrammarCall};
 
 use super::Recording;
 use super::session::{Session, Unserved};
@@ -145,6 +146,7 @@ impl Drop for Nodes {
 pub struct Trials<'a> {
     of: &'a Recording,
     pub workload: Box<dyn Workload>,
+    generator: Option<Generator>,
     request: Request,
     /// The maintenance that has succeeded in the run itself.
     maintenance: Vec<Name>,
@@ -178,6 +180,11 @@ impl<'a> Trials<'a> {
                 .setting
                 .workload()
                 .map_err(|error| error.to_string())?,
+            generator: of
+                .plan
+                .setting
+                .grammar_generator()
+                .map_err(|it| it.to_string())?,
             request: Request::of_run(&of.plan.setting, of.limits)?,
             maintenance: live.maintenance.iter().map(|it| intern(it)).collect(),
             planned,
@@ -194,7 +201,7 @@ impl<'a> Trials<'a> {
     }
 
     pub fn is_violated(&self, story: &Story) -> Result<bool, String> {
-        Ok(self.request.validity(story.ops())? == Validity::Invalid)
+        Ok(self.request.validity(story.with_replays())? == Validity::Invalid)
     }
 
     /// Whether a new state costs a new process.
@@ -258,7 +265,7 @@ impl<'a> Trials<'a> {
             maintenance: &self.maintenance,
             reopens_first: depth != Depth::Sequel,
         };
-        match depth {
+        let steps = match depth {
             Depth::Plain => {
                 let reads = self.workload.final_reads(sequel.issued).into_iter();
                 [Step::Recovered]
@@ -268,7 +275,18 @@ impl<'a> Trials<'a> {
             }
             Depth::Reads => sequel.reads(),
             Depth::Sequel | Depth::Reopened | Depth::Recorded => sequel.steps(),
-        }
+        };
+        let Some(generator) = &self.generator else {
+            return steps;
+        };
+        let dump = |group| {
+            Step::Read(GrammarCall::Dump(generator.dump(group, &generator.remembered())).into())
+        };
+        let dumps = Vec::from_iter(story.groups().into_iter().map(dump));
+        steps
+            .into_iter()
+            .flat_map(|it| if matches!(it, Step::Read(_)) { dumps.clone() } else { vec![it] })
+            .collect()
     }
 
     /// Fails if the store cannot even start without data here, as when it needs `O_DIRECT`.
@@ -325,7 +343,7 @@ impl<'a> Trials<'a> {
         };
         let is_closed = matches!(closed, Ok(true));
         let story = session.into_story();
-        let report = self.request.report(story.ops())?;
+        let report = self.request.report(story.with_replays())?;
         let validity = report.validity;
         let problem = if validity == Validity::Invalid {
             Some(Problem::Violation)

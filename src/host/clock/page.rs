@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering, fence};
 use nix::errno::Errno;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 
+use crate::faults::skew::RATE_MAX;
 use crate::host::refused::Refused;
 
 pub(super) const PAGE_BYTES: usize = 4096;
@@ -121,7 +122,7 @@ impl Page {
         slot.node_ns.store(line.node_ns, Ordering::Relaxed);
         slot.rate.store(fixed(line.rate), Ordering::Relaxed);
         slot.inverse
-            .store(fixed(1.0 / line.rate), Ordering::Relaxed);
+            .store(fixed(RATE_MAX.min(1.0 / line.rate)), Ordering::Relaxed);
         layout.generation.store(next, Ordering::Release);
     }
 

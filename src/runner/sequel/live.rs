@@ -245,7 +245,8 @@ impl Live<'_> {
     async fn read(&mut self, call: &Call) -> Result<(), Unserved> {
         let deadline = Instant::now() + self.patience();
         let is_lacking = |it: &Unserved| matches!(it, Unserved::Unsupported(_));
-        self.worker.call_until(call, deadline, is_lacking).await
+        self.worker.call_until(call, deadline, is_lacking).await?;
+        self.worker.dump_all(self.patience()).await
     }
 
     /// Sending it again could apply it twice. The final updates show whether a server takes any.

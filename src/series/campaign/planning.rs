@@ -71,6 +71,7 @@ impl Selection {
         given.binaries.clear();
         given.images.clear();
         given.upgrades.values_mut().for_each(|path| path.clear());
+        given.references.values_mut().for_each(|path| path.clear());
         [
             given.spelled().args(),
             self.workloads.clone(),

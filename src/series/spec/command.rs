@@ -14,13 +14,14 @@ use crate::text::secret::echoes;
 use crate::text::shell::shown_option;
 
 /// The options that can accompany `--plan`.
-const WITH_PLAN: [&str; 7] = [
+const WITH_PLAN: [&str; 8] = [
     "plan",
     "virtual",
     "kernel-seed",
     "target",
     "binary",
     "upgrade-to",
+    "reference",
     "image",
 ];
 

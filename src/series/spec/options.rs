@@ -100,6 +100,15 @@ pub const OPTIONS: &[RunOption] = &[
         write: |spec| paths(&spec.upgrades),
     },
     RunOption {
+        name: "reference",
+        short: None,
+        takes: Takes::Pairs("PROGRAM=PATH"),
+        help: "The binary that replaces PROGRAM in the reference instance of a workload with a \
+               grammar, to compare two versions",
+        read: |spec, text| add_path(&mut spec.references, text),
+        write: |spec| paths(&spec.references),
+    },
+    RunOption {
         name: "image",
         short: None,
         takes: Takes::Pairs("NAME=ARCHIVE"),

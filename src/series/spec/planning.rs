@@ -25,6 +25,8 @@ use crate::text::secret;
 
 /// The nemesis that requests a random mix of faults.
 const ALL: &str = "all";
+/// Each crash state dumps every group.
+const RECORDED_GRAMMAR_RATE_PER_S: u32 = 50;
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
@@ -112,6 +114,7 @@ impl RunSpec {
             options: self.options.clone(),
             binaries: absolute_paths(&self.binaries)?,
             upgrades: absolute_paths(&self.upgrades)?,
+            references: absolute_paths(&self.references)?,
             images: PlannedImage::of_archives(&absolute_paths(&self.images)?),
             ids: self.ids,
             nodes: self.nodes.unwrap_or(description.nodes.default),
@@ -144,6 +147,10 @@ impl RunSpec {
             asked: Vec::new(),
             origin: None,
         };
+        if let Some(generator) = setting.grammar_generator()? {
+            setting.options = generator.options(Seed(seed).runner("options", 0).rng());
+            setting.options.extend(self.options.clone());
+        }
         targets::secrets::hide(&mut setting);
         Ok(setting)
     }
@@ -263,6 +270,7 @@ impl RunSpec {
         }
         setting.binaries.extend(absolute_paths(&self.binaries)?);
         setting.upgrades.extend(absolute_paths(&self.upgrades)?);
+        setting.references.extend(absolute_paths(&self.references)?);
         setting
             .images
             .extend(PlannedImage::of_archives(&absolute_paths(&self.images)?));
@@ -304,6 +312,9 @@ impl RunSpec {
         let (nemesis, script) = self
             .faults(&target, Seed(seed))
             .map_err(PlanError::Nemesis)?;
+        if base.grammar().is_some() && nemesis.iter().any(|it| it.effects().is_after_the_run()) {
+            suitable = suitable.min(RECORDED_GRAMMAR_RATE_PER_S);
+        }
         let overlap = self.overlap || self.is_swarm();
         let mixed = self.is_swarm() && self.nemesis.len() == 1;
         let in_turn = if overlap { 1 } else { nemesis.len() };

@@ -108,6 +108,7 @@ impl Dice {
             options: self.pairs(),
             binaries: self.pairs(),
             upgrades: self.pairs(),
+            references: self.pairs(),
             images: self.pairs(),
             ids: self.maybe(&[Ids::Real, Ids::Range, Ids::Single]),
             bug: self.word(&["stale-reads"]),

@@ -191,7 +191,7 @@ impl Description {
     pub fn supports(&self, call: &Call) -> bool {
         let f = call.f();
         let has_request = match (&self.client, call) {
-            (_, Call::Custom { .. }) => true,
+            (_, Call::Custom { .. } | Call::Grammar { .. }) => true,
             (ClientKind::Http(api), _) => ["read", "write"].contains(&f) || api.ops.contains_key(f),
             _ => true,
         };

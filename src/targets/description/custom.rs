@@ -377,6 +377,14 @@ impl Description {
             let is_taken = workload_named(name).is_some_and(|it| !(it.build)().needs_library());
             check_name("workload", name, is_taken)?;
             workload.build().map_err(|problem| wrong(&problem))?;
+            if workload.grammar.is_some() {
+                if self.has_hosts() {
+                    return Err(wrong(
+                        "a grammar needs a local cluster, for its reference instance",
+                    ));
+                }
+                continue;
+            }
             if workload.model.is_none() && self.checks(name).is_empty() {
                 return Err(wrong(
                     "nothing checks this workload; add a `model` or a [[check]]",

@@ -60,6 +60,7 @@ impl Trials<'_> {
             issued: story.issued(),
             planned: self.planned,
             process: story.free_process(),
+            groups: story.groups(),
             published: story.published(&self.of.plan.ops),
         };
         let harmed = (depth != Depth::Reads).then_some(snapshot.victim);
@@ -75,7 +76,7 @@ impl Trials<'_> {
         };
         let ending = nodes.finish();
         let story = story.followed_by(context.recorder.take())?;
-        let report = self.request.report(story.ops())?;
+        let report = self.request.report(story.with_replays())?;
         let verdict = self.verdict(&report, &facts, &ending.crashes);
         let Some(problem) = in_light_of(ending, problem_in(&verdict, &facts)) else {
             let is_valid = verdict.safety == Validity::Valid

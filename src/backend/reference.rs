@@ -1,0 +1,244 @@
+//! Repeats the operations of a workload with a grammar on reference instances, after the run, and
+//! adds their responses to the history.
+//!
+//! The first instance gets every group. The others get the groups that differ, so that the checker
+//! can learn what varies by itself.
+
+mod replay;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use faultbench_checkers::check::Checker;
+use faultbench_checkers::dumps::{self, Dumps, INSTANCES_MIN, Replay};
+use faultbench_checkers::formats::json_lines;
+use faultbench_checkers::history::CallId;
+use faultbench_checkers::history::events::HARNESS;
+use faultbench_checkers::{Op, Process};
+use faultbench_workloads::grammar::{Generator, Group};
+use tokio::runtime::Runtime;
+
+use super::cluster::on_demand::runtime_in_hub;
+use super::cluster::{Cluster, Deployment};
+use super::images::Images;
+use super::outcome::FinishedRun;
+use crate::faults::Needs;
+use crate::host::fabric::Fabric;
+use crate::host::sandbox::has_own_mounts;
+use crate::host::scratch::Scratch;
+use crate::plan::Setting;
+use crate::runner::groups::Made;
+use crate::runner::recorder::event;
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
+use crate::runner::stop::Stop;
+use crate::targets;
+use crate::verdict::run_dir::{RunDir, cannot_write};
+use replay::{Replaying, Task};
+
+const INSTANCES_MAX: usize = 16;
+/// After this time, instances are started only for differences that have had too few.
+const LEARNING_TIME: Duration = Duration::from_secs(3);
+
+pub(super) struct Reference<'a> {
+    /// See [`setting_of`].
+    pub setting: Setting,
+    pub generator: Generator,
+    pub fabric: Arc<Fabric>,
+    pub images: &'a Images,
+    pub dir: &'a RunDir,
+    pub stop: &'a Stop,
+    /// A crash state may follow any operation, so each needs a dump.
+    pub has_crash_states: bool,
+}
+
+/// The run's history, and a checker that has seen all of it.
+struct History<'a> {
+    dir: &'a RunDir,
+    checker: Dumps,
+    last: Op,
+}
+
+/// The target at its smallest size, without faults.
+pub(super) fn setting_of(run: &Setting) -> Result<Setting, String> {
+    let mut setting = Setting {
+        nemesis: Vec::new(),
+        network: Default::default(),
+        ..run.clone()
+    };
+    setting.binaries.extend(run.references.clone());
+    if run.roles.is_empty() {
+        setting.nodes = targets::describe(&run.target)?.nodes.min;
+    }
+    Ok(setting)
+}
+
+impl<'a> History<'a> {
+    fn read(dir: &'a RunDir) -> Result<History<'a>, String> {
+        let (mut checker, mut last) = (Dumps::default(), Op::default());
+        for op in dir.history_reader()? {
+            last = op.map_err(|error| error.to_string())?;
+            match last.process.client() {
+                Some(process) => checker
+                    .take(CallId { number: 0, process }, &last)
+                    .map_err(|it| it.to_string())?,
+                None => checker.event(&last),
+            }
+        }
+        Ok(History { dir, checker, last })
+    }
+
+    fn add(&mut self, replays: Vec<Replay>) -> Result<(), String> {
+        let (mut lines, path) = (Vec::new(), self.dir.history());
+        for replay in replays {
+            self.last = Op {
+                index: self.last.index + 1,
+                time: self.last.time,
+                ..event(
+                    Process::Named(HARNESS.into()),
+                    dumps::REFERENCE,
+                    replay.into_value(),
+                )
+            };
+            self.checker.event(&self.last);
+            json_lines::write(&self.last, &mut lines);
+        }
+        let written = File::options()
+            .append(true)
+            .open(&path)
+            .and_then(|mut it| it.write_all(&lines));
+        written.map_err(|error| cannot_write(&path, &error))
+    }
+}
+
+impl Reference<'_> {
+    pub fn compare(&self, run: &mut FinishedRun) -> Result<(), String> {
+        let mut made = std::mem::take(&mut run.facts.made);
+        if !run.crashes.is_empty() || run.facts.malformed.is_some() {
+            // One of these is probably the cause, and would end the reference instance too.
+            made.groups.values_mut().for_each(|it| it.unknown = None);
+        }
+        let runtime = runtime_in_hub(&self.fabric)?;
+        let outcome = self.on_instances(&runtime, &Arc::new(made), run);
+        runtime.shutdown_background();
+        let outcome = outcome.unwrap_or_else(|why| {
+            StepOutcome::failed(
+                ProblemKind::Harness,
+                format!("the reference instance failed: {why}"),
+            )
+        });
+        run.facts
+            .steps
+            .record(RunStep::Reference, outcome, self.stop);
+        Ok(())
+    }
+
+    fn on_instances(
+        &self,
+        runtime: &Runtime,
+        made: &Arc<Made>,
+        run: &mut FinishedRun,
+    ) -> Result<StepOutcome, String> {
+        let mut history = History::read(self.dir)?;
+        let mut learning = None;
+        for number in 0..INSTANCES_MAX {
+            let mut task = Task {
+                groups: BTreeMap::from_iter(made.groups.keys().map(|it| (*it, None))),
+                dumps_after_each: self.has_crash_states,
+                dumps_twice: number > 0,
+                lets_time_pass: number == 1,
+            };
+            if number >= if self.has_crash_states { INSTANCES_MIN } else { 1 } {
+                let mut suspects = history.checker.suspects();
+                let has_time = learning.get_or_insert_with(Instant::now).elapsed() < LEARNING_TIME;
+                suspects.retain(|it| has_time || it.instances < INSTANCES_MIN);
+                task.lets_time_pass = suspects
+                    .iter()
+                    .any(|it| it.may_be_time && it.instances == 1);
+                task.groups = suspects
+                    .iter()
+                    .filter_map(|it| Some((Group::from_name(&it.group)?, Some(it.until))))
+                    .collect();
+            }
+            if task.groups.is_empty() || self.stop.is_requested() {
+                break;
+            }
+            let (replays, outcome) = self.on_instance(runtime, made, task, run)?;
+            history.add(replays)?;
+            if outcome != StepOutcome::Done {
+                return Ok(outcome);
+            }
+        }
+        Ok(StepOutcome::Done)
+    }
+
+    fn on_instance(
+        &self,
+        runtime: &Runtime,
+        made: &Arc<Made>,
+        task: Task,
+        run: &mut FinishedRun,
+    ) -> Result<(Vec<Replay>, StepOutcome), String> {
+        let (dir, target) = (self.dir.reference(), targets::build(&self.setting)?);
+        fs::create_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
+        // Syncs cost nothing in memory. A user's store may need a real file system.
+        let is_in_memory =
+            has_own_mounts() && target.is_built_in && !target.description.has_containers();
+        let scratch = is_in_memory.then(|| Scratch::cover(&dir).ok()).flatten();
+        let needs = Needs {
+            clocks: !made.held_ns.is_empty(),
+            ..Needs::default()
+        };
+        let cluster = Arc::new(Cluster::with_images(
+            Arc::clone(&self.fabric),
+            target,
+            self.images,
+            &dir,
+            needs,
+        )?);
+        let replaying = Replaying {
+            cluster: Arc::clone(&cluster),
+            generator: self.generator.clone(),
+            made: Arc::clone(made),
+            within: self
+                .setting
+                .recovery_deadline()
+                .max(self.setting.op_timeout()),
+            clients: self.setting.concurrency,
+            task,
+        };
+        // Only the runtime's own threads are in the clients' network namespace.
+        let replayed = runtime.block_on(runtime.spawn(replaying.run(self.stop.clone())));
+        cluster.has_crashed();
+        cluster.end_commands();
+        let ending = cluster.finish();
+        let is_full = scratch.as_ref().is_some_and(Scratch::is_nearly_full);
+        drop((cluster, scratch));
+        fs::remove_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
+        if is_full {
+            return Err("its data does not fit in memory; lower --rate or --time-limit".to_owned());
+        }
+        let (mut replays, problem) = replayed.map_err(|error| error.to_string())??;
+        let crash = ending
+            .crashes
+            .first()
+            .map(|it| format!("in the reference instance, {it}"));
+        if let Some(crash) = &crash {
+            replays.iter_mut().for_each(|it| it.unanswered = None);
+            if self.setting.references.is_empty() && run.crashes.is_empty() {
+                run.crashes.push(crash.clone());
+                run.failure_output = ending.failure_output;
+            }
+        }
+        Ok((
+            replays,
+            StepOutcome::of(
+                crash
+                    .or(problem)
+                    .map(|it| ProblemKind::CommandFailed.with(it)),
+            ),
+        ))
+    }
+}

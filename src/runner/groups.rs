@@ -1,0 +1,249 @@
+//! Follows the key groups of a workload with a grammar: what each has got, and what it has shown.
+
+use std::collections::BTreeMap;
+
+use faultbench_checkers::Value;
+use faultbench_checkers::dumps::{self, Position};
+use faultbench_workloads::Outcome;
+use faultbench_workloads::grammar::{Dump, Generator, GrammarCall, Group, Operation, Remembered};
+use parking_lot::Mutex;
+use tokio::sync::RwLock;
+use tokio::time::Instant;
+
+use crate::topology::node::NodeId;
+
+/// The Unix time at which the wall clocks are held at first.
+const HELD_AT_NS: i64 = 2_000_000_000_000_000_000;
+const DUMP_BYTES_MAX: usize = 16 << 20;
+
+pub(super) struct Groups {
+    pub generator: Generator,
+    /// A call of the load shares this, so that none overlaps a step of the clock.
+    pub clock: RwLock<()>,
+    has_replicas: bool,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    groups: BTreeMap<Group, Followed>,
+    held_ns: Vec<i64>,
+}
+
+struct Followed {
+    made: MadeOnGroup,
+    remembered: Remembered,
+    /// The node and the time of its last operation.
+    changed: (NodeId, Instant),
+    /// The first dump of its latest state, if there are replicas to wait for.
+    shown: Option<(Position, Value)>,
+}
+
+/// What a reference instance must repeat.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Made {
+    pub groups: BTreeMap<Group, MadeOnGroup>,
+    /// The wall clock's time at first, and after each step. Empty if the clock was not held.
+    pub held_ns: Vec<i64>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct MadeOnGroup {
+    /// Each has the number of clock steps before it.
+    pub answered: Vec<(usize, Operation)>,
+    pub unknown: Option<(usize, Operation)>,
+    pub dumps: Vec<Position>,
+}
+
+/// What the replicas of a group should come to show.
+pub(super) enum Expected {
+    Dump(Value),
+    /// The group has changed since its last dump, through this node.
+    AsThrough(NodeId),
+    Unknown,
+}
+
+fn bytes(value: &Value) -> usize {
+    1 + match value {
+        Value::Map(entries) => entries.iter().map(|(key, it)| bytes(key) + bytes(it)).sum(),
+        Value::List(items) | Value::Set(items) => items.iter().map(bytes).sum(),
+        _ => value.as_name().map_or(0, str::len),
+    }
+}
+
+impl State {
+    fn clock_steps(&self) -> usize {
+        self.held_ns.len().saturating_sub(1)
+    }
+}
+
+impl Groups {
+    pub fn new(generator: Generator, has_replicas: bool) -> Groups {
+        Groups {
+            generator,
+            clock: RwLock::default(),
+            has_replicas,
+            state: Mutex::default(),
+        }
+    }
+
+    fn followed(&self, node: NodeId) -> Followed {
+        Followed {
+            made: MadeOnGroup::default(),
+            remembered: self.generator.remembered(),
+            changed: (node, Instant::now()),
+            shown: None,
+        }
+    }
+
+    /// For the groups that had operations before this run began.
+    pub fn add(&self, groups: &[Group], node: NodeId) {
+        self.state
+            .lock()
+            .groups
+            .extend(groups.iter().map(|it| (*it, self.followed(node))));
+    }
+
+    pub fn is_clock_held(&self) -> bool {
+        !self.state.lock().held_ns.is_empty()
+    }
+
+    /// Calls `hold` with the clock's next time.
+    pub fn advance_clock(
+        &self,
+        ms: u32,
+        hold: impl FnOnce(i64) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let held_ns = &mut self.state.lock().held_ns;
+        let ns = held_ns
+            .last()
+            .unwrap_or(&HELD_AT_NS)
+            .saturating_add(i64::from(ms) * 1_000_000);
+        hold(ns).map(|()| held_ns.push(ns))
+    }
+
+    /// A planned call as it is sent, and the earliest time for that. `None` if it is left out.
+    pub fn prepare(&self, call: &GrammarCall) -> Option<(GrammarCall, Option<Instant>)> {
+        let (state, nothing) = (self.state.lock(), self.generator.remembered());
+        let followed = state.groups.get(&call.group()?);
+        let remembered = followed.map_or(&nothing, |it| &it.remembered);
+        let filled = |it: &Operation| {
+            remembered
+                .fill(it)
+                .filter(|it| !it.needs_clock || !state.held_ns.is_empty())
+        };
+        Some(match call {
+            _ if followed.is_some_and(|it| it.made.unknown.is_some()) => return None,
+            GrammarCall::Op(it) => (GrammarCall::Op(filled(it)?), None),
+            GrammarCall::Admin(it) => (GrammarCall::Admin(filled(it)?), None),
+            GrammarCall::Dump(it) => {
+                let settled = followed?.changed.1 + self.generator.settle();
+                (
+                    GrammarCall::Dump(self.generator.dump(it.group, remembered)),
+                    Some(settled),
+                )
+            }
+            GrammarCall::ClockStepMs(_) => return None,
+        })
+    }
+
+    /// Returns the outcome to record.
+    pub fn note(&self, node: NodeId, call: &GrammarCall, outcome: Outcome) -> Outcome {
+        let mut state = self.state.lock();
+        let clock_steps = state.clock_steps();
+        match (call, &outcome) {
+            (_, Outcome::Fail(_)) => {}
+            (GrammarCall::Dump(_), Outcome::Ok(Some(it))) if bytes(it) > DUMP_BYTES_MAX => {
+                return Outcome::ClientBroken(format!(
+                    "a dump has more than {DUMP_BYTES_MAX} bytes; make each read of `dump` return \
+                     only the data of its {}, or a hash of it",
+                    dumps::GROUP
+                ));
+            }
+            (GrammarCall::Dump(dump), Outcome::Ok(Some(responses))) => {
+                if let Some(it) = state
+                    .groups
+                    .get_mut(&dump.group)
+                    .filter(|it| it.made.unknown.is_none())
+                {
+                    let position = Position {
+                        operations: it.made.answered.len(),
+                        clock_steps,
+                    };
+                    if it.made.dumps.last() != Some(&position) {
+                        it.made.dumps.push(position);
+                        it.shown = self
+                            .has_replicas
+                            .then(|| (position, call.recorded(responses.clone())));
+                    }
+                }
+            }
+            (GrammarCall::Op(operation), _) => {
+                let it = state
+                    .groups
+                    .entry(operation.group)
+                    .or_insert_with(|| self.followed(node));
+                let made = (
+                    clock_steps,
+                    Operation {
+                        sent: String::new(),
+                        ..operation.clone()
+                    },
+                );
+                it.changed = (node, Instant::now());
+                match &outcome {
+                    _ if it.made.unknown.is_some() => {}
+                    Outcome::Ok(Some(responses)) => {
+                        it.remembered.note(operation, responses);
+                        it.made.answered.push(made);
+                    }
+                    _ => it.made.unknown = Some(made),
+                }
+            }
+            _ => {}
+        }
+        outcome
+    }
+
+    /// Those with an operation of unknown outcome come last, when the replicas have caught up.
+    pub fn all(&self) -> Vec<Group> {
+        let state = self.state.lock();
+        let those = |is_known| {
+            state
+                .groups
+                .iter()
+                .filter(move |it| it.1.made.unknown.is_none() == is_known)
+        };
+        those(true).chain(those(false)).map(|it| *it.0).collect()
+    }
+
+    pub fn dump(&self, group: Group) -> Dump {
+        self.generator
+            .dump(group, &self.state.lock().groups[&group].remembered)
+    }
+
+    pub fn expected(&self, group: Group) -> Expected {
+        let state = self.state.lock();
+        let it = &state.groups[&group];
+        let now = Position {
+            operations: it.made.answered.len(),
+            clock_steps: state.clock_steps(),
+        };
+        match &it.shown {
+            _ if !self.has_replicas || it.made.unknown.is_some() => Expected::Unknown,
+            Some((position, dump)) if *position == now => Expected::Dump(dump.clone()),
+            _ => Expected::AsThrough(it.changed.0),
+        }
+    }
+
+    pub fn take_made(&self) -> Made {
+        let State { groups, held_ns } = std::mem::take(&mut *self.state.lock());
+        Made {
+            groups: groups
+                .into_iter()
+                .map(|(group, it)| (group, it.made))
+                .collect(),
+            held_ns,
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Makes the calls of a workload with a grammar, from the first dumps to the last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use faultbench_checkers::Value;
+use faultbench_checkers::dumps;
+use faultbench_workloads::Call;
+use faultbench_workloads::grammar::{Dump, GrammarCall};
+use serde_json::json;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{RETRY_PAUSE, Unserved, Worker};
+use crate::runner::groups::{Expected, Groups};
+use crate::runner::queue::Tally;
+use crate::runner::{MUST_SUCCEED_WITHIN, RunContext};
+
+fn advance_clock(context: &RunContext, groups: &Groups, ms: u32) -> Result<(), String> {
+    let testbed = context.testbed.as_ref().ok_or("there are no nodes")?;
+    groups.advance_clock(ms, |ns| testbed.clocks()?.hold_all(ns))
+}
+
+/// Holds the clocks, and records how each node's dump of an empty group looks. Returns a warning if
+/// the clocks cannot be held.
+pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Option<String>, String> {
+    let Some(groups) = &context.groups else {
+        return Ok(None);
+    };
+    let event = json!({ "ignore": groups.generator.grammar.ignore });
+    context.recorder.events().write(dumps::GRAMMAR, &event);
+    let unheld = context
+        .plan
+        .holds_clock()
+        .then(|| advance_clock(context, groups, 0));
+    for node in context.topology.servers() {
+        let (mut worker, probe) = (
+            Worker::before_faults(node, context),
+            context.workload.probe(),
+        );
+        let served = worker
+            .call_until_ok(&probe, Instant::now() + MUST_SUCCEED_WITHIN)
+            .await;
+        served.map_err(|why| {
+            format!(
+                "the first dump did not succeed within {MUST_SUCCEED_WITHIN:?}: {}",
+                why.reason()
+            )
+        })?;
+    }
+    Ok(unheld.and_then(Result::err).map(|why| {
+        format!(
+            "the rules under `needs-clock` were left out, because the clocks cannot be held: {why}"
+        )
+    }))
+}
+
+impl Worker {
+    pub(super) async fn call_on_group(
+        &mut self,
+        groups: &Groups,
+        planned: &GrammarCall,
+        tally: &Tally,
+    ) {
+        if let GrammarCall::ClockStepMs(ms) = *planned {
+            let _alone = groups.clock.write().await;
+            if groups.is_clock_held() && advance_clock(&self.context, groups, ms).is_ok() {
+                self.context
+                    .record_event(dumps::CLOCK_STEP, Value::Int(ms.into()));
+                sleep(groups.generator.settle()).await;
+            }
+        }
+        let Some((call, earliest)) = groups.prepare(planned) else {
+            return tally.note_left_out();
+        };
+        if let Some(earliest) = earliest.filter(|it| *it > Instant::now()) {
+            sleep_until(earliest).await;
+        }
+        // A shrunk plan needs each of its calls.
+        let setting = &self.context.plan.setting;
+        let patience = if setting.origin.is_some() { setting.op_timeout() } else { Duration::ZERO };
+        let _shared = groups.clock.read().await;
+        tally.note_issued();
+        if self
+            .call_once_available(&call.into(), Instant::now() + patience)
+            .await
+            .is_ok()
+        {
+            tally.note_succeeded();
+        }
+        self.replace_if_stuck().await;
+    }
+
+    /// Reads this node's copy of every group. `patience` is for each call.
+    pub(in crate::runner) async fn dump_all(&mut self, patience: Duration) -> Result<(), Unserved> {
+        let context = Arc::clone(&self.context);
+        let Some(groups) = &context.groups else {
+            return Ok(());
+        };
+        sleep(groups.generator.settle()).await;
+        let (mut through, mut lag) = (BTreeMap::new(), groups.generator.replica_lag());
+        for group in groups
+            .all()
+            .into_iter()
+            .take_while(|_| !context.stop.is_requested())
+        {
+            let dump = groups.dump(group);
+            if let Expected::AsThrough(node) = groups.expected(group) {
+                let worker = through
+                    .entry(node)
+                    .or_insert_with(|| Some(Worker::new(node, &context)));
+                // That node's own reader reports it if the node does not serve.
+                if let Some(it) = worker
+                    && it.dump(&dump, Duration::ZERO).await.is_err()
+                {
+                    *worker = None;
+                }
+            }
+            let mut dump = Dump {
+                is_local: true,
+                ..dump
+            };
+            let (expected, began) = (groups.expected(group), Instant::now());
+            loop {
+                let own = self.dump(&dump, patience).await?;
+                let ignore = &groups.generator.grammar.ignore;
+                if !matches!(&expected, Expected::Dump(it) if !dumps::nodes_agree(ignore, it, &own))
+                {
+                    break;
+                } else if began.elapsed() >= lag {
+                    lag = Duration::ZERO;
+                    break;
+                }
+                sleep(RETRY_PAUSE.max(began.elapsed() / 4)).await;
+                dump.is_retry = true;
+            }
+        }
+        Ok(())
+    }
+
+    async fn dump(&mut self, dump: &Dump, patience: Duration) -> Result<Value, Unserved> {
+        let deadline = Instant::now() + patience;
+        let call = GrammarCall::Dump(dump.clone());
+        let has_no_copy = |why: &Unserved| dump.is_local && matches!(why, Unserved::Declined(_));
+        self.result = Some(Value::Nil);
+        self.call_until(&call.clone().into(), deadline, has_no_copy)
+            .await?;
+        if self.result == Some(Value::Nil) {
+            let anywhere = Call::from(GrammarCall::Dump(Dump {
+                is_local: false,
+                is_retry: false,
+                ..dump.clone()
+            }));
+            self.call_until_ok(&anywhere, deadline).await?;
+        }
+        Ok(call.recorded(self.result.take().unwrap_or_default()))
+    }
+}

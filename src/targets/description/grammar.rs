@@ -1,0 +1,125 @@
+//! Completes and checks the grammars of a target file.
+
+use faultbench_workloads::grammar::{Generator, Grammar, GrammarError};
+use toml::de::DeTable;
+
+use super::Description;
+use crate::targets::grammars::GRAMMARS;
+use crate::text::names;
+
+/// The line of the wrong entry, or else of the closest table that the file has.
+fn line_of(text: &str, workload: &str, error: &GrammarError) -> Option<usize> {
+    let file = DeTable::parse(text).ok()?;
+    let mut found = file.get_ref().get("workload")?;
+    for key in [workload, "grammar"]
+        .into_iter()
+        .chain(error.keys.iter().map(String::as_str))
+    {
+        found = found.get_ref().get(key).unwrap_or(found);
+    }
+    let found = error
+        .entry
+        .and_then(|it| found.get_ref().get(it))
+        .unwrap_or(found);
+    Some(text.get(..found.span().start)?.split('\n').count())
+}
+
+fn complete(grammar: &mut Grammar, options: &[&str]) -> Result<(), GrammarError> {
+    let own_first = grammar.first.len();
+    while let Some(name) = &grammar.include {
+        let wrong = |problem| GrammarError::at(&["include"], None, problem);
+        let missing = || {
+            wrong(names::missing(
+                "built-in grammar",
+                name,
+                GRAMMARS.iter().map(|it| it.0),
+            ))
+        };
+        let (_, text) = GRAMMARS
+            .iter()
+            .find(|it| it.0 == name)
+            .ok_or_else(missing)?;
+        grammar.add(toml::from_str(text).map_err(|error| wrong(error.to_string()))?);
+    }
+    if let Some(name) = grammar
+        .options
+        .keys()
+        .find(|it| !options.contains(&it.as_str()))
+    {
+        let problem = names::missing("option", name, options.iter().copied());
+        return Err(GrammarError::at(&["options", name], None, problem));
+    }
+    let generator = Generator::of(grammar, None).map_err(|error| {
+        let included = if error.keys == ["first"] { grammar.first.len() - own_first } else { 0 };
+        GrammarError {
+            entry: error.entry.and_then(|it| it.checked_sub(included)),
+            ..error
+        }
+    })?;
+    let problem = "no read names its group; put {group} into the name of every key or table, so \
+                   that clients do not change each other's data";
+    if generator.names_group() {
+        Ok(())
+    } else {
+        Err(GrammarError::at(&["dump"], None, problem))
+    }
+}
+
+impl Description {
+    pub(super) fn complete_grammars(&mut self, text: &str) -> Result<(), String> {
+        let options = Vec::from_iter(self.options.keys().map(String::as_str));
+        for (name, workload) in &mut self.workload {
+            let completed = workload
+                .grammar
+                .iter_mut()
+                .try_for_each(|it| complete(it, &options));
+            completed.map_err(|error| {
+                let line = line_of(text, name, &error).map(|it| format!("line {it}: "));
+                format!(
+                    "{}[workload.{name}.grammar] {error}",
+                    line.unwrap_or_default()
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    pub fn has_grammar(&self, workload: &str) -> bool {
+        self.workload
+            .get(workload)
+            .is_some_and(|it| it.grammar.is_some())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_grammar_gets_an_error_with_its_line() {
+        let start =
+            "client = 'stdio'\n[[process]]\ncommand = ['x']\n[workload.api.grammar]\nops = ['A']\n";
+        for (fields, expected) in [
+            (
+                "dump = [\n'{group}',\n'{kye}']",
+                "line 8: [workload.api.grammar] `dump`: there is no rule `kye`",
+            ),
+            (
+                "dump = ['a']",
+                "line 6: [workload.api.grammar] `dump`: no read names its group",
+            ),
+            (
+                "[workload.api.grammar.rules]\nb = ['']\na = ['{a}']",
+                "line 8: [workload.api.grammar] `rules.a`",
+            ),
+            ("\ninclude = 'reddis'", "line 7: "),
+            ("options.size = '1'", "line 6: "),
+            ("\nadmin = [{ text = 'a', wieght = 1 }]", "line 7,"),
+            ("", "line 4: "),
+        ] {
+            let error =
+                Description::parse(&format!("{start}{fields}"), "t", ".".into()).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Arranges a grammar's operations into a load.
+//!
+//! A group is idle between two dumps for most of the run. So whenever a fault comes, nearly all
+//! groups are compared across it, and neither side has to wait for the other.
+
+use std::collections::VecDeque;
+
+use proptest::prelude::*;
+use proptest::test_runner::TestRng;
+
+use super::expansion::{Random, Swarm};
+use super::generator::{GROUPS_MAX, Generator};
+use crate::call::grammar::{GrammarCall, Group};
+
+const VISITS_PER_GROUP_MAX: u32 = 4;
+const OPERATIONS_PER_VISIT_MAX: usize = 24;
+const VISITS_PER_ADMIN_ACTION: u32 = 16;
+const CLOCK_STEPS_MAX: u32 = 4;
+const DROPPED_BY_RUN_PERCENT: u32 = 10;
+const DROPPED_BY_GROUP_PERCENT: [u32; 3] = [0, 20, 50];
+const LOAD_BYTES_MAX: usize = 1 << 30;
+
+/// Each call with the number of its client.
+type Load = Vec<(usize, GrammarCall)>;
+
+#[derive(Default)]
+struct Client {
+    /// The rest of its visit to a group.
+    due: VecDeque<GrammarCall>,
+    open: Vec<OpenGroup>,
+}
+
+/// A group that may get more operations.
+struct OpenGroup {
+    group: Group,
+    swarm: Swarm,
+    visits: u32,
+}
+
+struct Drawing<'a> {
+    generator: &'a Generator,
+    rng: TestRng,
+    swarm: Swarm,
+    groups: u32,
+    last_unique: u64,
+    bytes: usize,
+}
+
+impl Generator {
+    /// A load of `count` calls. It is an error if the load exceeds a limit.
+    pub fn load(&self, count: u64, clients: usize) -> BoxedStrategy<Result<Load, String>> {
+        let generator = self.clone();
+        let draw = move |(), rng| {
+            let mut drawing = Drawing {
+                generator: &generator,
+                swarm: Swarm::dropping(DROPPED_BY_RUN_PERCENT),
+                groups: 0,
+                last_unique: 0,
+                bytes: 0,
+                rng,
+            };
+            drawing.load(count, clients)
+        };
+        Just(()).prop_perturb(draw).boxed()
+    }
+}
+
+impl Drawing<'_> {
+    fn load(&mut self, count: u64, clients: usize) -> Result<Load, String> {
+        let steps_ms = &self.generator.grammar.clock_steps_ms;
+        let steps =
+            if steps_ms.is_empty() { 0 } else { self.rng.random_range(0..=CLOCK_STEPS_MAX) };
+        let steps = Vec::from_iter((0..steps).map(|_| self.rng.random_range(0..=count)));
+        // In a short load, the visits must be short enough for the first dumps to come early.
+        let operations_max = (count as usize / clients / 8).clamp(2, OPERATIONS_PER_VISIT_MAX);
+        let mut all = Vec::from_iter((0..clients).map(|_| Client::default()));
+        let mut load = Vec::new();
+        for (n, at) in (0..count).zip((0..clients).cycle()) {
+            if all[at].due.is_empty() {
+                self.visit(&mut all[at], operations_max);
+            }
+            let call = match steps.contains(&n) {
+                true => {
+                    GrammarCall::ClockStepMs(steps_ms[self.rng.random_range(0..steps_ms.len())])
+                }
+                false => all[at].due.pop_front().expect("every visit has a dump"),
+            };
+            load.push((at, call));
+            if self.groups >= GROUPS_MAX || self.bytes > LOAD_BYTES_MAX {
+                return Err(format!(
+                    "the plan has more than {GROUPS_MAX} groups or {LOAD_BYTES_MAX} bytes of \
+                     operations; lower --rate or --time-limit"
+                ));
+            }
+        }
+        Ok(load)
+    }
+
+    fn visit(&mut self, client: &mut Client, operations_max: usize) {
+        let generator = self.generator;
+        let (mut open, first) = if !client.open.is_empty() && self.rng.random_ratio(3, 5) {
+            let open = client
+                .open
+                .swap_remove(self.rng.random_range(0..client.open.len()));
+            client.due.push_back(GrammarCall::dump(open.group));
+            (open, &[][..])
+        } else {
+            self.groups += 1;
+            let dropped = self.rng.random_range(0..DROPPED_BY_GROUP_PERCENT.len());
+            let swarm = Swarm::dropping(DROPPED_BY_GROUP_PERCENT[dropped]);
+            (
+                OpenGroup {
+                    group: Group(self.groups),
+                    swarm,
+                    visits: 0,
+                },
+                &generator.first[..],
+            )
+        };
+        let count = self.rng.random_range(1..=operations_max);
+        let admin = generator
+            .admin
+            .filter(|_| self.rng.random_ratio(1, VISITS_PER_ADMIN_ACTION));
+        let mut random = Random {
+            rng: &mut self.rng,
+            of_run: &mut self.swarm,
+            of_group: &mut open.swarm,
+            last_unique: &mut self.last_unique,
+        };
+        let mut draw = |rule| {
+            let drawn = generator.operation(rule, open.group, &mut random);
+            drawn.inspect(|it| self.bytes += it.text.len())
+        };
+        let rules = first
+            .iter()
+            .copied()
+            .chain(std::iter::repeat_n(generator.ops, count));
+        client
+            .due
+            .extend(rules.filter_map(&mut draw).map(GrammarCall::Op));
+        client.due.push_back(GrammarCall::dump(open.group));
+        client
+            .due
+            .extend(admin.and_then(draw).map(GrammarCall::Admin));
+        open.visits += 1;
+        client
+            .open
+            .extend((open.visits < VISITS_PER_GROUP_MAX).then_some(open));
+    }
+}
