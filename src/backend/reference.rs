@@ -38,8 +38,9 @@ use crate::targets;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 use replay::{Replaying, Task};
 
-const INSTANCES_MAX: usize = 16;
-/// After this time, instances are started only for differences that have had too few.
+const INSTANCES_MAX: usize = 20;
+/// After this time, instances are started only for differences that have had too few. A shrunk
+/// plan, whose difference is already known, gets no others at all.
 const LEARNING_TIME: Duration = Duration::from_secs(3);
 
 pub(super) struct Reference<'a> {
@@ -152,8 +153,9 @@ impl Reference<'_> {
             };
             if number >= if self.has_crash_states { INSTANCES_MIN } else { 1 } {
                 let mut suspects = history.checker.suspects();
-                let has_time = learning.get_or_insert_with(Instant::now).elapsed() < LEARNING_TIME;
-                suspects.retain(|it| has_time || it.instances < INSTANCES_MIN);
+                let has_time = learning.get_or_insert_with(Instant::now).elapsed() < LEARNING_TIME
+                    && self.setting.origin.is_none();
+                suspects.retain(|it| has_time || !it.is_certain);
                 task.lets_time_pass = suspects
                     .iter()
                     .any(|it| it.may_be_time && it.instances == 1);

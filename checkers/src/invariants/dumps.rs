@@ -35,7 +35,9 @@ use recorded::Recorded;
 pub use recorded::{Position, Replay};
 
 /// A difference that could be chance counts once this many reference instances have agreed.
-pub const INSTANCES_MIN: usize = 4;
+pub const INSTANCES_MIN: usize = 6;
+/// The same for the order of a list, which often has only two elements.
+const INSTANCES_FOR_ORDER_MIN: usize = 12;
 /// Further instances get this many of the groups that differ in the same way.
 const GROUPS_PER_DIFFERENCE: usize = 3;
 const LISTED_GROUPS_MAX: usize = 1000;
@@ -50,8 +52,19 @@ pub struct Suspect {
     pub until: Position,
     /// The instances that have come so far.
     pub instances: usize,
+    /// They are enough for a finding.
+    pub is_certain: bool,
     /// Only a value differs, which may be a time.
     pub may_be_time: bool,
+}
+
+fn is_certain(mismatch: &Mismatch<'_>) -> bool {
+    let needed = if mismatch.difference.kind == ignored::Kind::Order {
+        INSTANCES_FOR_ORDER_MIN
+    } else {
+        INSTANCES_MIN
+    };
+    !mismatch.may_be_chance() || mismatch.instances() >= needed
 }
 
 impl Dumps {
@@ -71,15 +84,19 @@ impl Dumps {
                 group: it.group.name.clone(),
                 until: it.position,
                 instances: it.instances(),
+                is_certain: is_certain(it),
                 may_be_time: it.difference.kind == ignored::Kind::Value,
             })
             .collect()
     }
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>) {
-        let is_certain =
-            |it: &&Mismatch<'_>| !it.may_be_chance() || it.instances() >= INSTANCES_MIN;
-        let certain = BTreeSet::from_iter(found.iter().filter(is_certain).map(Mismatch::signature));
+        let certain = BTreeSet::from_iter(
+            found
+                .iter()
+                .filter(|it| is_certain(it))
+                .map(Mismatch::signature),
+        );
         let open = Vec::from_iter(found.extract_if(.., |it| !certain.contains(&it.signature())));
         let listed = found.iter().take(LISTED_GROUPS_MAX).map(|it| {
             json!({
@@ -101,7 +118,7 @@ impl Dumps {
         );
         if let Some(open) = open.first() {
             report.doubt(format!(
-                "`{}` differs in group {}, but fewer than {INSTANCES_MIN} reference instances have \
+                "`{}` differs in group {}, but too few reference instances have \
                  shown whether it varies by itself",
                 open.subject(),
                 open.group.name

@@ -138,6 +138,14 @@ impl Swarm {
         }
     }
 
+    /// Draws all weights now, so that they do not depend on the length of the load.
+    pub fn for_all(mut self, rules: &Rules, rng: &mut TestRng) -> Swarm {
+        for (at, rule) in rules.all.iter().enumerate() {
+            self.weights(at, &rule.weights(), rng);
+        }
+        self
+    }
+
     fn weights(&mut self, rule: usize, all: &[u32], rng: &mut TestRng) -> &mut Vec<u32> {
         self.weights.entry(rule).or_insert_with(|| {
             let kept = |it: &u32| if rng.random_ratio(self.dropped_percent, 100) { 0 } else { *it };
@@ -156,8 +164,7 @@ pub(super) struct Random<'a> {
 
 impl Choices for Random<'_> {
     fn alternative(&mut self, at: usize, rule: &Rule) -> usize {
-        let all = Vec::from_iter(rule.alternatives.iter().map(|it| it.weight));
-        let of_run = self.of_run.weights(at, &all, self.rng);
+        let of_run = self.of_run.weights(at, &rule.weights(), self.rng);
         let weights = self.of_group.weights(at, of_run, self.rng);
         let mut left = self
             .rng

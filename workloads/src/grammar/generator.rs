@@ -30,7 +30,7 @@ const OP_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub struct Generator {
     pub grammar: Arc<Grammar>,
-    rules: Arc<Rules>,
+    pub(super) rules: Arc<Rules>,
     /// These are positions among the rules.
     pub(super) ops: usize,
     pub(super) first: Vec<usize>,

@@ -50,10 +50,10 @@ impl Generator {
     /// A load of `count` calls. It is an error if the load exceeds a limit.
     pub fn load(&self, count: u64, clients: usize) -> BoxedStrategy<Result<Load, String>> {
         let generator = self.clone();
-        let draw = move |(), rng| {
+        let draw = move |(), mut rng| {
             let mut drawing = Drawing {
                 generator: &generator,
-                swarm: Swarm::dropping(DROPPED_BY_RUN_PERCENT),
+                swarm: Swarm::dropping(DROPPED_BY_RUN_PERCENT).for_all(&generator.rules, &mut rng),
                 groups: 0,
                 last_unique: 0,
                 bytes: 0,

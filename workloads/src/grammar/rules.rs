@@ -40,6 +40,10 @@ pub(super) struct Size {
 }
 
 impl Rule {
+    pub fn weights(&self) -> Vec<u32> {
+        self.alternatives.iter().map(|it| it.weight).collect()
+    }
+
     pub fn least(&self) -> Option<Size> {
         self.alternatives
             .iter()

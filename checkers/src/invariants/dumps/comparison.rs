@@ -236,7 +236,12 @@ impl<'a> Comparison<'a> {
         for group in self.recorded.groups.values() {
             meter.step(0)?;
             let found = [self.against_itself(group), self.against_reference(group)];
-            all.extend(found.into_iter().flatten().min_by_key(|it| it.end.index));
+            all.extend(
+                found
+                    .into_iter()
+                    .flatten()
+                    .min_by_key(|it| (it.anomaly != NO_RESPONSE, it.end.index)),
+            );
         }
         all.sort_by_key(|it| (it.dumps.is_none(), it.position.operations));
         Ok(all)
@@ -284,6 +289,24 @@ impl<'a> Comparison<'a> {
 
     fn against_reference(&mut self, group: &'a Group) -> Option<Mismatch<'a>> {
         let instance = group.instances.first()?;
+        let at = instance.responses.len();
+        if let Some(operation) = group.unknown()
+            && instance.unanswered.is_some()
+            && at + 1 == group.operations.len()
+        {
+            let nothing = Difference {
+                path: String::new(),
+                kind: Kind::Structure,
+                missing: None,
+                sides: [None; 2],
+            };
+            return Some(Mismatch::of_operation(
+                NO_RESPONSE,
+                group,
+                at,
+                (&operation.text, nothing),
+            ));
+        }
         for (at, operation) in group.operations.iter().enumerate() {
             let Some(responses) = &operation.responses else {
                 return self.after_unknown(group, instance, at);
@@ -320,20 +343,7 @@ impl<'a> Comparison<'a> {
         at: usize,
     ) -> Option<Mismatch<'a>> {
         let operation = &group.operations[at];
-        if instance.responses.len() == at && instance.unanswered.is_some() {
-            let nothing = Difference {
-                path: String::new(),
-                kind: Kind::Structure,
-                missing: None,
-                sides: [None; 2],
-            };
-            return Some(Mismatch::of_operation(
-                NO_RESPONSE,
-                group,
-                at,
-                (&operation.text, nothing),
-            ));
-        } else if self.is_random(group, operation) {
+        if self.is_random(group, operation) {
             return None;
         }
         // After a step of the clock, its effect would also depend on when it came.
