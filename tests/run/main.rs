@@ -33,6 +33,7 @@ mod faults;
 #[cfg(target_os = "linux")]
 mod gate;
 #[cfg(target_os = "linux")]
+mod grammars;
 mod hosts;
 #[cfg(target_os = "linux")]
 mod html;
@@ -163,6 +164,7 @@ fn main() -> std::process::ExitCode {
         kept::TESTS,
         starts::TESTS,
         steps::TESTS,
+        grammars::TESTS,
         html::TESTS,
     ];
     trials::run(3 * cores, &tests)

@@ -4,12 +4,12 @@
 //!
 //! | `f` | invocation | `ok` |
 //! |---|---|---|
-//! | `read` | nil, `local` for a node's own copy, or `retry` | a map from each read to its response |
+//! | `read` | nil, `local` for a node's own copy, or `retry` | each read with its response |
 //! | `admin` | requests that must change no dump | their responses |
 //! | any other | requests, one on each line | a list with the response to each |
 //!
-//! The harness adds three events: `grammar` with the [`Ignore`] entries, `clock-step`, and
-//! `reference` with a [`Replay`].
+//! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the planned
+//! operations, `clock-step`, and `reference` with a [`Replay`].
 
 mod comparison;
 mod difference;

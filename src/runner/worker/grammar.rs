@@ -1,6 +1,6 @@
 //! Makes the calls of a workload with a grammar, from the first dumps to the last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,12 +27,21 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
     let Some(groups) = &context.groups else {
         return Ok(None);
     };
-    let event = json!({ "ignore": groups.generator.grammar.ignore });
-    context.recorder.events().write(dumps::GRAMMAR, &event);
+
     let unheld = context
         .plan
         .holds_clock()
         .then(|| advance_clock(context, groups, 0));
+    let planned = context.plan.ops.iter().filter_map(|op| match &op.call {
+        Call::Grammar { call } => Some(&**call),
+        _ => None,
+    });
+    let names = BTreeSet::from_iter(planned.filter_map(|call| match call {
+        GrammarCall::Op(it) if !it.needs_clock || groups.is_clock_held() => Some(it.name),
+        _ => None,
+    }));
+    let event = json!({ "ignore": groups.generator.grammar.ignore, "operations": names });
+    context.recorder.events().write(dumps::GRAMMAR, &event);
     for node in context.topology.servers() {
         let (mut worker, probe) = (
             Worker::before_faults(node, context),

@@ -17,7 +17,9 @@ const OPERATIONS_PER_VISIT_MAX: usize = 24;
 const VISITS_PER_ADMIN_ACTION: u32 = 16;
 const CLOCK_STEPS_MAX: u32 = 4;
 const DROPPED_BY_RUN_PERCENT: u32 = 10;
-const DROPPED_BY_GROUP_PERCENT: [u32; 3] = [0, 20, 50];
+/// Groups take these in turn. With `None`, a group also keeps what its run has dropped, which may
+/// be the only operation that writes.
+const DROPPED_BY_GROUP_PERCENT: [Option<u32>; 4] = [Some(50), None, Some(20), Some(0)];
 const LOAD_BYTES_MAX: usize = 1 << 30;
 
 /// Each call with the number of its client.
@@ -44,6 +46,10 @@ struct Drawing<'a> {
     groups: u32,
     last_unique: u64,
     bytes: usize,
+}
+
+fn dropped_percent(group: Group) -> Option<u32> {
+    DROPPED_BY_GROUP_PERCENT[group.0 as usize % DROPPED_BY_GROUP_PERCENT.len()]
 }
 
 impl Generator {
@@ -106,8 +112,7 @@ impl Drawing<'_> {
             (open, &[][..])
         } else {
             self.groups += 1;
-            let dropped = self.rng.random_range(0..DROPPED_BY_GROUP_PERCENT.len());
-            let swarm = Swarm::dropping(DROPPED_BY_GROUP_PERCENT[dropped]);
+            let swarm = Swarm::dropping(dropped_percent(Group(self.groups)).unwrap_or(0));
             (
                 OpenGroup {
                     group: Group(self.groups),
@@ -121,9 +126,14 @@ impl Drawing<'_> {
         let admin = generator
             .admin
             .filter(|_| self.rng.random_ratio(1, VISITS_PER_ADMIN_ACTION));
+        let mut whole = Swarm::default();
         let mut random = Random {
             rng: &mut self.rng,
-            of_run: &mut self.swarm,
+            of_run: if dropped_percent(open.group).is_some() {
+                &mut self.swarm
+            } else {
+                &mut whole
+            },
             of_group: &mut open.swarm,
             last_unique: &mut self.last_unique,
         };

@@ -283,9 +283,21 @@ impl Recorded {
                     .push((op.index, format!("the clock advances by {} ms", op.value)));
                 true
             }
-            GRAMMAR => Vec::deserialize(&json::of(&op.value)["ignore"])
-                .map(|it| self.ignore = it)
-                .is_ok(),
+            GRAMMAR => {
+                let planned = op
+                    .value
+                    .get("operations")
+                    .and_then(Value::as_items)
+                    .unwrap_or_default();
+                self.successes.extend(
+                    planned
+                        .iter()
+                        .filter_map(|it| Some((it.as_name()?.to_owned(), false))),
+                );
+                Vec::deserialize(&json::of(&op.value)["ignore"])
+                    .map(|it| self.ignore = it)
+                    .is_ok()
+            }
             REFERENCE => self.replay(&op.value).is_some(),
             _ => true,
         };

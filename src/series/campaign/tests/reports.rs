@@ -83,8 +83,12 @@ fn a_known_crash_before_every_read_comes_with_advice() {
     }];
     let mut night = Night::new(1, &[]);
     night.selection.known = known(&crash);
+    search(&mut night, &crash);
+    for facts in night.journal.iter_mut().flat_map(|it| &mut it.facts) {
+        facts.was_checked = false;
+    }
     expect(
-        &search(&mut night, &crash),
+        &night.merge_as_ended(),
         Exit::Coverage,
         &["could hide lost writes"],
     );

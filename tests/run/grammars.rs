@@ -1,0 +1,177 @@
+//! Workloads with a grammar, on a small store that has a bug for each kind of comparison.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use crate::blame::{expect, with_disks};
+use crate::faults::needs;
+use crate::lab::{Ended, Lab, until_covered};
+use crate::real;
+use crate::trials::{Outcome, Skipped, Test, tests};
+
+const KILLS: &str = "--schedule=kill for 20ms every 1s";
+const STATES: &str = "--schedule=crash-states=150";
+
+pub const TESTS: &[Test] = tests![
+    a_correct_store_passes_with_its_random_ids_and_orders,
+    [slow]
+    a_loss_in_a_restart_shows_again_in_a_check_of_the_history,
+    a_rule_that_is_never_sent_is_named,
+    a_reference_must_replace_a_program_of_the_target,
+    a_crash_needs_no_fault => finds(&["--with=bug=crashes"], 3, "cannot lock a note"),
+    a_dump_has_a_limit,
+    [nightly]
+    state_that_no_read_shows => finds(&["--with=bug=forgets-locks", KILLS], 1, "is locked"),
+    a_hang_needs_no_fault => finds(&["--with=bug=hangs"], 1, "No response"),
+    nodes_that_do_not_replicate,
+    a_lifetime_must_survive_a_restart,
+    another_build_is_the_reference,
+    an_operation_is_atomic_in_each_crash_state,
+];
+
+/// A copy of the store, whose files have been through `edit`.
+fn notes(edit: impl Fn(&str) -> String) -> Result<Lab, Skipped> {
+    let lab = real::lab(&["python3"])?;
+    for (name, text) in [
+        ("notes.py", include_str!("../../fixtures/grammar/notes.py")),
+        (
+            "notes.toml",
+            include_str!("../../fixtures/grammar/notes.toml"),
+        ),
+    ] {
+        fs::write(lab.path(name), edit(text)).unwrap();
+    }
+    Ok(lab)
+}
+
+fn run(lab: &Lab, seconds: u32, args: &[&str]) -> Ended {
+    lab.run(&[&["notes.toml", &format!("--time-limit={seconds}s")], args].concat())
+}
+
+/// On a busy machine, a short run may end before the operations that show the bug.
+fn until_failed(lab: &Lab, args: &[&str]) -> Ended {
+    let has_failed = |it: &Ended| {
+        ![0, 4]
+            .map(Into::into)
+            .contains(&it.results()["verdict"]["exit_code"])
+    };
+    let failed = [3, 9]
+        .into_iter()
+        .map(|it| run(lab, it, args))
+        .find(has_failed);
+    failed.unwrap_or_else(|| run(lab, 27, args))
+}
+
+fn finds(args: &[&str], code: i32, text: &str) -> Outcome {
+    let lab = notes(str::to_owned)?;
+    expect(&until_failed(&lab, args), code, text);
+    Ok(())
+}
+
+fn a_correct_store_passes_with_its_random_ids_and_orders() -> Outcome {
+    let lab = notes(str::to_owned)?;
+    let ended = until_covered(|factor| run(&lab, 2 * factor, &[KILLS]));
+    expect(&ended, 0, "id in `PUT` between instances");
+    let figures = &ended.results()["report"]["figures"];
+    for figure in ["compared_with_earlier", "compared_with_reference"] {
+        assert!(figures[figure].as_u64() > Some(0), "{figures}");
+    }
+    Ok(())
+}
+
+fn a_loss_in_a_restart_shows_again_in_a_check_of_the_history() -> Outcome {
+    let lab = notes(str::to_owned)?;
+    expect(
+        &until_failed(&lab, &["--with=bug=loses-tags", KILLS]),
+        1,
+        "`tags` in the response",
+    );
+    fs::copy(lab.latest().join("history.jsonl"), lab.path("alone.jsonl")).unwrap();
+    expect(
+        &lab.faultbench(&["check", "alone.jsonl"]),
+        1,
+        "`tags` in the response",
+    );
+    Ok(())
+}
+
+fn a_rule_that_is_never_sent_is_named() -> Outcome {
+    let lab = notes(|it| it.replace("\"/id\"", "\"/wrong\""))?;
+    expect(
+        &until_covered(|factor| run(&lab, factor, &[])),
+        0,
+        "never succeeded: `DELETE`",
+    );
+    Ok(())
+}
+
+fn a_dump_has_a_limit() -> Outcome {
+    let lab = notes(|it| it.replace("return note and {", "return 'x' * (9 << 20) or {"))?;
+    expect(
+        &run(&lab, 1, &["--op-timeout=100s"]),
+        255,
+        "a dump has more than 16777216 bytes",
+    );
+    Ok(())
+}
+
+fn a_reference_must_replace_a_program_of_the_target() -> Outcome {
+    let ended = run(&notes(str::to_owned)?, 1, &["--reference=pyhton3=notes.py"]);
+    assert!(
+        ended
+            .stderr
+            .contains("does not run this program, but python3"),
+        "{ended}"
+    );
+    Ok(())
+}
+
+fn a_lifetime_must_survive_a_restart() -> Outcome {
+    needs(&Lab::new()?, "clock")?;
+    finds(
+        &["--with=bug=forgets-lifetimes", KILLS],
+        1,
+        "Different response",
+    )
+}
+
+fn another_build_is_the_reference() -> Outcome {
+    let lab = notes(str::to_owned)?;
+    let other = "#!/bin/sh\nexec /usr/bin/python3 -c \"$(sed s/OK/DONE/ \"$1\")\" none";
+    fs::write(lab.path("other"), other).unwrap();
+    fs::set_permissions(lab.path("other"), fs::Permissions::from_mode(0o755)).unwrap();
+    expect(
+        &until_failed(&lab, &["--reference=python3=other"]),
+        1,
+        "\"DONE\"",
+    );
+    Ok(())
+}
+
+fn an_operation_is_atomic_in_each_crash_state() -> Outcome {
+    with_disks()?;
+    let lab = notes(str::to_owned)?;
+    expect(
+        &until_covered(|factor| run(&lab, 2 * factor, &[STATES])),
+        0,
+        "; 0 failed",
+    );
+    let torn = "Wrong data after an interrupted operation";
+    expect(
+        &until_failed(&lab, &[STATES, "--with=bug=renames-in-two-steps"]),
+        1,
+        torn,
+    );
+    expect(
+        &lab.faultbench(&["replay", &lab.latest().display().to_string()]),
+        1,
+        torn,
+    );
+    Ok(())
+}
+
+fn nodes_that_do_not_replicate() -> Outcome {
+    let lab = notes(|it| it.replace("[[process]]", "[role.store]\nnodes = 2"))?;
+    expect(&until_failed(&lab, &[]), 1, "Replicas differ");
+    Ok(())
+}
