@@ -45,6 +45,8 @@ pub struct Worker {
     result: Option<Value>,
     /// The next call has this much more time than usual.
     extension: Duration,
+    /// A call in a burst of a shrunk grammar was not served, so the others would only wait in vain.
+    has_given_up: bool,
 }
 
 /// Why a call did not succeed, as far as is known.
@@ -98,6 +100,7 @@ impl Worker {
             holds: None,
             result: None,
             extension: Duration::ZERO,
+            has_given_up: false,
         }
     }
 

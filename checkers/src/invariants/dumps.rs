@@ -143,6 +143,7 @@ impl Checker for Dumps {
             Ok(found) => self.add_findings(&mut report, found),
             Err(exhausted) => report.doubt(exhausted.to_string()),
         }
+        report.figure("succeeded", self.0.requests(true));
         report.figure("groups", self.0.groups.len());
         report.figure("compared_with_earlier", comparison.with_earlier);
         report.figure("compared_between_nodes", comparison.between_nodes);
@@ -151,7 +152,7 @@ impl Checker for Dumps {
             &mut report,
             "never_succeeded",
             "never succeeded",
-            self.0.never_succeeded(),
+            self.0.requests(false),
         );
         findings::add_list(
             &mut report,

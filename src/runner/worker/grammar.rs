@@ -79,7 +79,7 @@ impl Worker {
                 sleep(groups.generator.settle()).await;
             }
         }
-        let Some((call, earliest)) = groups.prepare(planned) else {
+        let Some((call, earliest)) = groups.prepare(planned).filter(|_| !self.has_given_up) else {
             return tally.note_left_out();
         };
         if let Some(earliest) = earliest.filter(|it| *it > Instant::now()) {
@@ -88,6 +88,7 @@ impl Worker {
         // A shrunk plan needs each of its calls.
         let setting = &self.context.plan.setting;
         let patience = if setting.origin.is_some() { setting.op_timeout() } else { Duration::ZERO };
+        let is_shrinking = setting.origin.is_some() && !setting.bursts.is_empty();
         let _shared = groups.clock.read().await;
         tally.note_issued();
         if self
@@ -96,6 +97,8 @@ impl Worker {
             .is_ok()
         {
             tally.note_succeeded();
+        } else {
+            self.has_given_up = is_shrinking;
         }
         self.replace_if_stuck().await;
     }

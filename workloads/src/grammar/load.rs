@@ -15,7 +15,7 @@ use crate::call::grammar::{GrammarCall, Group};
 const VISITS_PER_GROUP_MAX: u32 = 4;
 const OPERATIONS_PER_VISIT_MAX: usize = 24;
 const VISITS_PER_ADMIN_ACTION: u32 = 16;
-const CLOCK_STEPS_MAX: u32 = 4;
+const CLOCK_STEPS_MAX: u32 = 3;
 const DROPPED_BY_RUN_PERCENT: u32 = 10;
 /// Groups take these in turn. With `None`, a group also keeps what its run has dropped, which may
 /// be the only operation that writes.
@@ -75,7 +75,7 @@ impl Drawing<'_> {
     fn load(&mut self, count: u64, clients: usize) -> Result<Load, String> {
         let steps_ms = &self.generator.grammar.clock_steps_ms;
         let steps =
-            if steps_ms.is_empty() { 0 } else { self.rng.random_range(0..=CLOCK_STEPS_MAX) };
+            if steps_ms.is_empty() { 0 } else { self.rng.random_range(1..=CLOCK_STEPS_MAX) };
         let steps = Vec::from_iter((0..steps).map(|_| self.rng.random_range(0..=count)));
         // In a short load, the visits must be short enough for the first dumps to come early.
         let operations_max = (count as usize / clients / 8).clamp(2, OPERATIONS_PER_VISIT_MAX);

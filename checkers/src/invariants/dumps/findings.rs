@@ -133,7 +133,7 @@ fn steps(mismatch: &Mismatch<'_>, recorded: &Recorded, request: &str) -> Vec<Jso
     steps.extend(
         operations
             .iter()
-            .map(|it| (it.end.index, json!({ "request": it.text }))),
+            .map(|it| (it.end.index, json!({ "request": it.text, "name": it.name }))),
     );
     let events = recorded.events.iter().filter(|it| span.contains(&it.0));
     steps.extend(events.map(|(index, event)| (*index, json!({ "event": event }))));

@@ -342,12 +342,13 @@ impl Recorded {
         Some(())
     }
 
-    pub fn never_succeeded(&self) -> Vec<String> {
+    /// The names of the operations and reads that have succeeded at least once, or of the others.
+    pub fn requests(&self, has_succeeded: bool) -> Vec<String> {
         let operations = self.successes.iter().map(|(name, has)| (&**name, has));
         let all = operations.chain(self.reads.iter().map(|(read, has)| (&**read, has)));
-        let never = all
-            .filter(|(_, has)| !**has)
+        let names = all
+            .filter(|(_, has)| **has == has_succeeded)
             .map(|(name, _)| format!("`{name}`"));
-        BTreeSet::from_iter(never).into_iter().collect()
+        BTreeSet::from_iter(names).into_iter().collect()
     }
 }
