@@ -29,6 +29,7 @@ pub(crate) mod programs;
 mod rabbitmq;
 pub mod ready;
 mod redis;
+mod responses;
 pub(crate) mod secrets;
 pub mod sql;
 pub(crate) mod start_modes;

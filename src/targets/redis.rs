@@ -3,6 +3,7 @@
 pub mod cluster;
 pub mod commands;
 pub mod lock;
+mod requests;
 pub mod resp;
 pub mod sentinel;
 mod wire;

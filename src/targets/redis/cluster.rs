@@ -2,7 +2,8 @@
 //! redirects. After an error, the client reconnects, trying its own node first. During a partition,
 //! each client is on the same side as its node.
 //!
-//! All keys share one hash slot. The primary that owns this slot counts as the `leader`.
+//! All keys share one hash slot, except those of a grammar. The primary that owns this slot counts
+//! as the `leader`.
 
 use futures_util::future::BoxFuture;
 use std::net::SocketAddr;
@@ -11,11 +12,11 @@ use faultbench_workloads::{Call, Outcome};
 
 use super::commands::{Done, Durability, TAG, perform};
 use super::sentinel::durability;
-use super::wire::Wire;
+use super::wire::{Wire, WireError};
 use crate::plan::Setting;
 use crate::runner::client::Client;
 use crate::targets::location::ClientLocation;
-use crate::targets::outcomes::unavailable;
+use crate::targets::outcomes::{declined, unavailable};
 use crate::targets::{Driver, NodeStatus, Options};
 use crate::topology::node::NodeId;
 
@@ -38,6 +39,7 @@ impl Driver for Cluster {
             durability: self.durability,
             location,
             owner: None,
+            own: None,
             contacted: None,
         })
     }
@@ -86,6 +88,8 @@ struct ClusterClient {
     location: ClientLocation,
     /// The connection to the last known owner of the keys.
     owner: Option<Wire>,
+    /// For the dumps of this node's own copy.
+    own: Option<Wire>,
     contacted: Option<NodeId>,
 }
 
@@ -96,6 +100,10 @@ impl Client for ClusterClient {
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            if matches!(call, Call::Grammar { call } if call.is_local()) {
+                self.contacted = Some(self.location.node);
+                return self.read_own_copy(call).await.unwrap_or_else(unavailable);
+            }
             self.contacted = None;
             let mut connection = match self.owner.take() {
                 Some(connection) => connection,
@@ -135,6 +143,25 @@ fn moved_to(error: &str) -> Option<SocketAddr> {
 }
 
 impl ClusterClient {
+    async fn read_own_copy(&mut self, call: &Call) -> Result<Outcome, String> {
+        let mut own = match self.own.take() {
+            Some(own) => own,
+            None => {
+                let mut own = Wire::open(&self.location, self.location.server()).await?;
+                own.ask(&[&"READONLY"]).await.map_err(WireError::reason)?;
+                own
+            }
+        };
+        match perform(&mut own, call, self.durability).await {
+            Done::Refused(error) if moved_to(&error).is_some() => Ok(declined(error)),
+            Done::Refused(error) => Err(error),
+            Done::Outcome(outcome) => {
+                self.own = matches!(outcome, Outcome::Ok(_)).then_some(own);
+                Ok(outcome)
+            }
+        }
+    }
+
     /// Connects to any node, trying the client's own node first.
     async fn any_node(&self) -> Result<Wire, String> {
         let nodes = self.location.addresses.len();

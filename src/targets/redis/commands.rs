@@ -3,8 +3,10 @@
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
+use super::requests;
 use super::wire::{Reply, Wire, WireError, command};
 use crate::targets::outcomes::{declined, in_doubt, unsupported};
+use crate::targets::responses::{NoResponse, answered};
 
 /// An atomic compare-and-set. It uses a script, as the Redis documentation for `SET` advises.
 const CAS: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
@@ -86,6 +88,14 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
                 .await?
                 .ints()?;
             Some(ints(&elements))
+        }
+        Call::Grammar { call: drawn } => {
+            return match requests::ask(redis, &drawn.requests()).await {
+                Ok(responses) => Ok(answered(responses)),
+                Err(NoResponse::NoEffect(why)) => Err(WireError::Refused(why)),
+                Err(NoResponse::InDoubt(why)) if call.is_read() => Err(WireError::Refused(why)),
+                Err(other) => Ok(other.outcome(call)),
+            };
         }
         Call::Txn { ops } => return transact(redis, call, ops).await,
         Call::Increment { by } => {

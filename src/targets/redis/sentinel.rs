@@ -13,6 +13,7 @@ use faultbench_workloads::{Call, Outcome};
 use super::SENTINEL_PORT;
 use super::commands::{Done, Durability, perform};
 use super::lock::Locks;
+use super::resp::RespClient;
 use super::wire::{Reply, Wire, WireError, Word};
 use crate::plan::Setting;
 use crate::runner::client::Client;
@@ -64,6 +65,7 @@ impl Driver for Sentinel {
             watched: self.watched.clone(),
             durability: self.durability,
             locks: Locks::new(self.lease),
+            own: RespClient::new(location.server(), location.clone()),
             location,
             primary: None,
             contacted: None,
@@ -163,6 +165,8 @@ struct SentinelClient {
     locks: Locks,
     location: ClientLocation,
     primary: Option<Wire>,
+    /// For the dumps of this node's own copy.
+    own: RespClient,
     contacted: Option<NodeId>,
 }
 
@@ -173,6 +177,10 @@ impl Client for SentinelClient {
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            if matches!(call, Call::Grammar { call } if call.is_local()) {
+                self.contacted = Some(self.location.node);
+                return self.own.call(call).await;
+            }
             self.contacted = None;
             let mut primary = match self.primary.take() {
                 Some(primary) => primary,

@@ -21,7 +21,7 @@ const TEXT_BYTES_MAX: usize = 1 << 20;
 const DEPTH_MAX: usize = 8;
 
 /// Errors that guarantee that the command had no effect.
-const REFUSALS: &[&str] = &[
+pub const REFUSALS: &[&str] = &[
     "READONLY",
     "LOADING",
     "BUSYLOADING",
@@ -40,10 +40,12 @@ const REFUSALS: &[&str] = &[
 
 /// A connection to one server. Do not reuse it after an error.
 pub struct Wire {
-    stream: BufStream<Stream>,
+    pub stream: BufStream<Stream>,
     pub server: SocketAddr,
     /// The prefix of the run's keys.
     pub prefix: String,
+    /// Whether the server knows `ECHO`; `None` until the first request of a grammar.
+    pub echoes: Option<bool>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -97,6 +99,7 @@ impl Wire {
                 stream,
                 server,
                 prefix,
+                echoes: None,
             };
             if let Some(login) = &location.access.login {
                 wire.log_in(login).await?;
@@ -124,14 +127,15 @@ impl Wire {
     }
 
     pub async fn ask(&mut self, words: &[Word<'_>]) -> Result<Reply, WireError> {
-        self.send(command(words)).await?;
+        self.send(command(words).as_bytes()).await?;
         self.reply().await
     }
 
     /// Runs [`command`]s between `MULTI` and `EXEC`, and returns their replies.
     pub async fn transact(&mut self, commands: &[String]) -> Result<Vec<Reply>, WireError> {
         let [begin, end] = [command(&[&"MULTI"]), command(&[&"EXEC"])];
-        self.send(begin + &commands.concat() + &end).await?;
+        self.send((begin + &commands.concat() + &end).as_bytes())
+            .await?;
         let mut first = None;
         for _ in 0..=commands.len() {
             if let Err(WireError::Refused(why) | WireError::Unclear(why)) = self.reply().await {
@@ -145,9 +149,9 @@ impl Wire {
         }
     }
 
-    async fn send(&mut self, commands: String) -> Result<(), WireError> {
+    pub async fn send(&mut self, commands: &[u8]) -> Result<(), WireError> {
         let sent = async {
-            self.stream.write_all(commands.as_bytes()).await?;
+            self.stream.write_all(commands).await?;
             self.stream.flush().await
         };
         sent.await.map_err(unclear)
@@ -301,6 +305,7 @@ mod tests {
                 stream: BufStream::new(stream),
                 server,
                 prefix: String::new(),
+                echoes: None,
             }
         };
         let ask = async {
