@@ -57,7 +57,8 @@ pub(crate) fn suits(workload: &dyn Workload) -> bool {
 /// Whether a server may answer reads before it has applied all that it has recovered.
 pub(crate) fn may_lag(setting: &Setting) -> bool {
     let claims = setting.claims().unwrap_or_default();
-    !claims.iter().any(|it| it.keeps_real_time())
+    // The dumps of a grammar must always be up to date.
+    setting.grammar().is_none() && !claims.iter().any(|it| it.keeps_real_time())
 }
 
 impl Sequel<'_> {

@@ -141,8 +141,11 @@ impl<'a> Comparison<'a> {
     }
 
     fn learn_from_dumps(&mut self, one: &'a Reads, other: &'a Reads, scope: Scope) {
-        for (read, difference) in self.in_dumps(one, other, scope) {
-            self.learn(read, difference, scope);
+        // The order of rows shows only once their ids are ignored.
+        for _ in 0..2 {
+            for (read, difference) in self.in_dumps(one, other, scope) {
+                self.learn(read, difference, scope);
+            }
         }
     }
 

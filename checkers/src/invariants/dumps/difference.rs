@@ -1,5 +1,6 @@
 //! Finds where two responses to one request differ.
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Map, Value as Json};
 
 use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
@@ -40,6 +41,21 @@ pub fn nodes_agree(declared: &[Ignore], one: &Value, other: &Value) -> bool {
                 .all(own, &other[read])
                 .is_empty()
     })
+}
+
+/// Leaves out the fields whose values have only changed places, if there are others. In rows with
+/// random ids and a random order, only the ids then seem to vary.
+fn without_moved(mut found: Vec<Difference<'_>>) -> Vec<Difference<'_>> {
+    let mut balances = FxHashMap::default();
+    for it in &found {
+        for (side, sign) in it.sides.into_iter().zip([1, -1]) {
+            *balances.entry((&it.path, it.missing, side)).or_insert(0) += sign;
+        }
+    }
+    let changed = balances.into_iter().filter(|it| it.1 != 0);
+    let changed = FxHashSet::from_iter(changed.map(|((path, ..), _)| path.clone()));
+    found.retain(|it| changed.is_empty() || changed.contains(&it.path));
+    found
 }
 
 impl<'a> Differ<'a> {
@@ -93,7 +109,11 @@ impl<'a> Differ<'a> {
                 }
                 let sorted = self.of_pairs(path, self.sorted(path, a), self.sorted(path, b));
                 if !sorted.is_empty() {
-                    return if self.varies(path, Kind::Order) { sorted } else { in_place };
+                    return without_moved(if self.varies(path, Kind::Order) {
+                        sorted
+                    } else {
+                        in_place
+                    });
                 }
                 Kind::Order
             }
