@@ -28,6 +28,7 @@ const RESULTS: &str = include_str!("../../docs/guide/results.md");
 const CAMPAIGNS: &str = include_str!("../../docs/guide/campaigns.md");
 const CI: &str = include_str!("../../docs/guide/ci.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
+const WHOLE_API: &str = include_str!("../../docs/guide/whole-api.md");
 const DURABILITY: &str = include_str!("../../docs/guide/durability.md");
 const APPLICATIONS: &str = include_str!("../../docs/guide/applications.md");
 const OWN_TESTS: &str = include_str!("../../docs/guide/own-tests.md");
@@ -65,6 +66,7 @@ pub const TESTS: &[Test] = tests![
     your_store => with_fixtures(YOUR_STORE),
     results => with_fixtures(RESULTS),
     campaigns => with_disks(CAMPAIGNS),
+    whole_api => with_fixtures(WHOLE_API),
     gates => with_fixtures(CI),
     logs => with_fixtures(&other_sections(DEBUGGING)),
     existing_hosts,
