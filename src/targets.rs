@@ -383,7 +383,10 @@ impl Target {
         let (dialect, database) = sql::spoken(&self.description.client).filter(|_| serves)?;
         let place = self.place(location.node, &location.addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
-        Some(SqlClient::new(location.clone(), dialect, database, render))
+        // A grammar's local dumps must not take a proxy's port for that of the servers.
+        let has_grammar = self.description.has_grammar(&self.workload);
+        let at = if has_grammar { self.among_servers(location) } else { location.clone() };
+        Some(SqlClient::new(at, dialect, database, render))
     }
 
     /// Expands a template for a node.

@@ -31,7 +31,7 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
     if let Some(workload) = file
         .workloads
         .iter()
-        .find(|w| !built_in.workloads.contains(w) && !is_suite(w))
+        .find(|w| !built_in.workloads.contains(w) && !is_suite(w) && !file.has_grammar(w))
     {
         let known = built_in.workloads.iter().map(String::as_str);
         let missing = names::missing("workload", workload, known);

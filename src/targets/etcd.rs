@@ -11,6 +11,7 @@ mod kv;
 mod leadership;
 mod lock;
 mod maintenance;
+mod requests;
 mod watch;
 
 use futures_util::future::BoxFuture;
@@ -21,6 +22,7 @@ use faultbench_workloads::{Call, Outcome};
 use serde_json::{Value as Json, json};
 
 use super::location::ClientLocation;
+use super::responses::answered;
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
@@ -187,6 +189,10 @@ impl Client for Connection {
                 | Call::Revision => {
                     let made = self.watches.call(&mut self.kv, &self.location, call);
                     made.await.unwrap_or_else(|error| error.outcome(call))
+                }
+                Call::Grammar { call: drawn } => {
+                    let asked = requests::ask(&mut self.kv.gateway, drawn).await;
+                    asked.map_or_else(|it| it.outcome(call), answered)
                 }
                 Call::Inspect => leadership::inspect(&mut self.kv.gateway).await,
                 _ => self

@@ -11,12 +11,13 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING};
-use hyper::{HeaderMap, Method, Request, Response, StatusCode};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 
 use super::ANSWER_BYTES_MAX;
 use super::access::Login;
 use super::location::{ClientLocation, connected};
+use super::responses::first_word;
 use crate::runner::client::operation;
 
 /// Not `X-Request-Id`, by which some servers drop duplicates: the numbers recur in every run.
@@ -51,6 +52,17 @@ pub enum HttpError {
     NotSent(String),
     #[error("{0}")]
     InDoubt(String),
+}
+
+/// Splits a grammar's request into its method, path and body.
+pub fn parse_request(request: &str) -> Result<(Method, &str, &str), &'static str> {
+    let (method, rest) = first_word(request);
+    let (path, body) = first_word(rest);
+    let is_path = path.starts_with('/') && !path.starts_with("//") && path.parse::<Uri>().is_ok();
+    match method.parse() {
+        Ok(method) if is_path => Ok((method, path, body)),
+        _ => Err("expected a method, a path without a host, and any body, as in PUT /keys/a 7"),
+    }
 }
 
 impl Http {

@@ -1,5 +1,7 @@
 //! A client that turns each call into one HTTP request, as configured in the target file.
 
+mod requests;
+
 use std::collections::BTreeMap;
 
 use faultbench_workloads::{Call, Outcome};
@@ -13,14 +15,19 @@ use super::http::{Answer, Http, HttpError};
 use super::json;
 use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
+use super::responses::answered;
 use super::template::Template;
 use crate::runner::client::Client;
 use crate::text::shell::excerpt;
 use crate::topology::node::NodeId;
 
+/// The entry of `ops` whose status codes apply to the requests of a grammar.
+const REQUESTS: &str = "requests";
+
 pub struct HttpClient {
     http: Http,
     node: Option<NodeId>,
+    is_own_node: bool,
     routes: BTreeMap<String, Route>,
     /// The headers that name a call's arguments.
     headers_per_call: Vec<(HeaderName, Template)>,
@@ -52,6 +59,7 @@ impl HttpClient {
             format!("/{path}{{key}}")
         };
         let node = location.node_of(server);
+        let is_own_node = node == Some(location.node);
         let mut http = Http::new(location, server);
         let mut headers_per_call = Vec::new();
         for (name, template) in &api.headers {
@@ -67,19 +75,27 @@ impl HttpClient {
                 http.headers.insert(name, value);
             }
         }
-        let defaults = ["read", "write"].map(|f| (f.to_owned(), HttpOp::default()));
+        let defaults = ["read", "write", REQUESTS].map(|f| (f.to_owned(), HttpOp::default()));
         let ops = defaults.into_iter().chain(api.ops.clone());
         let routes = ops.map(|(f, op)| Route::new(&f, op, &path, &render).map(|route| (f, route)));
         Ok(HttpClient {
             http,
             node,
+            is_own_node,
             headers_per_call,
             routes: routes.collect::<Result<_, _>>()?,
         })
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
-        let Some(route) = self.routes.get(call.f()) else {
+        let f = match call {
+            Call::Grammar { call } if call.is_local() && !self.is_own_node => {
+                return declined("the URL does not lead to this node");
+            }
+            Call::Grammar { .. } => REQUESTS,
+            _ => call.f(),
+        };
+        let Some(route) = self.routes.get(f) else {
             return match call {
                 Call::Custom { .. } => Outcome::ClientBroken(format!(
                     "the target file has no [client.http.ops.{}]",
@@ -94,6 +110,10 @@ impl HttpClient {
                 return Outcome::ClientBroken(format!("the header {name} is not valid HTTP"));
             };
             self.http.headers.insert(name, value);
+        }
+        if let Call::Grammar { call: drawn } = call {
+            let asked = requests::ask(&mut self.http, &route.rules, &drawn.requests()).await;
+            return asked.map_or_else(|it| it.outcome(call), answered);
         }
         let path = route.path.render(encoded);
         let body = route

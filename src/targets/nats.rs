@@ -4,6 +4,7 @@
 
 mod digest;
 mod maintenance;
+mod requests;
 mod wire;
 
 use std::time::Duration;
@@ -15,7 +16,8 @@ use serde_json::{Value as Json, json};
 
 use super::drained::{Drained, in_time};
 use super::location::ClientLocation;
-use super::outcomes::{in_doubt, stored, unavailable, unsupported};
+use super::outcomes::{declined, in_doubt, stored, unavailable, unsupported};
+use super::responses::answered;
 use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
@@ -207,6 +209,10 @@ struct Connection {
 impl Client for Connection {
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            let servers = self.location.addresses.len();
+            if servers > 1 && matches!(call, Call::Grammar { call } if call.is_local()) {
+                return declined("only the leader of a stream answers");
+            }
             let mut wire = match self.open.take() {
                 Some(wire) => wire,
                 None => match Wire::open(&self.location, self.location.server()).await {
@@ -214,9 +220,12 @@ impl Client for Connection {
                     Err(reason) => return unavailable(reason),
                 },
             };
-            let outcome = match make(&mut wire, call, &self.drained).await {
-                Ok(outcome) => outcome,
-                Err(reason) => in_doubt(call, reason),
+            let outcome = if let Call::Grammar { call: drawn } = call {
+                let asked = requests::ask(&mut wire, drawn, servers).await;
+                asked.map_or_else(|it| it.outcome(call), answered)
+            } else {
+                let made = make(&mut wire, call, &self.drained).await;
+                made.unwrap_or_else(|reason| in_doubt(call, reason))
             };
             // Disconnect after reading the set, or the consumer would keep delivering messages.
             if matches!(outcome, Outcome::Ok(_)) && *call != Call::ReadSet {

@@ -41,6 +41,8 @@ pub struct Driver {
     pub build: Option<&'static str>,
     /// Takes the place of `COMMAND` in [`DRIVER_TARGET`].
     pub command: &'static str,
+    /// Takes the place of `GRAMMAR`.
+    pub grammar: &'static str,
 }
 
 pub const DRIVER_TARGET: &str = include_str!("ready/driver/engine.toml.in");
@@ -49,12 +51,14 @@ pub const PYTHON_DRIVER: Driver = Driver {
     files: embed!("ready/driver/", "driver.py"),
     build: None,
     command: r#""python3", "{dir}/driver.py""#,
+    grammar: "sqlite",
 };
 
 pub const GO_DRIVER: Driver = Driver {
     files: embed!("ready/driver/", "driver.go", "go.mod"),
     build: Some("go mod tidy && go build"),
     command: r#""{dir}/driver""#,
+    grammar: "key-value",
 };
 
 pub const RUST_DRIVER: Driver = Driver {
@@ -65,4 +69,5 @@ pub const RUST_DRIVER: Driver = Driver {
     ],
     build: Some("cargo build --release"),
     command: r#""{dir}/target/release/driver""#,
+    grammar: "key-value",
 };

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
+use serde_json::Value as Json;
 
 use super::outcomes::{in_doubt, unavailable};
 use crate::text::shell::excerpt;
@@ -26,6 +27,14 @@ impl NoResponse {
         ))
     }
 
+    /// The same problem for a whole operation, whose earlier requests may have taken effect.
+    pub fn after(self, earlier: &[Value]) -> NoResponse {
+        match self {
+            NoResponse::NoEffect(why) if !earlier.is_empty() => NoResponse::InDoubt(why),
+            other => other,
+        }
+    }
+
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             NoResponse::NoEffect(why) => unavailable(why),
@@ -42,6 +51,37 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
         Ok(text) if !text.contains("\\x") => text.into(),
         _ => bytes.escape_ascii().to_string().into(),
     }
+}
+
+/// Also returns the rest, without the spaces before it.
+pub fn first_word(request: &str) -> (&str, &str) {
+    let (word, rest) = request
+        .split_once(char::is_whitespace)
+        .unwrap_or((request, ""));
+    (word, rest.trim_start())
+}
+
+/// An integer that is too large for a history becomes text.
+pub fn document(json: &Json) -> Value {
+    match json {
+        Json::Array(items) => Value::List(items.iter().map(document).collect()),
+        Json::Object(fields) => record(fields.iter().map(|(name, it)| (&**name, document(it)))),
+        _ => super::json::value(json).unwrap_or_else(|| Value::str(&json.to_string())),
+    }
+}
+
+/// JSON if possible, and otherwise text.
+pub fn body(bytes: &[u8]) -> Value {
+    serde_json::from_slice(bytes).map_or_else(|_| Value::str(&text(bytes)), |it| document(&it))
+}
+
+pub fn record<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+    Value::Map(
+        fields
+            .into_iter()
+            .map(|(name, it)| (Value::str(name), it))
+            .collect(),
+    )
 }
 
 pub fn answered(responses: Vec<Value>) -> Outcome {

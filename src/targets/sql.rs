@@ -11,8 +11,10 @@ mod failover;
 mod mysql;
 #[cfg(feature = "databases")]
 mod postgres;
+mod requests;
 mod tables;
 
+use faultbench_checkers::Value;
 use futures_util::future::BoxFuture;
 
 use super::description::{ClientKind, Database};
@@ -87,6 +89,9 @@ pub trait Connection: Send {
     fn node(&self) -> Option<NodeId> {
         None
     }
+
+    /// Runs a grammar's request. An error that depends only on it and on the data is a response.
+    fn respond<'a>(&'a mut self, request: &'a str) -> BoxFuture<'a, Result<Value, SqlError>>;
 
     /// Runs one statement and waits for its result.
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>>;

@@ -35,7 +35,9 @@ pub fn main(DriverArgs { lang, dir }: &DriverArgs) -> CommandResult {
         Language::Go => GO_DRIVER,
         Language::Rust => RUST_DRIVER,
     };
-    let target = DRIVER_TARGET.replace("COMMAND", driver.command);
+    let target = DRIVER_TARGET
+        .replace("COMMAND", driver.command)
+        .replace("GRAMMAR", driver.grammar);
     super::write(&[driver.files, &[(TARGET_FILE, &target)]].concat(), dir)?;
     let build = driver.build.map(|it| format!(", and build it with `{it}`"));
     let target = dir.join(TARGET_FILE);

@@ -378,11 +378,7 @@ impl Description {
             check_name("workload", name, is_taken)?;
             workload.build().map_err(|problem| wrong(&problem))?;
             if workload.grammar.is_some() {
-                if self.has_hosts() {
-                    return Err(wrong(
-                        "a grammar needs a local cluster, for its reference instance",
-                    ));
-                }
+                self.check_takes_grammar().map_err(|it| wrong(&it))?;
                 continue;
             }
             if workload.model.is_none() && self.checks(name).is_empty() {

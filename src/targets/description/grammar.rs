@@ -3,9 +3,12 @@
 use faultbench_workloads::grammar::{Generator, Grammar, GrammarError};
 use toml::de::DeTable;
 
-use super::Description;
+use super::{ClientKind, Description};
 use crate::targets::grammars::GRAMMARS;
 use crate::text::names;
+
+/// The values of `client.built-in` that can send a grammar's requests.
+const BUILT_IN_CLIENTS: [&str; 4] = ["etcd", "nats", "redis-cluster", "redis-sentinel"];
 
 /// The line of the wrong entry, or else of the closest table that the file has.
 fn line_of(text: &str, workload: &str, error: &GrammarError) -> Option<usize> {
@@ -84,6 +87,22 @@ impl Description {
         Ok(())
     }
 
+    pub(super) fn check_takes_grammar(&self) -> Result<(), String> {
+        match &self.client {
+            _ if self.has_hosts() => {
+                Err("a grammar needs a local cluster, for its reference instance".to_owned())
+            }
+            ClientKind::BuiltIn(name) if !BUILT_IN_CLIENTS.contains(&name.as_str()) => {
+                Err(format!(
+                    "the built-in client {name:?} cannot send a grammar's requests; use a client \
+                 program, or one of {}",
+                    BUILT_IN_CLIENTS.join(", ")
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub fn has_grammar(&self, workload: &str) -> bool {
         self.workload
             .get(workload)
@@ -94,6 +113,27 @@ impl Description {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn including(client: &str, name: &str) -> Result<Description, String> {
+        let text = format!(
+            "nodes = 1\nport = 1\nclient.built-in = '{client}'\nprocess = [{{ command = ['x'] }}]\n\
+             workload.mine.grammar.include = '{name}'"
+        );
+        let mut file = Description::parse(&text, "t", ".".into())?;
+        crate::targets::built_in_client::complete(&mut file).map(|()| file)
+    }
+
+    #[test]
+    fn each_built_in_grammar_can_be_included_if_the_client_takes_grammars() {
+        for (name, _) in GRAMMARS {
+            assert!(including("etcd", name).unwrap().has_grammar("mine"));
+        }
+        let error = including("zookeeper", "redis").unwrap_err();
+        assert!(
+            error.contains("cannot send a grammar's requests"),
+            "{error}"
+        );
+    }
 
     #[test]
     fn a_wrong_grammar_gets_an_error_with_its_line() {

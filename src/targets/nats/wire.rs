@@ -123,8 +123,26 @@ impl Wire {
 
     /// Publishes a message and returns its reply subject.
     pub async fn publish(&mut self, subject: &str, body: &[u8]) -> Result<String, String> {
+        self.publish_with(subject, &[], body).await
+    }
+
+    /// Each header is `Name:value`.
+    pub async fn publish_with(
+        &mut self,
+        subject: &str,
+        headers: &[&str],
+        body: &[u8],
+    ) -> Result<String, String> {
         let address = self.address();
-        let head = format!("PUB {subject} {address} {}\r\n", body.len());
+        let head = if headers.is_empty() {
+            format!("PUB {subject} {address} {}\r\n", body.len())
+        } else {
+            let lines =
+                String::from_iter(headers.iter().map(|it| it.replacen(':', ": ", 1) + "\r\n"));
+            let headers = format!("NATS/1.0\r\n{lines}\r\n");
+            let (length, total) = (headers.len(), headers.len() + body.len());
+            format!("HPUB {subject} {address} {length} {total}\r\n{headers}")
+        };
         self.send(&[head.as_bytes(), body, b"\r\n"].concat())
             .await?;
         Ok(address)

@@ -9,7 +9,7 @@ use super::commands::{Done, Durability, perform};
 use super::wire::Wire;
 use crate::runner::client::Client;
 use crate::targets::location::ClientLocation;
-use crate::targets::outcomes::unavailable;
+use crate::targets::outcomes::{declined, unavailable};
 use crate::topology::node::NodeId;
 
 /// Parses the URL of a `redis` client. The error omits the URL, which may contain a password.
@@ -39,6 +39,10 @@ impl RespClient {
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
+        let is_local = matches!(call, Call::Grammar { call } if call.is_local());
+        if is_local && self.contacted() != Some(self.location.node) {
+            return declined("the URL does not lead to this node");
+        }
         let mut connection = match self.open.take() {
             Some(connection) => connection,
             None => match Wire::open(&self.location, self.server).await {

@@ -7,10 +7,12 @@ use faultbench_workloads::{Call, Outcome};
 use super::calls::Calls;
 use super::error::SqlError;
 use super::tables::Tables;
-use super::{Connection, Dialect, failover};
+use super::{Connection, Dialect, failover, requests};
 use crate::runner::client::Client;
 use crate::targets::description::Database;
 use crate::targets::location::ClientLocation;
+use crate::targets::outcomes::declined;
+use crate::targets::responses::answered;
 use crate::targets::template::Template;
 use crate::topology::node::NodeId;
 
@@ -19,21 +21,23 @@ pub struct SqlClient {
     dialect: &'static dyn Dialect,
     tables: Tables,
     settings: Result<Settings, String>,
-    /// The open connections, indexed by `ALL` and `READS`. `READS` is used only if reads have a
-    /// separate URL.
-    open: [Option<Box<dyn Connection>>; 2],
+    /// The open connections, indexed by `ALL`, `READS` and `OWN`. `READS` is used only if reads
+    /// have a separate URL.
+    open: [Option<Box<dyn Connection>>; 3],
     contacted: Option<NodeId>,
 }
 
 /// A [`Database`] with its placeholders expanded.
 struct Settings {
-    urls: [Option<String>; 2],
+    urls: [Option<String>; 3],
     locks: &'static str,
     session: Vec<String>,
 }
 
 const ALL: usize = 0;
 const READS: usize = 1;
+/// For the dumps of the copy on the client's own node.
+const OWN: usize = 2;
 
 impl SqlClient {
     /// `render` expands the placeholders. If an expanded setting is invalid, every operation fails.
@@ -45,10 +49,10 @@ impl SqlClient {
     ) -> SqlClient {
         SqlClient {
             tables: Tables::new(&location.access.prefix),
+            settings: Settings::of(&location, dialect, database, render),
             location,
             dialect,
-            settings: Settings::of(dialect, database, render),
-            open: [None, None],
+            open: [None, None, None],
             contacted: None,
         }
     }
@@ -121,7 +125,20 @@ impl SqlClient {
 
     async fn make(&mut self, call: &Call) -> Outcome {
         self.contacted = None;
-        let purpose = if call.is_read() && self.reads_elsewhere() { READS } else { ALL };
+        let purpose = match call {
+            Call::Grammar { call } if call.is_local() => OWN,
+            // A dump must show the operations before it.
+            Call::Grammar { .. } => ALL,
+            _ if call.is_read() && self.reads_elsewhere() => READS,
+            _ => ALL,
+        };
+        if self
+            .settings
+            .as_ref()
+            .is_ok_and(|it| it.urls[purpose].is_none())
+        {
+            return declined("the URL does not lead to this node");
+        }
         if let Err(error) = self.connection(purpose).await {
             return error.outcome(call);
         }
@@ -139,7 +156,12 @@ impl SqlClient {
                 _ => "",
             },
         };
-        let made = calls.make(call).await;
+        let made = match call {
+            Call::Grammar { call } => requests::ask(calls.connection, &call.requests())
+                .await
+                .map(answered),
+            _ => calls.make(call).await,
+        };
         let is_clean = match &made {
             Ok(_) => true,
             Err(SqlError::Declined(_)) => connection.run("ROLLBACK").await.is_ok(),
@@ -162,6 +184,7 @@ impl Client for SqlClient {
 
 impl Settings {
     fn of(
+        location: &ClientLocation,
         dialect: &dyn Dialect,
         database: &Database,
         render: impl Fn(&Template) -> String,
@@ -174,7 +197,11 @@ impl Settings {
         }
         session.extend(database.session.iter().map(&render));
         Ok(Settings {
-            urls: [Some(url.clone()), reads.filter(|reads| *reads != url)],
+            urls: [
+                Some(url.clone()),
+                reads.filter(|reads| *reads != url),
+                failover::of_own_node(location, &url),
+            ],
             locks: match &database.row_locks {
                 Some(locks) => row_locks(dialect, &render(locks))?,
                 None => "",

@@ -29,13 +29,29 @@ pub async fn connect(
     select_ok(attempts).await.map(|(connection, _)| connection)
 }
 
-/// Returns one URL per host, or `None` if `url` does not have several hosts.
-fn split(url: &str) -> Option<Vec<String>> {
+/// The URL of the client's own node; `None` if `url` leads to no node.
+pub fn of_own_node(location: &ClientLocation, url: &str) -> Option<String> {
+    let (before, hosts, after) = around_hosts(url)?;
+    let port = hosts.split(',').find_map(|host| {
+        let (address, port) = host.split_at(host.find(':').unwrap_or(host.len()));
+        location.node_at(address).map(|_| port)
+    })?;
+    let own = location.addresses.get(location.node.0)?;
+    Some(format!("{before}{own}{port}{after}"))
+}
+
+fn around_hosts(url: &str) -> Option<(&str, &str, &str)> {
     let start = url.find("://")? + "://".len();
     let authority = url[start..].split(['/', '?']).next()?;
     let hosts = authority.rsplit('@').next()?;
     let end = start + authority.len();
-    let with = |host| format!("{}{host}{}", &url[..end - hosts.len()], &url[end..]);
+    Some((&url[..end - hosts.len()], hosts, &url[end..]))
+}
+
+/// Returns one URL per host, or `None` if `url` does not have several hosts.
+fn split(url: &str) -> Option<Vec<String>> {
+    let (before, hosts, after) = around_hosts(url)?;
+    let with = |host| format!("{before}{host}{after}");
     hosts
         .contains(',')
         .then(|| hosts.split(',').map(with).collect())

@@ -2,14 +2,17 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use faultbench_checkers::Value as Response;
+use faultbench_workloads::grammar::refusal;
 use futures_util::future::BoxFuture;
 use mysql_async::prelude::Queryable;
 use mysql_async::{ClientIdentity, Conn, Error, IoError, Opts, OptsBuilder, Row, SslOpts, Value};
 
 use super::error::{SqlError, whole};
-use super::{Answer, Connection, Dialect, open_in_time};
+use super::{Answer, Connection, Dialect, open_in_time, requests};
 use crate::targets::access::{Access, Tls, Verify};
 use crate::targets::location::ClientLocation;
+use crate::targets::responses::text;
 use crate::topology::node::NodeId;
 
 /// The packet limit and the idle timeout. Setting these values stops the library from querying the
@@ -30,6 +33,13 @@ const REFUSALS: &[u16] = &[
 
 /// Refusals caused by the client's settings. Retrying cannot fix them.
 const MISCONFIGURED: &[u16] = &[1044, 1045, 1049];
+
+/// Errors that depend on timing or faults, though their SQLSTATE does not say so: a lack of space,
+/// threads or connections, failed commits and logs, locks, time limits and read-only servers.
+const TEMPORARY: &[u16] = &[
+    1105, 1114, 1135, 1180, 1181, 1197, 1203, 1205, 1206, 1220, 1223, 1226, 1290, 1296, 1297, 1412,
+    1598, 1615, 1637, 1792, 1799, 1836, 1878, 3024, 3100, 3572,
+];
 
 pub struct Mysql;
 
@@ -129,6 +139,17 @@ impl Connection for Open {
         self.1
     }
 
+    fn respond<'a>(&'a mut self, request: &'a str) -> BoxFuture<'a, Result<Response, SqlError>> {
+        Box::pin(async move {
+            match response(&mut self.0, request).await {
+                Err(Error::Server(it)) if is_repeatable(it.code, &it.state, &it.message) => {
+                    Ok(refusal(&it.message))
+                }
+                other => other.map_err(|error| failed(&error)),
+            }
+        })
+    }
+
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
         Box::pin(async move {
             let asked = self.0.query_iter(statement).await;
@@ -142,6 +163,43 @@ impl Connection for Open {
                 affected: result.affected_rows(),
             })
         })
+    }
+}
+
+async fn response(connection: &mut Conn, request: &str) -> Result<Response, Error> {
+    let (mut result, mut rows) = (connection.query_iter(request).await?, Vec::new());
+    // A procedure may return several results.
+    while !result.is_empty() {
+        for row in result.collect::<Row>().await? {
+            let names = row
+                .columns_ref()
+                .iter()
+                .map(|it| it.name_str().into_owned());
+            let fields = (0..row.len()).map(|at| match row.as_ref(at) {
+                Some(Value::Bytes(bytes)) => Response::str(&text(bytes)),
+                _ => Response::Nil,
+            });
+            rows.push(requests::row(names.zip(fields)));
+        }
+    }
+    let affected = result.affected_rows();
+    result.drop_result().await?;
+    Ok(requests::response(rows, affected))
+}
+
+fn is_repeatable(code: u16, state: &str, message: &str) -> bool {
+    match code {
+        // A database exists or is missing, a key is taken, or the engine lacks an option.
+        1007 | 1008 | 1022 | 1031 => true,
+        // These wrap an error of the engine, where 121 and 150 are about foreign keys.
+        1005 | 1025 => ["errno: 121", "errno: 150"]
+            .iter()
+            .any(|it| message.contains(it)),
+        // The errors of files and memory, and those of TiDB's storage.
+        ..=1043 | 9000.. => false,
+        // A lost connection, a conflict, or an interruption.
+        _ if ["08", "40", "70"].iter().any(|it| state.starts_with(it)) => false,
+        _ => !TEMPORARY.contains(&code),
     }
 }
 
@@ -174,6 +232,20 @@ fn classify(code: u16, reason: String) -> SqlError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_repeatable_error_is_a_response() {
+        assert!(is_repeatable(1062, "23000", ""));
+        assert!(is_repeatable(1005, "HY000", "errno: 150"));
+        for (code, state) in [
+            (1005, "HY000"),
+            (1205, "HY000"),
+            (1213, "40001"),
+            (1053, "08S01"),
+        ] {
+            assert!(!is_repeatable(code, state, "errno: 28"), "{code}");
+        }
+    }
 
     #[test]
     fn error_codes_are_classified() {

@@ -3,6 +3,8 @@
 mod channel;
 mod url;
 
+use faultbench_checkers::Value;
+use faultbench_workloads::grammar::refusal;
 use futures_util::future::{BoxFuture, FutureExt};
 use tokio::task::JoinHandle;
 use tokio_postgres::config::{SslMode, SslNegotiation};
@@ -10,7 +12,7 @@ use tokio_postgres::error::{DbError, Severity, SqlState};
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 use super::error::{SqlError, whole};
-use super::{Answer, Connection, Dialect, open_in_time};
+use super::{Answer, Connection, Dialect, open_in_time, requests};
 use crate::targets::location::ClientLocation;
 use crate::topology::node::NodeId;
 use channel::{Channel, Negotiated};
@@ -30,6 +32,10 @@ const CONFLICTS: &[&str] = &["23", "40"];
 
 /// Unlike the other codes in class 40, this code means that the statement may have completed.
 const COMPLETION_UNKNOWN: &str = "40003";
+
+/// The rollbacks that depend on timing or faults: conflicts (40), a lack of resources (53), a
+/// standby (25006), and objects that another session uses (55006, 55P03).
+const TEMPORARY: &[&str] = &["40", "53", "25006", "55006", "55P03"];
 
 pub struct Postgres;
 
@@ -127,6 +133,38 @@ impl Connection for Open {
         self.node
     }
 
+    fn respond<'a>(&'a mut self, request: &'a str) -> BoxFuture<'a, Result<Value, SqlError>> {
+        Box::pin(async move {
+            let messages = match self.client.simple_query(request).await {
+                Ok(messages) => messages,
+                Err(error) => {
+                    let refused = error
+                        .as_db_error()
+                        .filter(|it| is_repeatable(it.code().code(), severity(it)));
+                    return refused
+                        .map(|it| refusal(it.message()))
+                        .ok_or_else(|| failed(&error));
+                }
+            };
+            let (mut rows, mut affected) = (Vec::new(), 0);
+            for message in messages {
+                match message {
+                    SimpleQueryMessage::Row(row) => {
+                        let names = row.columns().iter().map(|it| it.name().to_owned());
+                        let fields = (0..row.len()).map(|at| match row.try_get(at) {
+                            Ok(field) => field.map_or(Value::Nil, Value::str),
+                            Err(error) => refusal(&whole(&error)),
+                        });
+                        rows.push(requests::row(names.zip(fields)));
+                    }
+                    SimpleQueryMessage::CommandComplete(count) => affected = count,
+                    _ => {}
+                }
+            }
+            Ok(requests::response(rows, affected))
+        })
+    }
+
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
         Box::pin(async move {
             let messages = self.client.simple_query(statement).await;
@@ -179,6 +217,11 @@ fn severity(error: &DbError) -> Severity {
     error.parsed_severity().unwrap_or(Severity::Error)
 }
 
+fn is_repeatable(code: &str, severity: Severity) -> bool {
+    let is_of = |classes: &[&str]| classes.iter().any(|class| code.starts_with(class));
+    severity == Severity::Error && is_of(ROLLED_BACK) && !is_of(TEMPORARY)
+}
+
 /// Classifies a statement's error cautiously, since the statement may be a commit.
 fn classify(code: &str, severity: Severity, reason: String) -> SqlError {
     let is_of = |classes: &[&str]| classes.iter().any(|class| code.starts_with(class));
@@ -212,6 +255,10 @@ mod tests {
             ("53300", Severity::Fatal, SqlError::InDoubt(reason())),
         ] {
             assert_eq!(classified(code, severity), expected, "{code}");
+            assert_eq!(
+                is_repeatable(code, severity),
+                ["23505", "42P01"].contains(&code)
+            );
         }
     }
 }

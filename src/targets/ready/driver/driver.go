@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 
 	bolt "go.etcd.io/bbolt"
 )
@@ -67,6 +68,20 @@ func call(f string, value json.RawMessage) (result any, err error) {
 			}
 		})
 		result = rows
+	case "requests":
+		// Each request of the workload api names another function, as in: get "a"
+		var responses []any
+		for _, request := range decode[[]string](value) {
+			name, argument, _ := strings.Cut(request, " ")
+			response, err := call(name, []byte(argument))
+			if err == errUnsupported {
+				response = map[string]string{"error": err.Error()}
+			} else if err != nil {
+				return nil, err
+			}
+			responses = append(responses, response)
+		}
+		result = responses
 	default:
 		err = errUnsupported
 	}

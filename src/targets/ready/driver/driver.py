@@ -1,8 +1,23 @@
 """A driver for SQLite. Replace the calls of `db` with those of your engine."""
 
 import json
+import re
 import sqlite3
 import sys
+from contextlib import suppress
+
+
+def respond(db, statement):
+    """Answers a request of the workload `api`. An error that a fault may cause is no response."""
+    try:
+        cursor = db.execute(statement)
+        rows = cursor.fetchall()
+    except sqlite3.Error as error:
+        if re.search("(?i)i/o|disk|space|locked|busy|readonly|unable to open|not a database", str(error)):
+            raise
+        return {"error": str(error)}
+    return [{column[0]: repr(it) for column, it in zip(cursor.description, row)} for row in rows]
+
 
 for request in map(json.loads, sys.stdin):
     value = request["value"]
@@ -10,19 +25,27 @@ for request in map(json.loads, sys.stdin):
     try:
         match request["f"]:
             case "start":
-                db = sqlite3.connect(f"{value}/db")
-                db.executescript("""pragma journal_mode = wal; pragma synchronous = full;
-                    pragma wal_autocheckpoint = 50; create table if not exists kv (k text primary key, v)""")
+                db = sqlite3.connect(f"{value}/db", isolation_level=None)
+                db.executescript("""pragma journal_mode = wal; pragma synchronous = full; pragma foreign_keys = on;
+                    create table if not exists kv (k text primary key, v)""")
+                with suppress(sqlite3.Error):  # Some compatible engines lack this setting.
+                    db.execute("pragma wal_autocheckpoint = 50")
             case "stop":
                 db.close()
             case "batch":
                 with db:
+                    db.execute("begin")
                     db.executemany("replace into kv values (?, ?)", [row for row in value if row[1]])
                     db.executemany("delete from kv where k = ?", [[k] for k, v in value if v is None])
             case "get":
                 answer["value"] = db.execute("select max(v) from kv where k = ?", [value]).fetchone()[0]
             case "scan":
                 answer["value"] = db.execute("select k, v from kv where k >= ? and k < ?", value).fetchall()
+            case "requests":
+                try:
+                    answer["value"] = [respond(db, statement) for statement in value]
+                finally:
+                    db.rollback()
             case "maintain" | "flush":
                 db.execute("pragma wal_checkpoint(truncate)").fetchall()
             case _:

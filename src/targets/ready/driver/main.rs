@@ -52,6 +52,16 @@ fn call(engine: &mut Option<Database>, f: &str, value: Value) -> Result<Option<V
             return Ok(Some(rows.into()));
         }
         ("maintain", Some(db)) => db.compact().map(drop)?,
+        // Each request of the workload `api` names another function, as in `get "a"`.
+        ("requests", _) => {
+            let mut responses = Vec::new();
+            for request in from_value::<Vec<String>>(value)? {
+                let (f, value) = request.split_once(' ').unwrap_or((&request, "null"));
+                let response = call(engine, f, serde_json::from_str(value)?)?;
+                responses.push(response.unwrap_or(json!({ "error": "unsupported" })));
+            }
+            return Ok(Some(responses.into()));
+        }
         _ => return Ok(None),
     }
     Ok(Some(Value::Null))

@@ -30,7 +30,23 @@ type Request struct {
 	ID    uint64
 	F     string
 	Key   int64
+	Group string // The key of the function "requests", which a workload with a grammar calls.
 	Value json.RawMessage
+}
+
+// UnmarshalJSON puts a key that is a text into Group.
+func (request *Request) UnmarshalJSON(line []byte) error {
+	type plain Request
+	fields := struct {
+		*plain
+		Key json.RawMessage
+	}{plain: (*plain)(request)}
+	if err := json.Unmarshal(line, &fields); err != nil || fields.Key == nil {
+		return err
+	} else if fields.Key[0] == '"' {
+		return json.Unmarshal(fields.Key, &request.Group)
+	}
+	return json.Unmarshal(fields.Key, &request.Key)
 }
 
 // Value decodes a request's value. A wrong type is a bug in the client, and ends the program.

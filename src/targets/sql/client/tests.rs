@@ -7,6 +7,7 @@ use crate::targets::NodeCommand;
 use crate::targets::location::{Network, Pipes};
 use crate::targets::sql::Answer;
 use crate::topology::node::NodeId;
+use faultbench_checkers::Value;
 use faultbench_workloads::{Failure, Step};
 
 /// A mock database that can fail one kind of statement.
@@ -41,6 +42,10 @@ impl Dialect for Script {
 }
 
 impl Connection for Script {
+    fn respond<'a>(&'a mut self, request: &'a str) -> BoxFuture<'a, Result<Value, SqlError>> {
+        Box::pin(async { self.run(request).await.map(|_| Value::Nil) })
+    }
+
     fn run<'a>(&'a mut self, statement: &'a str) -> BoxFuture<'a, Result<Answer, SqlError>> {
         self.sent.lock().unwrap().push(statement.to_owned());
         let failure = self.fails.as_ref();
@@ -48,6 +53,24 @@ impl Connection for Script {
         let answer = failure.map_or(Ok(Answer::default()), |(_, error)| Err(error.clone()));
         Box::pin(async { answer })
     }
+}
+
+#[tokio::test]
+async fn a_grammars_operation_leaves_no_transaction_open_and_fails_only_at_its_start() {
+    let mut script = Script {
+        fails: Some(("UPDATE", SqlError::Declined("deadlock".into()))),
+        ..Script::default()
+    };
+    let responses = requests::ask(&mut script, &["begin", "DELETE"]).await;
+    assert_eq!(responses.unwrap().len(), 2);
+    assert_eq!(
+        *script.sent.lock().unwrap(),
+        ["begin", "DELETE", "ROLLBACK"]
+    );
+    let first = requests::ask(&mut script, &["UPDATE", "DELETE"]).await;
+    assert_eq!(first, Err(SqlError::Refused("deadlock".into())));
+    let later = requests::ask(&mut script, &["DELETE", "UPDATE"]).await;
+    assert_eq!(later, Err(SqlError::InDoubt("deadlock".into())));
 }
 
 struct Nowhere;

@@ -1,0 +1,117 @@
+//! Sends the requests of a grammar, each of which is `METHOD /path body`.
+
+use faultbench_checkers::Value;
+use faultbench_workloads::grammar::refusal;
+use hyper::{Method, StatusCode};
+
+use crate::targets::description::http::HttpOp;
+use crate::targets::http::{Answer, Http, HttpError, parse_request};
+use crate::targets::responses::{NoResponse, body, record, text};
+
+/// The 4xx codes that depend on timing: timeouts, locks and quotas.
+const IN_DOUBT: [u16; 6] = [408, 421, 423, 425, 429, 499];
+/// A follower sends its clients to the leader with these.
+const REDIRECTS: [u16; 2] = [307, 308];
+
+pub async fn ask(
+    http: &mut Http,
+    rules: &HttpOp,
+    requests: &[&str],
+) -> Result<Vec<Value>, NoResponse> {
+    let mut responses = Vec::new();
+    for request in requests {
+        let (method, path, body) =
+            parse_request(request).map_err(|it| NoResponse::invalid(request, it))?;
+        let is_head = method == Method::HEAD;
+        let response = match http.ask(method, path, body.into()).await {
+            Ok(mut answer) => {
+                answer.is_whole |= is_head || answer.status == StatusCode::NO_CONTENT;
+                response(rules, &answer)
+            }
+            Err(HttpError::NotSent(why)) => Err(NoResponse::NoEffect(why)),
+            Err(HttpError::InDoubt(why)) => Err(NoResponse::InDoubt(why)),
+        };
+        responses.push(response.map_err(|it| it.after(&responses))?);
+    }
+    Ok(responses)
+}
+
+fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
+    let (status, code) = (answer.status, answer.status.as_u16());
+    let is_json = || serde_json::from_slice::<serde_json::Value>(&answer.body).is_ok();
+    if rules
+        .unavailable
+        .as_deref()
+        .unwrap_or(&REDIRECTS)
+        .contains(&code)
+    {
+        Err(NoResponse::NoEffect(status.to_string()))
+    } else if rules.declined.contains(&code)
+        || status.is_client_error() && !IN_DOUBT.contains(&code)
+    {
+        Ok(refusal(
+            format!("{status} {}", text(&answer.body)).trim_end(),
+        ))
+    } else if !status.is_success() && !status.is_redirection() {
+        Err(NoResponse::InDoubt(status.to_string()))
+    } else if let Some(error) = rules
+        .error
+        .as_ref()
+        .and_then(|it| super::error_in(&answer.body, it))
+    {
+        Err(NoResponse::InDoubt(crate::text::shell::excerpt(&error)))
+    } else if !answer.is_whole && !is_json() {
+        let why = "the response may be cut off, because it has no length and is not JSON";
+        Err(NoResponse::InDoubt(why.to_owned()))
+    } else {
+        Ok(record([
+            ("status", Value::Int(code.into())),
+            ("body", body(&answer.body)),
+        ]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::targets::mock_server::{http, location};
+
+    async fn asked(requests: &[&str], statuses: &[&str]) -> Result<Vec<Value>, NoResponse> {
+        let location = location(vec![statuses.iter().map(|it| http(it, "[1]")).collect()]).await;
+        let mut client = Http::new(location.clone(), location.server());
+        ask(&mut client, &HttpOp::default(), requests).await
+    }
+
+    #[tokio::test]
+    async fn only_a_repeatable_status_is_a_response() {
+        let two = ["DELETE /a", "GET /a?b"];
+        let responses = Value::List(asked(&two, &["200 OK", "404 No"]).await.unwrap());
+        let expected = json!([{ "status": 200, "body": [1] }, { "error": "404 Not Found [1]" }]);
+        assert_eq!(crate::targets::json::of(&responses), expected);
+        assert!(matches!(
+            asked(&two, &["307 Go"]).await,
+            Err(NoResponse::NoEffect(_))
+        ));
+        for statuses in [&["200 OK", "307 Go"][..], &["503 No"], &["429 No"]] {
+            assert!(matches!(
+                asked(&two, statuses).await,
+                Err(NoResponse::InDoubt(_))
+            ));
+        }
+    }
+
+    #[test]
+    fn a_request_cannot_name_a_host() {
+        assert_eq!(parse_request("PUT  /a b c"), Ok((Method::PUT, "/a", "b c")));
+        for wrong in [
+            "GET http://a.invalid/",
+            "GET //a.invalid/",
+            "CONNECT a.invalid:1",
+            "GET",
+        ] {
+            assert!(parse_request(wrong).is_err(), "{wrong}");
+        }
+    }
+}
