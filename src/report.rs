@@ -26,6 +26,7 @@ pub mod outage;
 pub mod probe;
 pub mod progress;
 pub mod reading;
+mod requests;
 pub mod selftest;
 pub mod serve;
 mod service;

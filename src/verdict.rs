@@ -15,11 +15,13 @@ pub mod glossary;
 mod liveness;
 pub mod logs;
 mod part;
+pub mod requests;
 pub mod results;
 pub mod run_dir;
 pub mod sentence;
 pub(crate) mod shown;
 pub mod symptom;
+pub(crate) mod unanswered;
 
 use std::time::Duration;
 

@@ -22,14 +22,14 @@ use crate::host::machine::Headroom;
 use crate::report::campaign::status::StatusLine;
 use crate::report::{campaign as report, progress};
 use crate::series::campaign::{
-    Campaign, Earlier, Exploration, Memory, Selection, Shrinker, Space, Strategy, Worker,
-    usual_jobs,
+    Campaign, Earlier, Exploration, Memory, Searching, Selection, Shrinker, Space, Strategy,
+    Worker, usual_jobs,
 };
 use crate::series::gate::file::Case;
 use crate::series::gate::seeds::SeedList;
 use crate::series::gate::shard::Shard;
 use crate::series::journal::Records;
-use crate::series::{Ending, Series, judge};
+use crate::series::{Ending, judge};
 use crate::text::names;
 use crate::text::secret::stored;
 use crate::verdict::Exit;
@@ -318,32 +318,35 @@ impl CampaignArgs {
             folder.journal(self.shard).map_err(broken)?,
             Records::default(),
         );
-        series.options.forks = Some(Forks::in_dir(folder.path()));
         let started = series.options.started;
         let mut status = StatusLine::begin(Some(started + self.time_limit), output.quiet);
-        let exploration = Exploration {
-            worker: Worker::new(campaign, &space, start.build),
-            campaign,
-            space: &space,
-            strategies: &strategies,
-            seeds: &selection.seeds(),
-            passes: selection.passes(),
-            until_fails: self.until_fails,
-            watch: &mut |campaign, run| {
-                status.update(campaign, Some(run).filter(|_| output.verbose > 0));
-                home.save(campaign, selection)
-            },
-            headroom: is_paced.then(Headroom::default),
-            started,
-            time_limit: self.time_limit,
-            shrinks: !self.no_shrink,
+        let shrinking = Shrinking::after(&series, output);
+        let search = |campaign: &mut Campaign, note: &dyn Fn(&Campaign)| {
+            let exploration = Exploration {
+                worker: Worker::new(campaign, &space, start.build),
+                campaign,
+                space: &space,
+                strategies: &strategies,
+                seeds: &selection.seeds(),
+                passes: selection.passes(),
+                until_fails: self.until_fails,
+                watch: &mut |campaign, run| {
+                    status.update(campaign, Some(run).filter(|_| output.verbose > 0));
+                    note(campaign);
+                    home.save(campaign, selection)
+                },
+                headroom: is_paced.then(Headroom::default),
+                started,
+                time_limit: self.time_limit,
+                shrinks: !self.no_shrink,
+            };
+            series.options.forks = Some(Forks::in_dir(folder.path()));
+            let ending = exploration.carry_out(&mut series, start.earlier.unwrap_or_default());
+            status.give_way("shrinking".to_owned());
+            series.options.forks = None;
+            ending
         };
-        let ending = exploration.carry_out(&mut series, start.earlier.unwrap_or_default())?;
-        status.give_way("shrinking".to_owned());
-        series.options.forks = None;
-        if ending != Ending::Interrupted && !self.no_shrink {
-            self.shrink(campaign, &series, is_paced);
-        }
+        let ending = self.search_and_shrink(campaign, &shrinking, is_paced, Box::new(search))?;
         drop(status);
         campaign.conclude(ending);
         present(campaign, selection, home, &self.files, output.json)?;
@@ -388,9 +391,17 @@ impl CampaignArgs {
         })
     }
 
-    fn shrink(&self, campaign: &mut Campaign, series: &Series, side_by_side: bool) {
-        let output = &self.output.series;
-        let options = &series.options;
+    fn search_and_shrink(
+        &self,
+        campaign: &mut Campaign,
+        how: &Shrinking,
+        side_by_side: bool,
+        search: Searching<'_>,
+    ) -> Result<Ending, backend::RunError> {
+        if self.no_shrink {
+            return search(campaign, &|_| ());
+        }
+        let (output, options) = (&self.output.series, &how.options);
         let shrinker = Shrinker {
             until: options.started + self.time_limit,
             side_by_side,
@@ -401,6 +412,7 @@ impl CampaignArgs {
             },
             shrink: &|run, turn| {
                 let shrinking = Shrinking {
+                    symptom: turn.symptom,
                     options: options.clone(),
                     jobs: turn.shared_jobs.or(output.jobs),
                     json: output.json,
@@ -410,6 +422,6 @@ impl CampaignArgs {
                 shrinking.find(run, turn.within).map(drop)
             },
         };
-        shrinker.carry_out(campaign);
+        shrinker.around(campaign, search)
     }
 }

@@ -16,7 +16,9 @@ use crate::report::{html, shrunk};
 use crate::series::shrink::of_run::{self, ShrinkError, Shrunk};
 use crate::series::{Keep, Series};
 use crate::verdict::Exit;
+use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::symptom::Named;
 
 /// Find the smallest plan that reproduces a run's violation or liveness failure
 ///
@@ -43,6 +45,9 @@ pub struct ShrinkArgs {
     /// A run's directory
     #[arg(value_name = "RUN", default_value = "latest")]
     run: PathBuf,
+
+    #[command(flatten)]
+    symptom: SymptomOption,
 
     /// Time limit for the search
     #[arg(long, alias = "within", default_value = "3m", value_name = "TIME",
@@ -74,9 +79,39 @@ pub struct ShrinkArgs {
     quiet: bool,
 }
 
+#[derive(Args)]
+pub(super) struct SymptomOption {
+    /// Which of the run's symptoms to reproduce, such as `crash` [default: the main one]
+    #[arg(long, value_name = "SYMPTOM")]
+    symptom: Option<String>,
+}
+
+impl SymptomOption {
+    /// Its position among the run's symptoms.
+    pub fn position(&self, run: &RunDir) -> Result<usize, Failure> {
+        let Some(typed) = &self.symptom else {
+            return Ok(0);
+        };
+        let all = Results::read(&run.results())
+            .map_err(Failure::usage)?
+            .symptoms;
+        let named = Named::parse(std::slice::from_ref(typed)).unwrap_or_default();
+        let exact = all.iter().position(|it| it.to_string() == *typed);
+        exact
+            .or(all.iter().position(|it| named.has(it)))
+            .ok_or_else(|| {
+                let all = Vec::from_iter(all.iter().map(ToString::to_string));
+                Failure::usage(format!(
+                    "--symptom: the run does not show {typed:?}, but {all:?}"
+                ))
+            })
+    }
+}
+
 pub fn main(args: &ShrinkArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let how = Shrinking {
+        symptom: args.symptom.position(&run)?,
         options: Options {
             fabric: args.fabric.map(FabricArg::choice),
             ..Options::default()
@@ -89,6 +124,8 @@ pub fn main(args: &ShrinkArgs) -> CommandResult {
 }
 
 pub struct Shrinking {
+    /// The position among the run's symptoms.
+    pub symptom: usize,
     pub options: Options,
     pub jobs: Option<usize>,
     pub json: bool,
@@ -99,6 +136,7 @@ impl Shrinking {
     /// For the runs of this series.
     pub fn after(series: &Series, output: &SeriesOptions) -> Shrinking {
         Shrinking {
+            symptom: 0,
             options: series.options.clone(),
             jobs: output.jobs,
             json: output.json,
@@ -154,9 +192,20 @@ impl Shrinking {
         // Resolve `latest` first, because the next run will move the link.
         let run = RunDir::open(&run.canonicalize().map_err(missing)?);
         let searching = Searching::begin(self.quiet);
-        let shrunk = of_run::shrink(&run, within, &self.options, self.jobs, &searching);
+        let shrunk = of_run::shrink_symptom(
+            &run,
+            self.symptom,
+            within,
+            &self.options,
+            self.jobs,
+            &searching,
+        );
         drop(searching);
         let shrunk = shrunk?;
+        // The page and the text for an issue are about the main symptom.
+        if self.symptom > 0 {
+            return Ok(shrunk);
+        }
         crate::report::issue::note_smallest(&run, &shrunk);
         let page = run.page();
         if let Err(error) = html::add_smallest(&page, &shrunk::section(&shrunk)) {

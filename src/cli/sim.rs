@@ -149,6 +149,7 @@ mod tests {
             let kept = simulated(&case, 1).keep(store.path()).unwrap();
             let dir = crate::verdict::run_dir::RunDir::open(kept.dir.as_ref());
             let how = Shrinking {
+                symptom: 0,
                 options: Options::default(),
                 jobs: None,
                 json: false,

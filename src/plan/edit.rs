@@ -2,6 +2,7 @@
 //! identified by its [hash](Plan::hash).
 
 use faultbench_workloads::Call;
+use faultbench_workloads::grammar::GrammarCall;
 
 use crate::faults::link::conditions::Conditions;
 use crate::faults::trigger::Trigger;
@@ -17,6 +18,15 @@ const ROOM_US: u64 = 100_000;
 
 /// How long the trigger of [`only_hit`] waits for its call.
 const HIT_WINDOW_MS: u64 = 1000;
+
+/// The number of calls, without a grammar's dumps and steps of the clock.
+pub(crate) fn operations(plan: &Plan) -> usize {
+    let counts = |op: &&PlannedOp| match &op.call {
+        Call::Grammar { call } => matches!(**call, GrammarCall::Op(_) | GrammarCall::Admin(_)),
+        _ => true,
+    };
+    plan.ops.iter().filter(counts).count()
+}
 
 /// Keeps the first `count` calls. Also keeps the faults that start before the first removed call.
 pub fn beginning(plan: &Plan, count: usize) -> Plan {

@@ -30,6 +30,17 @@ pub use page::page;
 /// The most circumstances of a finding, and the most runs without a verdict, that are named.
 const NAMED_MAX: usize = 4;
 
+/// The most operations or fields of a grammar that a note names.
+const LISTED_MAX: usize = 8;
+
+/// The first names, and then the number of the others.
+fn first_few<'a>(names: impl IntoIterator<Item = &'a String>, most: usize) -> Vec<String> {
+    let mut names = Vec::from_iter(names.into_iter().cloned());
+    let more = names.split_off(most.min(names.len())).len();
+    names.extend((more > 0).then(|| format!("{more} more")));
+    names
+}
+
 pub fn ended(campaign: &Campaign, run: &Record) -> String {
     let is_control = controls(campaign).any(|it| it.case.name == run.case);
     let mut all = campaign.combinations.iter();
@@ -182,6 +193,21 @@ fn without_points(campaign: &Campaign) -> impl Iterator<Item = String> {
 fn notes(campaign: &Campaign) -> Vec<String> {
     let mut notes = Vec::from_iter(untested::line(campaign));
     notes.extend(without_points(campaign));
+    for (workload, it) in &campaign.exercised.grammars {
+        for (what, names) in [
+            ("Never succeeded", &it.never_succeeded),
+            ("Left out of some runs", &it.skipped),
+            ("Ignored as varying", &it.varying),
+            ("Ignored by the grammar", &it.ignored),
+        ] {
+            let listed = first_few(names, LISTED_MAX).join(", ");
+            let rest = if names.len() > LISTED_MAX { " in report.json" } else { "" };
+            notes.extend(
+                (!names.is_empty())
+                    .then(|| escaped(&format!("{what} ({workload}): {listed}{rest}."))),
+            );
+        }
+    }
     notes.extend(
         campaign
             .crash_states

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use faultbench_checkers::check::times::{digits_for, with_digits};
 
+use super::layout::Text;
 use super::style::{BAD, DIM};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::explanation::operations::Operation;
@@ -26,7 +27,17 @@ pub fn write(out: &mut String, explanation: &Explanation) {
         "{BAD}{}{BAD:#}: {}\n",
         explanation.title, explanation.text
     );
-    write_table(out, &explanation.operations);
+    if explanation.requests.is_none() {
+        write_table(out, &explanation.operations);
+    }
+}
+
+/// The requests of a grammar take the place of the table.
+pub(crate) fn write_with_requests(out: &mut Text, explanation: &Explanation) {
+    write(out, explanation);
+    if let Some(requests) = &explanation.requests {
+        super::requests::write(out, requests);
+    }
 }
 
 pub fn write_table(out: &mut String, operations: &[Operation]) {

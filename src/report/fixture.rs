@@ -48,6 +48,8 @@ struct Signature {
     validity: Validity,
     claims: Vec<Claim>,
     anomalies: HashSet<&'static str>,
+    /// With fewer key groups, less is known to vary by itself, so another difference could show.
+    difference: Option<String>,
 }
 
 impl Signature {
@@ -57,6 +59,11 @@ impl Signature {
             validity: report.validity,
             claims: report.claims.clone(),
             anomalies: anomalies.collect(),
+            difference: report
+                .findings
+                .first()
+                .filter(|it| it.is_of_dumps())
+                .map(|it| it.summary.clone()),
         }
     }
 }
@@ -83,7 +90,10 @@ pub fn make(
         })
     };
     let (tried, request) = (request(Examples::Unseen)?, request(Examples::Kept)?);
-    let parts = SplitHistory::of(&ops).map_err(|error| error.to_string())?;
+    let parts = match setting.grammar() {
+        Some(_) => SplitHistory::by_groups(&ops),
+        None => SplitHistory::of(&ops).map_err(|error| error.to_string())?,
+    };
     let check = |kept: &[u32], request: &Request| check(&parts.history(kept), path, request);
     let all = parts.all();
     let whole = check(&all, &request)?.report;
@@ -98,7 +108,7 @@ pub fn make(
     }
     let started = Instant::now();
     let mut shows = |kept: &[u32]| {
-        watch(kept.len());
+        watch(parts.count(kept));
         let is_in_time = started.elapsed() < SHRINK_FOR_MAX;
         is_in_time
             .then(|| check(kept, &tried).is_ok_and(|found| Signature::of(&found.report) == shown))
@@ -114,12 +124,12 @@ pub fn make(
     let history = written(&parts.history(&kept));
     let reader = read(&history, path, &request)?.map_while(Result::ok);
     let explained = Context::of(&analysis).explain(&analysis.report.findings, reader);
-    let lengths = [kept.len(), all.len()];
+    let lengths = [parts.count(&kept), parts.count(&all)];
     Ok(Fixture {
         document: document(setting, path, &request, &analysis, &explained, lengths),
         history,
-        calls: all.len(),
-        left: kept.len(),
+        calls: lengths[1],
+        left: lengths[0],
         is_least,
     })
 }

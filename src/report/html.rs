@@ -235,7 +235,7 @@ fn compose(story: &PageContent<'_>, picture: &Picture, window: &Window) -> Strin
             @if let Some(report) = story.report {
                 (words::findings(picture, report, story.explanations))
             }
-            @if let Some(run) = story.run { (words::next_steps(run)) }
+            @if let Some(run) = story.run { (words::unanswered(run)) (words::next_steps(run)) }
             @if let Some(totals) = &picture.totals { (totals.section(picture)) }
             @if let Some(run) = story.run { (files::section(&run.failed_states)) }
             // `fill_section` fills these later.

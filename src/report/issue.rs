@@ -10,7 +10,7 @@ use faultbench_checkers::OpType;
 use faultbench_checkers::check::times::with_digits;
 use faultbench_checkers::history::sorting::sort_few;
 
-use super::explanation;
+use super::{explanation, requests};
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::series::gate::markdown::{code, text};
 use crate::text::clip::{clipped, escaped};
@@ -19,8 +19,10 @@ use crate::text::names::counted;
 use crate::text::secret;
 use crate::text::shell::quote;
 use crate::verdict::explanation::operations::Operation;
+use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
+use crate::verdict::unanswered::Unanswered;
 use crate::verdict::{Exit, sentence};
 use repeats::Repeats;
 pub(crate) use repeats::{note_replay, note_smallest};
@@ -96,7 +98,7 @@ impl Issue<'_> {
                 out,
                 "\nIn detail: {}\n{}",
                 prose(&first.text),
-                calls(&first.operations)
+                calls(&first.operations, first.requests.as_ref())
             );
         } else if let Some((_, log)) = results
             .verdict
@@ -106,6 +108,14 @@ impl Issue<'_> {
             .and_then(|it| it.split_once('\n'))
         {
             out += &block(log.lines());
+        }
+        if let Some(it) = Unanswered::of(results) {
+            let _ = write!(
+                out,
+                "\n{}\n\n{}",
+                requests::UNANSWERED,
+                requests::block(&it.requests)
+            );
         }
         out
     }
@@ -161,7 +171,12 @@ impl Issue<'_> {
                 out,
                 "\nThe plan in `{}` needs only {size}:\n{}",
                 it.file(),
-                calls(&it.operations)
+                calls(&it.operations, it.requests.as_ref())
+            );
+            out.extend(
+                it.text
+                    .iter()
+                    .map(|it| format!("\nResult: {}\n", prose(it))),
             );
         }
         out
@@ -290,7 +305,10 @@ fn block(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
-fn calls(operations: &[Operation]) -> String {
+fn calls(operations: &[Operation], requests: Option<&Requests>) -> String {
+    if let Some(requests) = requests {
+        return format!("\n{}", requests::block(requests));
+    }
     let mut table = String::new();
     explanation::write_table(&mut table, operations);
     block(

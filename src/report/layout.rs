@@ -31,6 +31,13 @@ impl Text {
         self.copyable(name, [command]);
     }
 
+    /// Appends whole lines that users may copy.
+    pub(crate) fn unwrapped(&mut self, lines: &str) {
+        self.whole
+            .push(self.text.len()..self.text.len() + lines.len());
+        self.text.push_str(lines);
+    }
+
     /// Like [`fields`], for commands and paths. They stay on one line, so that users can copy them.
     pub fn copyable(&mut self, name: &str, lines: impl IntoIterator<Item = impl AsRef<str>>) {
         let start = self.text.len();

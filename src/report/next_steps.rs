@@ -6,10 +6,10 @@ use super::layout::Text;
 use super::style::DIM;
 use crate::plan::Setting;
 use crate::text::file::default_results_dir;
-use crate::text::shell::{command, quote, relative};
-use crate::verdict::Exit;
+use crate::text::shell::{command, quote, relative, typed_path};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Exit, Symptom};
 
 const LATEST: &str = "latest";
 
@@ -31,7 +31,9 @@ pub fn of(results: &Results, name: &str) -> Vec<Step> {
             purpose,
         });
     };
-    if exit == Exit::Safety && setting.origin.is_none() && setting.program.is_none() {
+    let has_requests = setting.grammar().is_some() && results.times_ms.load > 0;
+    let can_shrink = exit == Exit::Safety || exit == Exit::Liveness && has_requests;
+    if can_shrink && setting.origin.is_none() && setting.program.is_none() {
         add(
             "next",
             format!("shrink {run}"),
@@ -86,6 +88,16 @@ pub(crate) fn again(setting: &Setting, dir: &str) -> String {
     } else {
         format!("{} --seed {}", command(&setting.asked), setting.seed)
     }
+}
+
+/// The command that keeps a run as a test. It must name any symptom but the main one.
+pub(super) fn gate_add(dir: &str, symptom: Option<&Symptom>) -> String {
+    let option = symptom.map(|it| format!(" --symptom {}", quote(&it.to_string())));
+    format!(
+        "faultbench gate add {}{}",
+        typed_path(dir),
+        option.unwrap_or_default()
+    )
 }
 
 /// Whether `latest` names this run in a command without `--results-dir`.

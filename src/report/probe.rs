@@ -14,10 +14,11 @@ use crate::targets::description::Description;
 use crate::targets::description::layout::NodeKind;
 use crate::targets::description::restart::Restart;
 use crate::targets::description::role::Stage;
+use crate::text::clip::clipped;
 use crate::text::shell::typed_path;
 use crate::verdict::{Exit, Verdict};
 
-/// Longer answers are truncated, except with `--json`.
+/// Longer requests and answers are truncated, except with `--json`.
 const ANSWER_CHARS_MAX: usize = 300;
 
 /// The hint shown when a probe finds a violation.
@@ -32,7 +33,7 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
             Json::Null => "no response".to_owned(),
             answer => response(answer.clone()),
         };
-        let (node, question) = (&call.node, call.question.to_string());
+        let (node, question) = (&call.node, clipped(&call.question, ANSWER_CHARS_MAX));
         let _ = writeln!(out, "  {DIM}{node}{DIM:#}  {question:<50}  {answer}");
     }
     let exit = verdict.exit();

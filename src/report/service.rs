@@ -16,6 +16,10 @@ use crate::verdict::results::Results;
 /// answer come first, then faults with no observed effect, then faults with the longest outages.
 const FAULTS_SHOWN: usize = 8;
 
+/// Of more functions than this, only the slowest few have their latency shown.
+const FUNCTIONS_MAX: usize = 12;
+const SLOWEST_SHOWN: usize = 3;
+
 /// One line on availability and latency, followed by staleness statistics.
 pub fn lines(statistics: &Statistics) -> Vec<String> {
     let all = &statistics.overall.availability;
@@ -30,14 +34,22 @@ pub fn lines(statistics: &Statistics) -> Vec<String> {
             invoked - all.served
         ),
     };
-    let functions = statistics.overall.functions.iter();
-    let p99 = functions.filter_map(|function| {
+    let mut functions = Vec::from_iter(&statistics.overall.functions);
+    let mut which = String::new();
+    if functions.len() > FUNCTIONS_MAX {
+        which = format!(" of the slowest among {} functions", functions.len());
+        sort_few(&mut functions, |it| {
+            Reverse(it.latency.as_ref().map(|it| it.p99))
+        });
+        functions.truncate(SLOWEST_SHOWN);
+    }
+    let p99 = functions.into_iter().filter_map(|function| {
         let ns = function.latency.as_ref()?.p99;
         Some(format!("{} {:.1} ms", function.f, ns as f64 / 1e6))
     });
     let p99: Vec<String> = p99.collect();
     if !p99.is_empty() {
-        text += &format!("; p99 latency: {}", p99.join(", "));
+        text += &format!("; p99 latency{which}: {}", p99.join(", "));
     }
     let mut lines = vec![text];
     if let Some(staleness) = &statistics.staleness {

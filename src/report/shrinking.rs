@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal};
 
 use indicatif::ProgressBar;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, edit};
 use crate::report::layout::counted;
 use crate::report::reading::spinner;
 use crate::series::shrink::reruns::{Reproduction, Watch};
@@ -63,7 +63,7 @@ impl Drop for Searching {
 }
 
 fn size(plan: &Plan) -> String {
-    let (calls, faults) = (plan.ops.len(), plan.faults.len());
+    let (calls, faults) = (edit::operations(plan), plan.faults.len());
     format!(
         "{} and {}",
         counted(calls, "operation"),

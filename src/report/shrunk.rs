@@ -10,6 +10,7 @@ use crate::report::explanation;
 use crate::report::html::words;
 use crate::report::layout::{Text, counted, field};
 use crate::report::markup::row;
+use crate::report::next_steps::gate_add;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
 use crate::series::shrink::reruns::Reproduction;
@@ -18,7 +19,7 @@ use crate::text::shell::typed_path;
 /// The result for the terminal.
 pub fn text(shrunk: &Shrunk) -> Text {
     let mut out = Text::from(format!("{}\n\n", sizes(shrunk)));
-    explanation::write(&mut out, &shrunk.example);
+    explanation::write_with_requests(&mut out, &shrunk.example);
     for (name, what) in known(shrunk) {
         field(&mut out, name, &what);
     }
@@ -60,7 +61,7 @@ fn sizes(shrunk: &Shrunk) -> String {
         "Shrunk from {before} to {}.",
         size(shrunk.calls, shrunk.faults)
     );
-    if shrunk.calls > CALLS_MAX {
+    if shrunk.calls > CALLS_MAX && shrunk.example.requests.is_none() {
         text += &format!(" The table shows the finding and the first {CALLS_MAX} operations.");
     }
     text
@@ -123,5 +124,5 @@ fn shown_by(seen: &Reproduction) -> String {
 }
 
 fn as_a_test(shrunk: &Shrunk) -> String {
-    format!("faultbench gate add {}", typed_path(&shrunk.run))
+    gate_add(&shrunk.run, (!shrunk.is_main).then_some(&shrunk.symptom))
 }

@@ -10,7 +10,7 @@ use faultbench_checkers::statistics::Statistics;
 use super::layout::{Text, counted, field, fields};
 pub(crate) use super::next_steps::again;
 use super::style::{BAD, DIM, DOUBT, GOOD};
-use super::{assertions, explanation, logs, next_steps, service};
+use super::{assertions, explanation, logs, next_steps, requests, service};
 pub use crate::compat::text::*;
 use crate::faults::crash_states::FAMILY;
 use crate::topology::node::NodeId;
@@ -21,6 +21,7 @@ use crate::verdict::logs::line::UnusualLine;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::sentence;
+use crate::verdict::unanswered::Unanswered;
 use crate::verdict::{Exit, Verdict};
 
 /// The number of findings to show in verbose mode. The rest appear only in the JSON output.
@@ -68,6 +69,10 @@ fn summarize(results: &Results, in_full: bool) -> Text {
     }
     if !results.explanations.is_empty() && !out.ends_with("\n\n") {
         out.push('\n');
+    }
+    if let Some(it) = Unanswered::of(results) {
+        let _ = writeln!(out, "{}\n", requests::UNANSWERED);
+        requests::write(&mut out, &it.requests);
     }
     match &results.statistics {
         Some(statistics) if results.setting.evidence().measures_service => {
@@ -191,10 +196,10 @@ fn headline(out: &mut String, exit: Exit, sentence: &str) {
 
 /// Prints the first finding with its operations, and then the number of remaining findings. If
 /// `in_full` is set, prints several findings and includes their proofs.
-fn findings(out: &mut String, report: &Report, known: &[Explanation], in_full: bool) {
+fn findings(out: &mut Text, report: &Report, known: &[Explanation], in_full: bool) {
     let mut all = Explanation::of_each(&report.findings, known);
     for (finding, explained) in all.by_ref().take(if in_full { FINDINGS_SHOWN } else { 1 }) {
-        explanation::write(out, &explained);
+        explanation::write_with_requests(out, &explained);
         logs::write_unusual(out, &explained.unusual_lines);
         fields(out, "usual cause", explained.cause);
         let name = finding.anomaly;

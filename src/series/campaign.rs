@@ -43,7 +43,7 @@ use outcome::{findings, memory};
 pub use planning::{Selection, usual_jobs};
 pub use scheduler::Exploration;
 pub use scheduler::resume::{Earlier, Worker};
-pub use scheduler::shrinking::{Shrinker, Turn};
+pub use scheduler::shrinking::{Searching, Shrinker, Turn};
 
 /// Where a combination comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ pub use replays::Status;
 pub(crate) use replays::Tally;
 use reruns::Reruns;
 pub(crate) use ruling::{Gap, Need, Odds, Sighting, Standing};
-pub(crate) use run::{Contrast, Facts, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
+pub(crate) use run::{Bug, Contrast, Facts, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
 pub use table::Answer;
 pub(crate) use table::Row;
 

@@ -250,6 +250,8 @@ pub mod tests {
             Symptom::NoStart { reason: None },
             Symptom::NoRecovery,
             Symptom::anomaly("lost", None),
+            Symptom::anomaly("changed-dump", Some("GET")),
+            Symptom::anomaly("changed-dump", Some("GET tags")),
         ];
         for own in &all {
             let lines = proposal(std::slice::from_ref(own), None, &[]);

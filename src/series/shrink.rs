@@ -6,13 +6,17 @@
 //! isolating failure-inducing input*, IEEE TSE 2002). Finally, it shortens and weakens the
 //! remaining faults. One removal can enable another, so these passes repeat until nothing changes.
 //!
-//! A [`Trial`] runs each candidate and decides whether it fails.
+//! A [`Trial`] runs each candidate and decides whether it fails. A workload with a grammar first
+//! gets the faster search in `groups`.
 
 #[cfg(can_run)]
 mod ahead;
 pub mod example;
+mod groups;
 pub mod label;
 pub mod odds;
+#[cfg(can_run)]
+pub(crate) mod of_grammar;
 #[cfg(can_run)]
 pub mod of_run;
 pub mod recorded;

@@ -20,7 +20,7 @@ use crate::plan::script::Script;
 use crate::plan::virtual_time::VirtualTime;
 pub use command::{Given, OptionError};
 #[cfg(can_run)]
-pub(super) use planning::claimed;
+pub(super) use planning::{RECORDED_GRAMMAR_RATE_PER_S, claimed};
 
 /// The options of `faultbench run`, whose help describes them. Each defaults to what it does there.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -53,6 +53,8 @@ pub struct RunSpec {
     pub concurrency: Option<Concurrency>,
     pub rate: Option<u32>,
     pub bursts: Vec<Burst>,
+    /// The names of operations that the workload's grammar does not draw.
+    pub skipped_ops: Vec<String>,
     pub virtual_time: Option<VirtualTime>,
     pub simulated: bool,
     /// The user's own test program and its arguments, in place of a workload.
@@ -149,6 +151,7 @@ impl RunSpec {
             images: base.images.into_iter().chain(self.images).collect(),
             consistency: or(self.consistency, base.consistency),
             bursts: or(self.bursts, base.bursts),
+            skipped_ops: or(self.skipped_ops, base.skipped_ops),
             program: or(self.program, base.program),
             without: or(self.without, base.without),
             nemesis: or(self.nemesis, base.nemesis),

@@ -5,13 +5,13 @@
 mod fault;
 pub mod operations;
 
-use faultbench_checkers::Op;
 use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::check::spelling::Spelling;
 use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::statistics::Statistics;
+use faultbench_checkers::{Op, dumps};
 use serde::{Deserialize, Serialize};
 
 use self::operations::Operation;
@@ -20,6 +20,7 @@ use crate::topology::Topology;
 use crate::verdict::analysis::Analysis;
 use crate::verdict::glossary;
 use crate::verdict::logs::line::UnusualLine;
+use crate::verdict::requests::Requests;
 
 /// The maximum number of cited events to look up per finding. Wrong answers get the same limit.
 const EVENTS_MAX: usize = 16;
@@ -39,6 +40,9 @@ pub struct Explanation {
     /// The log lines near the finding that are most likely to explain it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unusual_lines: Vec<UnusualLine>,
+    /// In a workload with a grammar, the requests that have led to the finding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requests: Option<Requests>,
 }
 
 /// Information about a history that is needed to explain its findings.
@@ -127,6 +131,7 @@ impl Explanation {
             anomaly: finding.anomaly.to_owned(),
             title: title.to_owned(),
             text: format!("{}.", finding.summary),
+            requests: Requests::of_finding(finding),
             ..Explanation::default()
         }
     }
@@ -159,6 +164,10 @@ fn subjects(operations: &[Operation], finding: &Finding) -> Vec<Operation> {
         }];
     }
     let mut subjects = operations.to_vec();
+    if finding.anomaly == dumps::CHANGED {
+        // Only what came between the two dumps can have changed the data.
+        subjects.drain(..subjects.len().saturating_sub(2));
+    }
     for op in &mut subjects {
         if let Some(node) = finding.reported_node(op.indices[1]) {
             op.node = Some(operations::cell(node));

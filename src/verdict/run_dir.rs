@@ -125,6 +125,16 @@ impl RunDir {
         self.path.join(SMALLEST)
     }
 
+    /// The same for the symptom at this position in the run's results.
+    pub(crate) fn smallest_of(&self, symptom: usize) -> PathBuf {
+        match symptom {
+            0 => self.smallest(),
+            _ => self
+                .path
+                .join(format!("smallest-symptom-{}.json", symptom + 1)),
+        }
+    }
+
     /// The nodes of a reference instance, while it runs.
     #[cfg(can_run)]
     pub(crate) fn reference(&self) -> PathBuf {

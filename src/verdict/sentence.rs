@@ -148,14 +148,17 @@ fn options(setting: &Setting) -> String {
     }
 }
 
-/// Whether the chosen options, if any, are all stress settings.
+/// Whether the chosen options, if any, are all stress settings or drawn by a grammar.
 fn keeps_promise(setting: &Setting) -> bool {
     let known = targets::describe(&setting.target).map(|target| target.options);
     let known = known.unwrap_or_default();
-    let is_stress = |(name, value)| {
-        known
-            .get(name)
-            .is_some_and(|it: &Choices| it.stress.contains(value))
+    let is_stress = |(name, value): (&String, &String)| {
+        setting
+            .grammar()
+            .is_some_and(|it| it.options.contains_key(name))
+            || known
+                .get(name)
+                .is_some_and(|it: &Choices| it.stress.contains(value))
     };
     options(setting).is_empty() || setting.options.iter().all(is_stress)
 }

@@ -37,6 +37,11 @@ pub(crate) fn anomalies(
     let mut open = Vec::from_iter(report.findings.iter().filter(|it| {
         results.symptoms.contains(&Symptom::of_finding(it)) && is_for_good(it, report, results)
     }));
+    // A wrong dump or response is its own proof.
+    for finding in open.extract_if(.., |it| it.is_of_dumps()) {
+        let noticed = |ns| Shown::noticed(Symptom::of_finding(finding), ns, injections);
+        shown.extend(finding.time.map(noticed));
+    }
     let mut checked_ns = None;
     for _ in 0..CHECKS_MAX {
         let starts = injections.iter().map(|it| it.start);

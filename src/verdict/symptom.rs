@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use faultbench_checkers::check::{assertions, suite};
+use faultbench_checkers::dumps;
 
 use super::logs::assertion::Reason;
 use super::logs::failure::FailureOutput;
@@ -17,6 +18,14 @@ pub use crate::runner::failures::Symptom;
 use crate::text::clip::escaped;
 pub use named::Named;
 
+/// The anomalies in which a store differs from itself. One loss of writes shows in many requests.
+const DIFFERENCES: [&str; 4] = [
+    dumps::CHANGED,
+    dumps::DIFFERS,
+    dumps::PARTIAL,
+    dumps::REPLICAS_DIFFER,
+];
+
 /// No loss of writes explains these anomalies.
 const BEYOND_LOST_WRITES: &[&str] = &[
     // The store's own checks have failed.
@@ -25,6 +34,9 @@ const BEYOND_LOST_WRITES: &[&str] = &[
     "failed-check",
     "nodes-disagree",
     "two-leaders",
+    // Replicas must agree, and a store must respond, whatever was lost.
+    dumps::REPLICAS_DIFFER,
+    dumps::NO_RESPONSE,
     // Nobody has written the value, or not yet.
     "altered-echo",
     "future-read",
@@ -120,6 +132,16 @@ impl Symptom {
         matches!(self, Symptom::Anomaly { .. }) && !BEYOND_LOST_WRITES.contains(&self.name())
     }
 
+    /// Whether a dump or a response differs, in a workload with a grammar.
+    pub(crate) fn is_difference(&self) -> bool {
+        DIFFERENCES.contains(&self.name())
+    }
+
+    /// Whether only a workload with a grammar can show it.
+    pub(crate) fn is_of_dumps(&self) -> bool {
+        self.is_difference() || self.is_named(dumps::NO_RESPONSE)
+    }
+
     /// Whether it has that name, whatever its detail.
     pub fn is_named(&self, name: &str) -> bool {
         self.name() == name
@@ -157,6 +179,9 @@ impl Symptom {
         match self {
             _ if self.is_named("lost") || self.is_named("lost-write") => Harm::Loss,
             _ if self.is_named("nodes-disagree") => Harm::Divergence,
+            _ if self.is_named(dumps::REPLICAS_DIFFER) => Harm::Divergence,
+            _ if self.is_named(dumps::NO_RESPONSE) => Harm::Outage,
+            _ if self.is_difference() => Harm::WrongData,
             Symptom::Anomaly {
                 subject: Some(_), ..
             } => Harm::FailedCheck,

@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     a_campaign_stops_when_the_harness_keeps_failing,
     a_crash_on_restart_is_shrunk,
     [nightly]
+    a_campaign_goes_around_a_crash_and_shows_its_requests,
     a_campaign_skips_a_broken_setting_and_resumes,
     watches_of_etcd_resume_and_reveal_data_loss,
 ];
@@ -208,5 +209,33 @@ fn a_campaign_reports_what_is_not_promised_without_failing() -> Outcome {
         "--time-limit=1s",
     ]);
     assert_eq!(strict.code, Some(1), "{strict}");
+    Ok(())
+}
+
+fn a_campaign_goes_around_a_crash_and_shows_its_requests() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let args = "--with=bug=crashes --nemesis=kill,pause,restart --seeds=1 --jobs=1 --json -- \
+                --time-limit=1s --rate=50 --burst=400@0s -c1 --skip-ops=RENAME";
+    let args = ["campaign", crate::shrink::NOTES]
+        .into_iter()
+        .chain(args.split(' '));
+    let campaign = lab.faultbench(&Vec::from_iter(args));
+    assert_eq!(campaign.code, Some(3), "{campaign}");
+    let report = campaign.json();
+    let [finding] = &report["findings"].as_array().unwrap()[..] else {
+        panic!("{campaign}");
+    };
+    let operations = &finding["runs"][0]["requests"]["operations"];
+    assert_eq!(
+        *operations,
+        serde_json::json!(["PUT", "TAG", "LOCK"]),
+        "{campaign}"
+    );
+    let later = &report["combinations"][1]["runs"][0];
+    assert!(
+        later["args"].to_string().contains("--skip-ops=RENAME,LOCK"),
+        "{later}"
+    );
+    assert!(later["symptoms"].is_null(), "{later}");
     Ok(())
 }

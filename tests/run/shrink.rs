@@ -1,13 +1,17 @@
 //! End-to-end test of plan shrinking.
 
 use crate::assertions::expect;
-use crate::lab::Lab;
+use crate::lab::{Ended, Lab};
+use crate::real::lab;
 use crate::trials::{Outcome, Test, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
     failing_run_ends_the_series_and_is_shrunk,
     one_crash_is_not_shrunk_into_another,
+    a_crash_is_shrunk_to_the_requests_that_cause_it,
+    [nightly]
+    a_difference_is_shrunk_and_kept_as_a_test,
 ];
 
 /// Ids are issued twice after all nodes restart and lose their state.
@@ -79,5 +83,84 @@ fn one_crash_is_not_shrunk_into_another() -> Outcome {
     panic_with("no log");
     let shrunk = shrink();
     assert_eq!(shrunk.json()["symptom"], symptom, "{shrunk}");
+    Ok(())
+}
+
+pub const NOTES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/grammar/notes.toml");
+
+/// The burst makes the same calls on a machine of any speed.
+fn run_notes(lab: &Lab, more: &[&str]) -> Ended {
+    let load = [
+        "--target",
+        NOTES,
+        "--rate=1",
+        "--time-limit=1s",
+        "--burst=400@0s",
+        "-c1",
+    ];
+    lab.run(&[&load, more].concat())
+}
+
+/// The first word of each line that can be pasted.
+fn commands(shrunk: &Ended) -> String {
+    let lines = &shrunk.json()["example"]["requests"]["lines"];
+    let lines = lines.as_array().into_iter().flatten();
+    Vec::from_iter(lines.filter_map(|it| it.as_str()?.split(' ').next())).join(" ")
+}
+
+fn a_crash_is_shrunk_to_the_requests_that_cause_it() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let run = run_notes(&lab, &["--with=bug=crashes", "--skip-ops=RENAME"]);
+    assert_eq!(run.code, Some(3), "{run}");
+    let issue = std::fs::read_to_string(lab.latest().join("issue.md")).unwrap();
+    assert!(
+        issue.contains("go unanswered:") && issue.contains("\n    LOCK g0"),
+        "{issue}"
+    );
+    expect(
+        &lab.faultbench(&["shrink", "--symptom=lost"]),
+        254,
+        "does not show",
+    );
+    let shrunk = lab.faultbench(&["shrink", "--symptom=crash", "--json"]);
+    assert_eq!(commands(&shrunk), "PUT TAG LOCK", "{shrunk}");
+    assert_eq!(shrunk.json()["calls"], 3, "{shrunk}");
+    Ok(())
+}
+
+fn a_difference_is_shrunk_and_kept_as_a_test() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let faults = "--schedule=pause at 100ms for 100ms; kill at 500ms for 100ms";
+    let run = run_notes(&lab, &["--with=bug=loses-tags", faults]);
+    assert_eq!(run.code, Some(1), "{run}");
+    let shrunk = lab.faultbench(&["shrink", "--json"]);
+    assert_eq!(commands(&shrunk), "PUT TAG RENAME GET # GET", "{shrunk}");
+    let page = std::fs::read_to_string(lab.latest().join("report.html")).unwrap();
+    assert!(page.contains("# kill n1\nGET g000001:") && page.contains("ignore = ["));
+
+    expect(
+        &lab.faultbench(&["fixture", "add", "--into=."]),
+        0,
+        "notes-api.jsonl",
+    );
+    expect(
+        &lab.faultbench(&["check", "notes-api.jsonl", "--model=dumps"]),
+        1,
+        "RENAME g0",
+    );
+
+    expect(
+        &lab.faultbench(&["gate", "add", "--name=tags"]),
+        0,
+        "changed-dump: GET",
+    );
+    expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "tags");
+    let plan = std::fs::read_to_string(lab.path("plans/tags.json")).unwrap();
+    std::fs::write(
+        lab.path("plans/tags.json"),
+        plan.replace("loses-tags", "none"),
+    )
+    .unwrap();
+    expect(&lab.faultbench(&["gate", "gate.toml"]), 0, "");
     Ok(())
 }

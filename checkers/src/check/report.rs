@@ -135,10 +135,15 @@ impl Finding {
         self.details["title"].as_str()
     }
 
-    /// The message of the assertion, or the name of the test command, that failed. Findings of one
-    /// anomaly with different subjects have nothing to do with each other.
+    /// Whether it comes from a workload with a grammar, and names a key group.
+    pub fn is_of_dumps(&self) -> bool {
+        self.details["group"].is_string() && self.details["subject"].is_string()
+    }
+
+    /// The message of the assertion, or the name of the test command or request, that failed.
+    /// Findings of one anomaly with different subjects may have nothing to do with each other.
     pub fn subject(&self) -> Option<&str> {
-        let mut fields = ["assertion", "command"].iter();
+        let mut fields = ["assertion", "command", "subject"].iter();
         fields.find_map(|field| self.details[field].as_str())
     }
 

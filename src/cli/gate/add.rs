@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::backend::Options;
 use crate::cli::series::{FabricArg, jobs};
-use crate::cli::shrink::Shrinking;
+use crate::cli::shrink::{Shrinking, SymptomOption};
 use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
 use crate::plan::Plan;
@@ -41,6 +41,9 @@ pub struct AddArgs {
     /// A run's directory. After a campaign, `latest` is its first finding
     #[arg(value_name = "RUN", default_value = "latest")]
     run: PathBuf,
+
+    #[command(flatten)]
+    symptom: SymptomOption,
 
     /// The gate file, which is created if it is missing
     #[arg(long, default_value = "gate.toml", value_name = "FILE")]
@@ -96,7 +99,8 @@ fn check_tests_own_files(run: &RunDir) -> Result<(), Failure> {
 pub fn main(args: &AddArgs) -> CommandResult {
     let run = RunDir::named(&args.run, &args.store);
     let results = Results::read(&run.results()).map_err(Failure::usage)?;
-    let Some(symptom) = results.symptoms.first() else {
+    let position = args.symptom.position(&run)?;
+    let Some(symptom) = results.symptoms.get(position) else {
         return Err(Failure::usage(format!(
             "{}: the verdict is `{}`; expected a run with a violation, or one that is not live",
             run.path().display(),
@@ -109,9 +113,12 @@ pub fn main(args: &AddArgs) -> CommandResult {
     // The link `latest` may move meanwhile.
     let run = RunDir::open(&run.path().canonicalize().map_err(Failure::usage)?);
     check_tests_own_files(&run)?;
-    let mut series = args.prepare(&run)?;
+    let mut series = args.prepare(&run, position)?;
     let mut runs = 0;
-    for file in [run.smallest(), run.plan()].iter().filter(|it| it.exists()) {
+    for file in [run.smallest_of(position), run.plan()]
+        .iter()
+        .filter(|it| it.exists())
+    {
         let mut plan = with_needed_faults(&Plan::load(file).map_err(Failure::usage)?, &results);
         crate::targets::secrets::hide(&mut plan.setting);
         let given = plan.setting.given_text();
@@ -163,7 +170,7 @@ pub fn main(args: &AddArgs) -> CommandResult {
 
 impl AddArgs {
     /// Shrinks the run if it has no smallest plan. Returns the series for measuring.
-    fn prepare(&self, run: &RunDir) -> Result<Series, Failure> {
+    fn prepare(&self, run: &RunDir, symptom: usize) -> Result<Series, Failure> {
         let options = Options {
             fabric: self.fabric.map(FabricArg::choice),
             ..Options::default()
@@ -177,12 +184,13 @@ impl AddArgs {
         let mut series = of_run::series(run, &plan, &options, self.jobs)?;
         series.options.forks = None;
         let shrinking = Shrinking {
+            symptom,
             options: series.options.clone(),
             jobs: self.jobs,
             json: self.json,
             quiet: self.quiet,
         };
-        if !run.smallest().exists() {
+        if !run.smallest_of(symptom).exists() {
             match shrinking.find(run.path(), self.time_limit) {
                 Ok(_) => {}
                 Err(error @ ShrinkError::Broken(_)) => return Err(error.into()),

@@ -6,6 +6,7 @@ use quick_junit::{Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::finding::{again, cause, in_brief, title};
 use super::{earlier, headline, notes, summary, tolerance};
+use crate::report::requests;
 use crate::series::campaign::{Answer, Campaign, Group};
 use crate::series::gate::junit::{failed, serialized, skipped};
 use crate::series::gate::markdown::{code, section, text};
@@ -36,8 +37,9 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
     for group in campaign.findings.groups() {
         let finding = group.main;
         let story = format!(
-            "{}\n{}\n{}",
+            "{}\n{}{}\n{}",
             finding.runs[0].text,
+            String::from_iter(finding.runs[0].requests.iter().map(requests::block)),
             causes(campaign, &group),
             again(finding)
         );
@@ -95,6 +97,12 @@ pub fn markdown(campaign: &Campaign) -> String {
             "{}\n\n{causes}\n\n{}",
             text(story),
             code(&again(finding))
+        );
+        out.extend(
+            finding.runs[0]
+                .requests
+                .iter()
+                .map(|it| format!("\n{}", requests::block(it))),
         );
     }
     section(&mut out, "Earlier findings", earlier(campaign));

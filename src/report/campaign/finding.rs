@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
-use super::{NAMED_MAX, replay};
+use super::{NAMED_MAX, first_few, replay};
 use crate::report::layout::{Text, counted, field};
+use crate::report::next_steps::gate_add;
+use crate::report::requests;
 use crate::series::campaign::{Campaign, Finding, Group, Status};
 use crate::text::clip::escaped;
 use crate::text::names::joined;
@@ -13,6 +15,7 @@ use crate::text::shell::typed_path;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
+const OTHER_SYMPTOMS_MAX: usize = 8;
 /// For a failure that may be an expected one, until a rerun without the fault decides that.
 pub const OPEN: &str = "needs a rerun";
 
@@ -27,6 +30,10 @@ pub fn text(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
         title(campaign, main),
         best.text
     );
+    if let Some(it) = best.requests.as_ref().filter(|_| main.exit != Exit::Valid) {
+        out.extend((!it.lines.is_empty()).then_some('\n'));
+        requests::write(out, it);
+    }
     field(out, "cause", &cause(main));
     for other in &group.others {
         field(out, "also", &in_brief(campaign, other));
@@ -101,9 +108,10 @@ pub fn again(finding: &Finding) -> String {
 }
 
 pub fn as_a_test(finding: &Finding) -> Option<String> {
-    Some(format!(
-        "faultbench gate add {}",
-        typed_path(finding.runs[0].dir.as_ref()?)
+    let best = &finding.runs[0];
+    Some(gate_add(
+        best.dir.as_ref()?,
+        (best.position > Some(0)).then_some(&finding.symptom),
     ))
 }
 
@@ -123,6 +131,7 @@ pub fn seen(group: &Group<'_>) -> String {
             .flat_map(Finding::other_symptoms)
             .map(ToString::to_string),
     );
+    let others = first_few(&others, OTHER_SYMPTOMS_MAX);
     let others = joined(&Vec::from_iter(others.iter().map(String::as_str)));
     escaped(&format!(
         "in {} of the workload{} {} ({}{more}){}",

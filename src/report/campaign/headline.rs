@@ -9,7 +9,10 @@ use crate::text::clip::escaped;
 use crate::verdict::Exit;
 
 pub fn headline(campaign: &Campaign) -> String {
-    format!("{}: {}", system(campaign), sentences(campaign).join(". "))
+    let mut all = sentences(campaign);
+    let is_told = untested::in_brief(campaign).is_some_and(|it| all.contains(&it));
+    all.extend(untested::workloads(campaign).filter(|_| !is_told));
+    format!("{}: {}", system(campaign), all.join(". "))
 }
 
 /// The target, with its version if it reports one.

@@ -10,16 +10,16 @@ use maud::{Markup, html};
 use super::finding::{OPEN, again, as_a_test, cause, in_brief, label, seen};
 use super::headline::{headline, summary, system};
 use super::tolerance::{self, Line};
-use crate::report::assertions;
 use crate::report::html::setup::when;
 use crate::report::html::words::with_code;
 use crate::report::html::{STYLE, class};
 use crate::report::markup::{document, encoded, row, scripts, table};
+use crate::report::{assertions, requests};
 use crate::series::campaign::{Answer, Campaign, Combination, CrashPoint, Group, Strategy};
 use crate::series::judge::Standing;
 use crate::series::record::Record;
 use crate::verdict::Exit;
-use crate::verdict::run_dir::SMALLEST;
+use crate::verdict::run_dir::RunDir;
 
 const OWN_STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -137,6 +137,7 @@ fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
     let best = &finding.runs[0];
     let story = html! {
         (said(&best.text))
+        (requests::section(best.requests.as_ref()))
         dl {
             dt { "Cause" } dd { (cause(finding)) }
             @for other in &group.others {
@@ -144,7 +145,7 @@ fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
                 dd { (in_brief(campaign, other)) (links(other.runs[0].dir.as_deref())) }
             }
             dt { "Seen" } dd { (seen(group)) }
-            dt { "Run it again" } dd { code { (again(finding)) } (links(best.dir.as_deref())) }
+            dt { "Run it again" } dd { code { (again(finding)) } (links_of(best.dir.as_deref(), best.position)) }
         }
     };
     html! {
@@ -265,6 +266,13 @@ fn run(campaign: &Campaign, combination: &Combination, run: &Record) -> Markup {
 
 /// Links to a run's page and its smallest plan, as far as they exist.
 fn links(dir: Option<&str>) -> Markup {
+    links_of(dir, None)
+}
+
+/// The same for the symptom at this position.
+fn links_of(dir: Option<&str>, symptom: Option<usize>) -> Markup {
+    let smallest = RunDir::open(Path::new("")).smallest_of(symptom.unwrap_or(0));
+    let smallest = smallest.to_string_lossy();
     let url = |file: &str| {
         let dir = Path::new(dir?);
         let in_store = dir.strip_prefix(dir.parent()?.parent()?).ok()?;
@@ -272,7 +280,7 @@ fn links(dir: Option<&str>) -> Markup {
         dir.join(file).exists().then_some(url)
     };
     html! {
-        @for (file, name) in [("report.html", "report"), (SMALLEST, "smallest plan")] {
+        @for (file, name) in [("report.html", "report"), (&smallest, "smallest plan")] {
             @if let Some(url) = url(file) { " · " a href=(url) { (name) } }
         }
     }

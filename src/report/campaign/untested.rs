@@ -5,6 +5,10 @@ use crate::series::campaign::{Answer, Campaign, Strategy};
 use crate::text::clip::escaped;
 use crate::text::names::joined;
 
+const WORKLOAD: &str = "workload";
+/// The most workloads that the headline names.
+const WORKLOADS_MAX: usize = 3;
+
 fn listed(parts: &[String]) -> Option<String> {
     joined(&Vec::from_iter(parts.iter().map(String::as_str))).map(|it| escaped(&it))
 }
@@ -14,7 +18,7 @@ fn gaps(campaign: &Campaign, list: fn(&[String], &str) -> String) -> Vec<String>
     let untested = &campaign.untested;
     let named = [
         (&untested.faults, "promised fault"),
-        (&untested.workloads, "workload"),
+        (&untested.workloads, WORKLOAD),
     ];
     let named = named.into_iter().filter(|(names, _)| !names.is_empty());
     let strategies = untested.strategies.iter().map(|it| match it {
@@ -39,9 +43,28 @@ fn points(campaign: &Campaign, strategy: Strategy) -> Option<String> {
     (untried > 0).then(|| format!("{untried} of {}", counted(points.all.len(), noun)))
 }
 
-/// For the headline, which has no room for names.
+/// For the headline, which has room only for the names of a few workloads.
+fn briefly(names: &[String], noun: &str) -> String {
+    match noun {
+        WORKLOAD => format!(
+            "{} ({})",
+            counted(names.len(), noun),
+            super::first_few(names, WORKLOADS_MAX).join(", ")
+        ),
+        _ => counted(names.len(), noun),
+    }
+}
+
+pub fn workloads(campaign: &Campaign) -> Option<String> {
+    let names = Some(&campaign.untested.workloads).filter(|it| !it.is_empty())?;
+    Some(format!(
+        "The campaign did not test {}",
+        escaped(&briefly(names, WORKLOAD))
+    ))
+}
+
 pub fn in_brief(campaign: &Campaign) -> Option<String> {
-    let gaps = gaps(campaign, |names, noun| counted(names.len(), noun));
+    let gaps = gaps(campaign, briefly);
     Some(format!("The campaign did not test {}", listed(&gaps)?))
 }
 

@@ -14,16 +14,20 @@ use crate::report::diagram::lattice::Standing;
 use crate::report::explanation::{self, WRONG};
 use crate::report::layout::counted;
 use crate::report::markup::{row, table};
-use crate::report::{next_steps, outage, service};
+use crate::report::{next_steps, outage, requests, service};
 use crate::text::shell::relative;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::glossary;
 use crate::verdict::results::Results;
+use crate::verdict::unanswered::Unanswered;
 
 /// The number of findings that are expanded when the page opens.
 const FINDINGS_OPEN: usize = 1;
 /// The fault table starts collapsed if it has more rows than this.
 const FAULTS_OPEN: usize = 12;
+/// The same for the functions, of which a grammar can have hundreds.
+const FUNCTIONS_OPEN: usize = 20;
+const FUNCTIONS_MAX: usize = 500;
 const SCOPES_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 80;
 
@@ -47,7 +51,18 @@ pub fn findings(picture: &Picture, report: &Report, known: &[Explanation]) -> Ma
 
 /// A finding's sentence and the table of its operations.
 pub fn explained(explained: &Explanation) -> Markup {
-    html! { (sentence(explained)) (operations(explained)) }
+    let requests = requests::section(explained.requests.as_ref());
+    html! { (sentence(explained)) (requests) (operations(explained)) }
+}
+
+/// The requests of a grammar that have probably crashed the store.
+pub fn unanswered(run: &Results) -> Markup {
+    html! {
+        @if let Some(it) = Unanswered::of(run) {
+            p { (requests::UNANSWERED) }
+            (requests::section(Some(&it.requests)))
+        }
+    }
 }
 
 fn sentence(explained: &Explanation) -> Markup {
@@ -102,6 +117,7 @@ fn finding(picture: &Picture, number: usize, found: &Finding, explanation: &Expl
     html! {
         li {
             (sentence(explanation))
+            (requests::section(explanation.requests.as_ref()))
             .evidence {
                 (conflict::figure(picture, failure, found, explanation))
                 (operations(explanation))
@@ -278,7 +294,12 @@ fn functions(functions: &[FunctionStatistics]) -> Markup {
             ],
         )
     });
-    table(None, &head, rows.take(SCOPES_MAX))
+    let table = table(None, &head, rows.take(FUNCTIONS_MAX));
+    html! {
+        @if functions.len() <= FUNCTIONS_OPEN { (table) } @else {
+            details { summary { (counted(functions.len(), "function")) } (table) }
+        }
+    }
 }
 
 fn scopes(named: &str, scopes: &[Scope]) -> Markup {

@@ -11,6 +11,7 @@ use crate::text::file::replace;
 use crate::text::names::counted;
 use crate::verdict::Exit;
 use crate::verdict::explanation::operations::Operation;
+use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, SMALLEST};
 
@@ -34,6 +35,11 @@ pub(super) struct Smallest {
     pub calls: usize,
     pub faults: usize,
     pub operations: Vec<Operation>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requests: Option<Requests>,
+    /// What went wrong after those requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
     count: Count,
     file: Option<String>,
 }
@@ -120,6 +126,11 @@ pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {
         repeats.smallest = Some(Smallest {
             file: Some(shrunk.file_name().to_owned()),
             calls: shrunk.calls,
+            requests: shrunk.example.requests.clone(),
+            text: shrunk
+                .symptom
+                .is_of_dumps()
+                .then(|| shrunk.example.text.clone()),
             faults: shrunk.faults,
             operations: shrunk.example.operations.clone(),
             count: Count {

@@ -175,6 +175,19 @@ impl<'a> Choice<'a> {
         next
     }
 
+    /// Counts only the runs of the combinations at some positions.
+    #[must_use]
+    pub fn only(&self, is_meant: impl Fn(usize) -> bool) -> Choice<'a> {
+        let mut next = self.clone();
+        next.below.retain(|it| is_meant(it.at));
+        next
+    }
+
+    /// The time that its runs have had.
+    pub fn seconds(&self) -> f64 {
+        seconds(&self.below)
+    }
+
     /// The runs that have begun with these decisions.
     pub fn runs(&self) -> usize {
         self.below.len()

@@ -6,5 +6,6 @@ pub(super) mod exercised;
 pub(crate) mod findings;
 mod judging;
 pub(super) mod memory;
+pub(super) mod operations;
 pub(super) mod tolerance;
 pub(super) mod untested;

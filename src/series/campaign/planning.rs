@@ -368,7 +368,7 @@ fn refused(problem: &str) -> RunError {
 
 fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
     let plan = single.case.outline()?;
-    if single.strategy == Strategy::Control {
+    if single.strategy == Strategy::Control || plan.setting.grammar().is_some() {
         backend::check_faults(&plan)?;
     }
     space.target.check_plan(&plan).map_err(RunError::Refused)
@@ -381,7 +381,7 @@ fn op_timeout(target: &Description) -> Option<Duration> {
         .workloads
         .iter()
         .flat_map(|it| target.workload_named(it));
-    (is_program && workloads.all(|it| it.op_timeout() < PROGRAM_OP_TIMEOUT))
+    (is_program && workloads.all(|it| it.op_timeout() <= PROGRAM_OP_TIMEOUT))
         .then_some(PROGRAM_OP_TIMEOUT)
 }
 

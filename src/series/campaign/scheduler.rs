@@ -1,5 +1,6 @@
 //! Runs what the judge needs and what the ledger picks, while time remains.
 
+mod backlog;
 mod learning;
 mod needs;
 mod picking;
@@ -99,6 +100,8 @@ pub(super) struct Search<'a> {
     ledger: Ledger,
     /// The single faults that have not had their turn.
     singles: Box<dyn Iterator<Item = Single> + 'a>,
+    /// Those of them that came up while it was the turn of other workloads.
+    passed_over: Vec<Single>,
     /// `None` if the user keeps all data.
     pruning: Option<Pruning>,
     /// The parts of failed runs, and a run that waits to have the machine to itself.
@@ -166,6 +169,7 @@ impl<'a> Exploration<'a> {
             pruning: None,
             of: self,
             singles: Box::new(singles),
+            passed_over: Vec::new(),
             due: VecDeque::new(),
             running: Vec::new(),
             draining_since: None,

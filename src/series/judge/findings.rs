@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use faultbench_checkers::history::sorting::sort_few;
 
 use super::ruling::{Need, Odds, Sighting, Standing};
-use super::run::Run;
+use super::run::{Bug, Run};
 use crate::faults::crash_states::Flaw;
 use crate::verdict::Symptom;
 
@@ -42,6 +42,14 @@ impl Sighting {
         runs[self.run].facts.failures.first() == Some(&self.failure)
     }
 
+    pub fn bug<'a>(&self, runs: &'a [Run]) -> Option<&'a Bug> {
+        let mut all = runs[self.run]
+            .bugs
+            .iter()
+            .filter(|_| self.standing == Standing::Counts);
+        all.find(|it| Some(&it.symptom) == self.failure.symptom.as_ref())
+    }
+
     fn is_ruled_like(&self, other: &Sighting) -> bool {
         self.standing == other.standing
             && self.class() == other.class()
@@ -54,6 +62,9 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
     sort_few(&mut easiest_first, |it| {
         let size = (it.failure.after.len(), runs[it.run].counts.ok);
         (
+            it.bug(runs)
+                .and_then(|it| it.shrunk_lines)
+                .unwrap_or(usize::MAX),
             it.is_explained,
             !it.is_main(runs),
             !it.is_confirmed,
@@ -71,7 +82,12 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
         let is_same = |it: &Finding| match it.flaw().zip(sighting.failure.flaw.as_ref()) {
             Some((own, other)) if own != other => false,
             Some((Flaw::Unsynced(_), _)) => it.symptom.is_of_liveness() == symptom.is_of_liveness(),
-            _ => it.symptom.has_same_cause(&symptom),
+            _ => match (it.best().bug(runs), sighting.bug(runs)) {
+                (Some(own), Some(other)) => own.number == other.number,
+                // Until shrinking tells them apart, they may well be one loss of writes.
+                (None, None) if it.symptom.is_difference() && symptom.is_difference() => true,
+                _ => it.symptom.has_same_cause(&symptom),
+            },
         };
         match findings
             .iter_mut()
@@ -90,7 +106,11 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
         (
             it.best().standing,
             !runs[it.best().run].has_served(),
+            it.best()
+                .bug(runs)
+                .is_some_and(|it| it.shrunk_lines.is_none()),
             it.symptom.harm(),
+            it.best().bug(runs).is_none(),
         )
     });
     with_implied_last(findings, runs)
@@ -98,8 +118,10 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
 
 fn with_implied_last(mut findings: Vec<Finding>, runs: &[Run]) -> Vec<Finding> {
     let implying = |all: &[Finding], own: &Finding| {
+        // A failure of one key group says nothing about the others.
         let implies = |it: &Finding| {
-            it.best().is_main(runs)
+            !it.symptom.is_of_dumps()
+                && it.best().is_main(runs)
                 && it.best().is_ruled_like(own.best())
                 && it.flaw() == own.flaw()
                 && it.runs() == own.runs()

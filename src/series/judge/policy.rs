@@ -106,6 +106,8 @@ impl Policy<'_> {
         let needs_no_data = match &self.guard {
             None => false,
             Some(Guard::Any) => run.purpose == Purpose::Aim,
+            // Once the bug is fixed, the operations of a grammar may rightly change no dump.
+            Some(Guard::Only(named)) if named.is_of_dumps() => run.exit == Exit::Coverage,
             Some(Guard::Only(named)) => named.is_of_liveness(),
         };
         match run.facts.lack {

@@ -25,6 +25,17 @@ pub(crate) struct Run {
     /// What was chosen for it that a correct store may refuse, such as its number of nodes.
     pub choices: Vec<String>,
     pub has_one_node: bool,
+    pub bugs: Vec<Bug>,
+}
+
+/// What shrinking has shown of a symptom in a workload with a grammar. It only groups findings.
+#[derive(Debug, Clone)]
+pub(crate) struct Bug {
+    pub symptom: Symptom,
+    /// The failures that need the same operations have this in common.
+    pub number: usize,
+    /// The size of the result, if this very run was shrunk.
+    pub shrunk_lines: Option<usize>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -124,6 +124,7 @@ fn run(events: &str) -> Run {
         },
         choices: Vec::new(),
         has_one_node: false,
+        bugs: Vec::new(),
     };
     for word in events.split_whitespace() {
         let faults = &mut run.facts.faults;

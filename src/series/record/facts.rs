@@ -354,6 +354,7 @@ impl Record {
             },
             choices: Vec::new(),
             has_one_node: false,
+            bugs: Vec::new(),
         }
     }
 }

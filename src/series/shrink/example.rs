@@ -1,12 +1,16 @@
 //! Builds an example from a failing run of a shrunk plan: a list of its calls, answers and faults.
 
+use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::history::events::{HARNESS, Phase};
 use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
 use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::grammar::Group;
 
 use crate::verdict::explanation::Explanation;
 use crate::verdict::explanation::operations::{self, Operation};
+use crate::verdict::requests::Requests;
+use crate::verdict::results::Results;
 
 /// The maximum number of calls to show in addition to the finding's calls.
 pub const CALLS_MAX: usize = 60;
@@ -42,6 +46,27 @@ pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
         copy.indices == kept.indices
     });
     finding
+}
+
+/// The requests of a plan that was shrunk to one key group. Only such a plan has bursts.
+pub(super) fn requests(
+    results: &Results,
+    finding: Option<&Finding>,
+    history: &[Op],
+) -> Option<Requests> {
+    let setting = &results.setting;
+    setting.grammar().filter(|_| !setting.bursts.is_empty())?;
+    let end_ns = finding.and_then(|it| it.time);
+    let until = history
+        .iter()
+        .take_while(|it| end_ns.is_none() || it.time <= end_ns)
+        .count();
+    Some(Requests::of_group(
+        &history[..until],
+        Group(1),
+        finding,
+        results.restarted_ns,
+    ))
 }
 
 fn fault(op: &Op) -> Option<Operation> {

@@ -11,12 +11,12 @@ use serde::Serialize;
 
 use super::ahead::Ahead;
 use super::label::Violation;
+use super::of_grammar::{self, Summary};
 use super::recorded::Recorded;
 use super::reruns::{Reproduction, Reruns, StopReason, Watch};
-use super::{Smallest, smallest};
+use super::smallest;
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
-use crate::faults::crash_states::Flaw;
 use crate::host::claim::Claim;
 use crate::plan::origin::AssignedClient;
 use crate::plan::{Plan, edit};
@@ -32,6 +32,8 @@ use crate::verdict::run_dir::RunDir;
 const MEASURED_RUNS: usize = 20;
 /// The same for one call and the trigger that waits for it, in which little depends on timing.
 const MEASURED_RUNS_OF_HIT: usize = 9;
+/// The same for the operations of one key group, which wait for each other and for the faults.
+const MEASURED_RUNS_OF_GROUP: usize = 5;
 /// The number of runs that confirm the result on a backend that repeats.
 const CONFIRMING_RUNS: usize = 2;
 /// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
@@ -53,6 +55,9 @@ pub struct Shrunk {
     pub plan: Plan,
     /// What the run and the plan have in common.
     pub symptom: Symptom,
+    /// Whether that is the run's main symptom.
+    #[serde(skip)]
+    pub(crate) is_main: bool,
     pub violation: Violation,
     /// One failing run of the plan, with the answer to each call.
     pub example: Explanation,
@@ -102,6 +107,18 @@ pub fn shrink(
     jobs: Option<usize>,
     watch: &dyn Watch,
 ) -> Result<Shrunk, ShrinkError> {
+    shrink_symptom(run, 0, within, options, jobs, watch)
+}
+
+/// The same for the symptom at this position in the run's results.
+pub(crate) fn shrink_symptom(
+    run: &RunDir,
+    position: usize,
+    within: Duration,
+    options: &Options,
+    jobs: Option<usize>,
+    watch: &dyn Watch,
+) -> Result<Shrunk, ShrinkError> {
     let started = Instant::now();
     if run.is_going_on() {
         let run = run.path().display();
@@ -114,41 +131,32 @@ pub fn shrink(
     let mut plan = Plan::load(&run.plan()).map_err(ShrinkError::Unfit)?;
     crate::targets::secrets::hide(&mut plan.setting);
     let series = series(run, &plan, options, jobs)?;
-    // A cluster that did not start has no history to check.
-    let results = Results::read(&run.results()).ok();
-    let has_started = results.as_ref().is_none_or(|it| it.report.is_some());
-    let report = has_started.then(|| judged(run, &plan, within));
-    let report = report.transpose().map_err(ShrinkError::Unfit)?;
-    let symptom = symptom(run, report.as_ref())?;
-    let same = report.iter().flat_map(|it| &it.findings);
-    let same: Vec<_> = same
-        .filter(|found| Symptom::of_finding(found) == symptom)
-        .collect();
-    let history = if has_started {
-        run.read_history().map_err(ShrinkError::Unfit)?
-    } else {
-        Vec::new()
-    };
-    let recorded = Recorded::of(&plan, &history).map_err(ShrinkError::Unfit)?;
-    let mut starts = recorded.starts(&same);
-    if backend::of(&plan.setting).repeats() {
-        // Fall back to the original plan. The run is deterministic, so that plan must fail again.
-        starts.push(plan.clone());
-    }
-    let flaw = results.as_ref().and_then(Results::flaw);
-    let found = search(&starts, &symptom, flaw, started + within, series, watch)?;
+    let failed = Failed::read(run, &plan, position, within)?;
+    let found = search(&failed, &plan, started + within, series, watch)?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
     let file = plan
-        .save_beside_edits(&run.smallest())
+        .save_beside_edits(&run.smallest_of(position))
         .map_err(ShrinkError::Broken)?;
+    if found.is_one_group {
+        Summary::of(&plan, &found.example)
+            .write(run, position)
+            .map_err(ShrinkError::Broken)?;
+    }
+    let Failed {
+        recorded,
+        report,
+        symptom,
+        ..
+    } = failed;
     Ok(Shrunk {
+        is_main: position == 0,
         run: run.path().display().to_string(),
         file: file.display().to_string(),
-        calls_before: recorded.plan.ops.len(),
+        calls_before: edit::operations(&recorded.plan),
         faults_before: recorded.plan.faults.len(),
-        calls: plan.ops.len(),
+        calls: edit::operations(&plan),
         faults: plan.faults.len(),
         plan,
         example: found.example,
@@ -162,6 +170,66 @@ pub fn shrink(
             .unwrap_or_else(Violation::not_live),
         symptom,
     })
+}
+
+/// The run to shrink.
+struct Failed {
+    results: Option<Results>,
+    /// With only the findings that have the symptom.
+    report: Option<Report>,
+    symptom: Symptom,
+    recorded: Recorded,
+}
+
+impl Failed {
+    fn read(
+        run: &RunDir,
+        plan: &Plan,
+        position: usize,
+        within: Duration,
+    ) -> Result<Failed, ShrinkError> {
+        let results = Results::read(&run.results()).ok();
+        let mut report = match &results {
+            // A cluster that did not start has no history to check, and dumps take long to compare.
+            Some(it) if it.report.is_none() || plan.setting.grammar().is_some() => {
+                it.report.clone()
+            }
+            _ => Some(judged(run, plan, within).map_err(ShrinkError::Unfit)?),
+        };
+        let symptom = match results.as_ref().and_then(|it| it.symptoms.get(position)) {
+            Some(other) if position > 0 => other.clone(),
+            _ => symptom(run, report.as_ref())?,
+        };
+        let mut history = Vec::new();
+        if let Some(report) = &mut report {
+            report
+                .findings
+                .retain(|it| Symptom::of_finding(it) == symptom);
+            history = run.read_history().map_err(ShrinkError::Unfit)?;
+        }
+        let recorded = Recorded::of(plan, &history).map_err(ShrinkError::Unfit)?;
+        Ok(Failed {
+            results,
+            report,
+            symptom,
+            recorded,
+        })
+    }
+
+    /// The search that suits every workload. Returns whether its last failing plan is the least.
+    fn minimize(&self, plan: &Plan, reruns: &mut Reruns<'_>) -> Option<bool> {
+        let findings = Vec::from_iter(self.report.iter().flat_map(|it| &it.findings));
+        let mut starts = self.recorded.starts(&findings);
+        let backend = backend::of(&plan.setting);
+        // A deterministic run must fail again with its original plan.
+        starts.extend(backend.repeats().then(|| plan.clone()));
+        let searched = if backend.forks() {
+            smallest(&starts, &mut Ahead::of(&starts, reruns))
+        } else {
+            smallest(&starts, reruns)
+        };
+        searched.map(|it| it.is_least)
+    }
 }
 
 /// The series that tries the candidates, in a scratch directory of the run.
@@ -230,18 +298,20 @@ struct Found {
     example: Explanation,
     reproduction: Reproduction,
     is_least: bool,
+    is_one_group: bool,
     runs: usize,
 }
 
 /// Repeats each candidate until the result is clear, then measures the reproduction rate.
 fn search(
-    starts: &[Plan],
-    symptom: &Symptom,
-    flaw: Option<&Flaw>,
+    failed: &Failed,
+    plan: &Plan,
     until: Instant,
     series: Series,
     watch: &dyn Watch,
 ) -> Result<Found, ShrinkError> {
+    let (results, symptom) = (failed.results.as_ref(), &failed.symptom);
+    let flaw = results.and_then(Results::flaw);
     let left = until.saturating_duration_since(Instant::now());
     let mut reruns = Reruns {
         is_wanted: Rc::new(|shown, run| run.repeats(shown, symptom, flaw)),
@@ -252,14 +322,15 @@ fn search(
         failed: Vec::new(),
         ended: None,
     };
-    let searched = if backend::of(&starts[0].setting).forks() {
-        smallest(starts, &mut Ahead::of(starts, &mut reruns))
-    } else {
-        smallest(starts, &mut reruns)
+    let of_group =
+        results.and_then(|it| of_grammar::search(&failed.recorded, it, symptom, &mut reruns));
+    let searched = match of_group {
+        None if reruns.ended.is_none() => failed.minimize(plan, &mut reruns),
+        _ => of_group,
     };
     // The result must fail without a fork.
     reruns.series.options.forks = None;
-    let Some(Smallest { is_least, .. }) = searched else {
+    let Some(is_least) = searched else {
         let symptom = symptom.clone();
         let runs = reruns.runs;
         return Err(match reruns.ended.take() {
@@ -271,6 +342,7 @@ fn search(
     let (best, reproduction) = smallest_reliable(&mut reruns, until);
     let (plan, example) = reruns.failed[best].clone();
     Ok(Found {
+        is_one_group: of_group.is_some(),
         is_least: is_least && best + 1 == reruns.failed.len(),
         plan,
         example,
@@ -310,6 +382,8 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reprodu
         let plan = reruns.failed[at].0.clone();
         let runs = if backend::of(&plan.setting).repeats() {
             CONFIRMING_RUNS
+        } else if plan.setting.grammar().is_some() && !plan.setting.bursts.is_empty() {
+            MEASURED_RUNS_OF_GROUP
         } else if edit::is_only_hit(&plan) {
             MEASURED_RUNS_OF_HIT
         } else {

@@ -3,8 +3,10 @@
 //! A generated plan gives each call to whichever client is free. The reconstructed plan assigns
 //! each call to its actual client and drops unsent calls, so a replay closely matches the run.
 
+mod grammar;
+
 use std::borrow::Cow;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
 use faultbench_checkers::check::report::Finding;
@@ -13,6 +15,7 @@ use faultbench_checkers::history::Pairing;
 use faultbench_checkers::history::events::{HARNESS, LEADER, Phase, Timeline};
 use faultbench_checkers::{Op, OpType, Process, Value};
 use faultbench_workloads::Call;
+use faultbench_workloads::grammar::{Generator, GrammarCall};
 
 use crate::faults::trigger::Event;
 use crate::plan::origin::{AssignedClient, Origin};
@@ -39,10 +42,23 @@ pub struct Recorded {
     /// The recorded events of each entry in `plan.ops`.
     calls: Vec<Events>,
     /// When each fault was really active. Injecting and healing take time, so faults lag the plan.
-    in_place: Vec<Range<i64>>,
+    pub(super) in_place: Vec<Range<i64>>,
     /// Leader changes.
     leaders: Vec<(i64, NodeId)>,
     load_begin: i64,
+    /// The post-recovery check comes after this time.
+    pub(super) check_begin: i64,
+    pub(super) last_ns: i64,
+    /// The calls of a workload with a grammar, including those after the load.
+    pub(super) of_grammar: Vec<Made>,
+}
+
+pub(super) struct Made {
+    pub call: GrammarCall,
+    pub node: NodeId,
+    /// When it ended, or else when it began.
+    pub at_ns: i64,
+    pub is_unknown: bool,
 }
 
 /// The events of a call, by index in the history. Times are in nanoseconds since the start.
@@ -116,8 +132,19 @@ impl Recorded {
             in_place: Vec::new(),
             leaders,
             load_begin,
+            check_begin: begin_of(Phase::FinalUpdates).unwrap_or(i64::MAX),
+            last_ns: history.last().and_then(|it| it.time).unwrap_or_default(),
+            of_grammar: Vec::new(),
         };
-        recorded.take_calls(history)?;
+        let generator = recorded.plan.setting.grammar_generator();
+        match generator.map_err(|error| error.to_string())? {
+            Some(it) => recorded.take_groups(
+                history,
+                &it,
+                begin_of(Phase::Heal).or(begin_of(Phase::Recover)),
+            ),
+            None => recorded.take_calls(history)?,
+        }
         for fault in std::mem::take(&mut recorded.plan.faults) {
             let mut seen = timeline.windows().iter();
             if let Some(window) = seen.find(|window| window.fault == u64::from(fault.id)) {
@@ -199,8 +226,45 @@ impl Recorded {
         Ok(())
     }
 
+    /// The same for a workload with a grammar, in which each group keeps its first client.
+    fn take_groups(&mut self, history: &[Op], generator: &Generator, load_end: Option<i64>) {
+        let calls = grammar::calls(&self.plan, history, &generator.remembered());
+        let (topology, mut clients) = (self.plan.setting.topology(), BTreeMap::new());
+        self.plan.ops.clear();
+        for (sent, call) in calls {
+            let [begin, end] = [sent.invocation, sent.end].map(|it| it.time.unwrap_or_default());
+            let by = *clients
+                .entry(sent.group)
+                .or_insert_with(|| maker(sent.invocation, &topology));
+            if load_end.is_none_or(|it| begin < it) {
+                let at_us = begin.abs_diff(self.load_begin) / 1000;
+                self.plan.ops.push(PlannedOp {
+                    at_us,
+                    by,
+                    call: call.clone().into(),
+                });
+                let indices = vec![sent.invocation.index, sent.end.index];
+                self.calls.push(Events {
+                    indices,
+                    begin,
+                    end,
+                });
+            }
+            self.of_grammar.push(Made {
+                call,
+                node: by.map_or(NodeId(0), |it| it.node),
+                at_ns: if sent.is_unknown() { begin } else { end },
+                is_unknown: sent.is_unknown(),
+            });
+        }
+    }
+
     /// Returns small plans that are likely to reproduce the findings. The full plan comes last.
     pub fn starts(&self, findings: &[&Finding]) -> Vec<Plan> {
+        // The search among key groups has tried the small plans.
+        if self.plan.setting.grammar().is_some() {
+            return vec![self.plan.clone()];
+        }
         // A trigger counts events, so it would fire elsewhere among fewer calls.
         if self.plan.faults.iter().any(|fault| fault.when.is_some()) {
             let hits = self.hits(findings).into_iter();

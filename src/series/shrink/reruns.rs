@@ -119,7 +119,7 @@ impl Reruns<'_> {
     }
 
     /// Runs a plan repeatedly, at first `wanted` times. Returns `None` if the search stopped early.
-    fn run(&mut self, plan: &Plan, wanted: usize, note: Note<'_>) -> Option<()> {
+    pub(super) fn run(&mut self, plan: &Plan, wanted: usize, note: Note<'_>) -> Option<()> {
         let mut repeats = Repeats {
             plan,
             wanted,
@@ -251,10 +251,9 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
                 .filter(|_| is_telling)
                 .map(|it| not_live(it))
         };
-        return Some(example::of(
-            liveness_failure(problems, &history).or_else(at_start)?,
-            history,
-        ));
+        let mut failure = liveness_failure(problems, &history).or_else(at_start)?;
+        failure.requests = example::requests(results, None, &history);
+        return Some(example::of(failure, history));
     }
     let report = violated(run)?;
     let mut symptoms = report.findings.iter().map(Symptom::of_finding);
@@ -272,6 +271,8 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
         }
         .explain(&report.findings, history.iter().cloned()),
     };
-    let finding = findings.into_iter().nth(at);
-    Some(example::of(finding.unwrap_or_default(), spelled(history)))
+    let mut finding = findings.into_iter().nth(at).unwrap_or_default();
+    finding.requests =
+        example::requests(results, report.findings.get(at), &history).or(finding.requests);
+    Some(example::of(finding, spelled(history)))
 }

@@ -308,6 +308,17 @@ pub const OPTIONS: &[RunOption] = &[
         write: |spec| list(&Vec::from_iter(spec.bursts.iter().map(ToString::to_string))),
     },
     RunOption {
+        name: "skip-ops",
+        short: None,
+        takes: Takes::List("NAME"),
+        help: "Do not draw these operations of the workload's grammar; comma-separated",
+        read: |spec, text| {
+            spec.skipped_ops.extend(text.split(',').map(str::to_owned));
+            Ok(())
+        },
+        write: |spec| list(&spec.skipped_ops),
+    },
+    RunOption {
         name: "virtual",
         short: None,
         takes: Takes::Nothing,

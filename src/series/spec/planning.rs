@@ -26,7 +26,7 @@ use crate::text::secret;
 /// The nemesis that requests a random mix of faults.
 const ALL: &str = "all";
 /// Each crash state dumps every group.
-const RECORDED_GRAMMAR_RATE_PER_S: u32 = 50;
+pub(crate) const RECORDED_GRAMMAR_RATE_PER_S: u32 = 50;
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(20);
 
 /// Either `Plan::draw` (a full plan) or `Plan::outline` (a plan without operations).
@@ -79,10 +79,13 @@ impl RunSpec {
             .suites
             .choose(&mut Seed(seed).stream("template", 0));
         let suite = suite.map(|suite| suite.name());
+        let mut plain = description.workloads.clone();
+        plain.retain(|it| !description.has_grammar(it));
         let workload = match (self.workload.as_deref(), &description.workloads[..], &suite) {
             (Some(ANY_SUITE), _, Some(suite)) => suite,
             (Some(named), ..) => named,
             (None, [only], _) => only,
+            (None, ..) if plain.len() == 1 => &plain[0],
             (None, all, Some(suite)) if all.len() == description.suites.len() => suite,
             (None, ..) => "bank",
         };
@@ -294,6 +297,22 @@ impl RunSpec {
         plan
     }
 
+    fn with_skipped_ops(&self, mut setting: Setting) -> Result<Setting, PlanError> {
+        let grammar = setting
+            .custom_workload
+            .as_mut()
+            .and_then(|it| it.grammar.as_mut());
+        if let Some(grammar) = grammar {
+            grammar.without.extend(self.skipped_ops.iter().cloned());
+        } else if !self.skipped_ops.is_empty() {
+            return Err(PlanError::Workload(format!(
+                "the workload {} has no grammar; remove --skip-ops",
+                setting.workload
+            )));
+        }
+        Ok(setting)
+    }
+
     fn drawn(&self, seed: u64, draw: Draw) -> Result<Plan, PlanError> {
         if let Some(file) = &self.file {
             let mut plan = Plan::load(file).map_err(PlanError::Options)?;
@@ -301,7 +320,7 @@ impl RunSpec {
             plan.setting.asked.clear();
             return self.rebuilt(self.moved(plan));
         }
-        let base = self.setting(seed)?;
+        let base = self.with_skipped_ops(self.setting(seed)?)?;
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;
         let servers = base.topology().servers().count();
         let workload = base.workload()?;

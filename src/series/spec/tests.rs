@@ -109,6 +109,7 @@ impl Dice {
             binaries: self.pairs(),
             upgrades: self.pairs(),
             references: self.pairs(),
+            skipped_ops: self.words(&["PUT", "ALTER TABLE"]),
             images: self.pairs(),
             ids: self.maybe(&[Ids::Real, Ids::Range, Ids::Single]),
             bug: self.word(&["stale-reads"]),

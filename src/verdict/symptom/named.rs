@@ -106,6 +106,12 @@ impl Named {
             .all(|name| OF_LIVENESS.iter().any(|it| it.is_named(name)))
     }
 
+    pub(crate) fn is_of_dumps(&self) -> bool {
+        self.names
+            .iter()
+            .all(|it| Symptom::anomaly(it, None).is_of_dumps())
+    }
+
     fn whole(&self) -> impl Iterator<Item = &String> {
         let names = self.names.iter();
         names.filter(|name| !self.narrowed.iter().any(|it| it.is_named(name)))
@@ -160,8 +166,10 @@ fn narrowed(name: &str, detail: &str) -> Result<Symptom, String> {
         _ if [assertions::FAILED, suite::FAILED].contains(&name) => {
             Ok(Symptom::anomaly(name, Some(detail)))
         }
+        _ if Symptom::anomaly(name, None).is_of_dumps() => Ok(Symptom::anomaly(name, Some(detail))),
         _ => Err(format!(
-            "only {}, {}, crash, no start and error take a text after a colon; write {name:?}",
+            "only {}, {}, the anomalies of a grammar, crash, no start and error take a text after \
+             a colon; write {name:?}",
             assertions::FAILED,
             suite::FAILED
         )),

@@ -211,6 +211,7 @@ impl CrashStates {
             && !space.target.is_library();
         let kinds_max = is_by_kind.then(|| count_in(time, KIND_MS).max(self.states_max(space)));
         let workloads = space.with_crash_states.iter();
+        let workloads = workloads.filter(|it| lessons.workloads.has(space, it));
         let workload = turn.choice.pick(workloads.map(|it| Offer::new(it, it)))?;
         let classes = turn.value.classes(space).into_iter();
         let draft = turn

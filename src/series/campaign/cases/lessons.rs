@@ -39,8 +39,40 @@ impl Absence {
     }
 }
 
+/// The workloads whose turn it is.
+#[derive(Clone, Default, PartialEq)]
+pub enum Workloads {
+    #[default]
+    All,
+    /// These have had no run.
+    Untried(BTreeSet<String>),
+    WithGrammar,
+    WithoutGrammar,
+}
+
+impl Workloads {
+    pub fn has(&self, space: &Space, name: &str) -> bool {
+        match self {
+            Workloads::All => true,
+            Workloads::Untried(names) => names.contains(name),
+            Workloads::WithGrammar => space.target.has_grammar(name),
+            Workloads::WithoutGrammar => !space.target.has_grammar(name),
+        }
+    }
+
+    pub fn are_untried(&self) -> bool {
+        matches!(self, Workloads::Untried(_))
+    }
+
+    /// Whether they include the first workload, with which phases and crash points are recorded.
+    pub fn may_record(&self) -> bool {
+        matches!(self, Workloads::All | Workloads::WithoutGrammar)
+    }
+}
+
 #[derive(Default)]
 pub struct Lessons {
+    pub workloads: Workloads,
     /// The settings to avoid.
     pub settings: BTreeSet<String>,
     /// The classes that cannot be tested, or not in the time that is left.

@@ -124,7 +124,7 @@ impl Matrix {
             FIRST_WORKLOADS
                 .iter()
                 .position(|first| first == name)
-                .unwrap_or(usize::MAX)
+                .unwrap_or(FIRST_WORKLOADS.len() + usize::from(target.has_grammar(name)))
         });
         Matrix {
             settings,

@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::classes::ClassId;
 use super::classes::known;
-use super::lessons::Lessons;
+use super::lessons::{Lessons, Workloads};
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, REPEAT_FACTOR, Space};
 use crate::faults::effects::Device;
@@ -72,6 +72,10 @@ impl Sequences<'_> {
         }
     }
 
+    fn is_due(&self, workload: &str) -> bool {
+        self.lessons.workloads.has(self.space, workload)
+    }
+
     fn rng(&self, stream: u64) -> ChaCha8Rng {
         Seed(self.seed).stream("campaign", stream)
     }
@@ -93,7 +97,13 @@ impl Sequences<'_> {
                 _ => Situation::Leading,
             };
         }
-        let workload = *self.workloads(class).first()?;
+        // Only the best workload will do for a fault that can lose data.
+        let most = if space.classes[class].effects.can_harm_data() { 1 } else { usize::MAX };
+        let workload = self
+            .workloads(class)
+            .into_iter()
+            .take(most)
+            .find(|it| self.is_due(it))?;
         let mut schedule = Schedule::new(space, nodes, rng);
         schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(tries_before));
         schedule.add(&episode);
@@ -111,6 +121,9 @@ impl Sequences<'_> {
         let is_calm = |id: ClassId| [known::LOAD, known::MAINTENANCE].contains(&classes[id].name);
         let open = classes.ids().filter(|it| !self.lessons.closed.contains(it));
         let open = open.filter(|it| is_calm(*it) || classes[*it].is_drawn());
+        // An expected loss would hide what a grammar is there to find.
+        let is_of_grammar = self.lessons.workloads == Workloads::WithGrammar;
+        let open = open.filter(|it| !is_of_grammar || classes[*it].is_promised);
         let offers = open.map(|it| classes.offer(it));
         choice.among(offers).into_iter().find_map(|class| {
             let is_new = class.choice.runs() == 0 && self.lessons.untested.contains(&class.value);
@@ -134,7 +147,9 @@ impl Sequences<'_> {
         // Races show best in transactions, and maintenance in what a watch gets.
         let best = if is_of_load { "list-append" } else { "watch" };
         sort_few(&mut workloads, |it| *it != best);
+        workloads.retain(|it| self.lessons.workloads.are_untried() || self.is_due(it));
         workloads.truncate(if runs == 0 { 1 } else { usize::MAX });
+        workloads.retain(|it| self.is_due(it));
         let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
         // Stress slows a store down.
         let stress = if is_of_load && runs == 0 { Stress::None } else { Stress::Some };
@@ -142,7 +157,10 @@ impl Sequences<'_> {
             settings: self.settings(workload, stress, rng),
             load: if is_of_load { Load::Saturating } else { *LOADS.choose(rng)? },
             // Some races need calls that really run at the same time. One such run is affordable.
-            is_exclusive: is_of_load && runs == 0 && !space.target.is_library(),
+            is_exclusive: is_of_load
+                && runs == 0
+                && !space.target.is_library()
+                && !space.target.has_grammar(workload),
             ..Draft::new(Strategy::Swarm, workload, nodes)
         };
         let mut schedule = Schedule::new(space, nodes, rng);
@@ -167,7 +185,10 @@ impl Sequences<'_> {
         let nodes = choice.pick(sizes.iter().map(|it| Offer::new(counted(*it, "node"), *it)))?;
         let stage = self.stage(class, nodes);
         let episode = stage.chosen(&victim, &mut choice, rng)?;
-        let workloads = self.workloads(class).into_iter();
+        let workloads = self
+            .workloads(class)
+            .into_iter()
+            .filter(|it| self.is_due(it));
         let workload = choice.pick(workloads.map(|it| Offer::new(it, it)))?;
         // A node needs a copy of the data only after a snapshot.
         let absence = (self.lessons.absence).filter(|_| episode.situation == Situation::FarBehind);
@@ -203,7 +224,10 @@ impl Sequences<'_> {
             }
         };
         let best = Vec::from_iter(all.clone().filter(suits));
-        if best.is_empty() { all.collect() } else { best }
+        let is_fit = |it: &&String| {
+            best.is_empty() || best.contains(it) || self.space.target.has_grammar(it)
+        };
+        all.filter(is_fit).collect()
     }
 
     fn settings(&self, workload: &str, stress: Stress, rng: &mut ChaCha8Rng) -> Vec<OptionValue> {

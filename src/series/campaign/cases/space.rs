@@ -22,7 +22,7 @@ use crate::plan::virtual_time::VirtualTime;
 use crate::series::campaign::ledger::Choice;
 use crate::series::campaign::{Combination, Strategy};
 use crate::series::gate::file::Case;
-use crate::series::spec::{Concurrency, RunSpec, Schedule};
+use crate::series::spec::{Concurrency, RECORDED_GRAMMAR_RATE_PER_S, RunSpec, Schedule};
 use crate::targets::description::{Choices, Description, Survives};
 use crate::text::names::same;
 use crate::topology::node::NodeId;
@@ -42,6 +42,10 @@ const USUAL_RATE_PER_S: u32 = 60;
 /// The rate under a single fault. A cluster and its client programs can then share a few cores.
 const SINGLE_RATE_PER_S: u32 = 40;
 
+/// The most calls of a grammar in one run. Reference instances repeat them after the load.
+const GRAMMAR_CALLS_MAX: u64 = 6_000;
+/// With crash states, few clients share the few calls, so that each key group gets several.
+const RECORDED_GRAMMAR_CLIENTS: usize = 2;
 /// A run without a verdict is repeated once, with this much more load or time to start.
 pub const REPEAT_FACTOR: u32 = 4;
 
@@ -295,6 +299,31 @@ impl Space {
         pace
     }
 
+    /// A grammar needs many operations to reach a bug, so it keeps its own rate if it can.
+    fn grammar_pace(
+        &self,
+        workload: &str,
+        strategy: Strategy,
+        nodes: usize,
+        length_ms: u64,
+    ) -> Option<Pace> {
+        let name =
+            Some(workload).filter(|it| self.target.has_grammar(it) && !strategy.has_points())?;
+        let own = self.target.workload_named(name).ok()?;
+        let affordable = (GRAMMAR_CALLS_MAX * 1000).div_ceil(self.length_ms(length_ms).max(1));
+        let (rate_max, clients) = match strategy {
+            Strategy::CrashStates => (
+                RECORDED_GRAMMAR_RATE_PER_S,
+                RECORDED_GRAMMAR_CLIENTS.max(nodes),
+            ),
+            _ => (affordable as u32, own.clients(nodes)),
+        };
+        Some(Pace {
+            rate_per_s: own.rate_per_s().min(rate_max),
+            clients,
+        })
+    }
+
     /// What every strategy chooses. The schedule is made to fit the user's time limit.
     pub(crate) fn chosen(
         &self,
@@ -341,8 +370,9 @@ impl Space {
             .ok()
             .filter(|_| !is_custom);
         let rate = built_in.map_or(SINGLE_RATE_PER_S, |it| it.rate_per_s());
+        let own = self.grammar_pace(cell.workload, cell.strategy, 1, length_ms);
         let mut chosen = RunSpec {
-            rate: Some(rate.min(SINGLE_RATE_PER_S)),
+            rate: Some(own.map_or(rate.min(SINGLE_RATE_PER_S), |it| it.rate_per_s)),
             ..self.chosen(
                 cell.workload,
                 cell.setting.as_slice(),
@@ -368,7 +398,14 @@ impl Space {
 
     /// The combination that runs a draft once. `number` tells it from the others.
     pub fn combination(&self, draft: &Draft, number: usize, seed: u64) -> Combination {
-        let pace = |load| self.pace(load, draft.nodes, self.paces(&draft.workload, draft.nodes));
+        let own = self.grammar_pace(
+            &draft.workload,
+            draft.strategy,
+            draft.nodes,
+            draft.length_ms,
+        );
+        let paces = self.paces(&draft.workload, draft.nodes);
+        let pace = |load| own.unwrap_or_else(|| self.pace(load, draft.nodes, paces));
         let busiest = if draft.bursts.is_empty() { draft.load } else { Load::Saturating };
         let squeezed = |it: &Burst| it.squeezed(draft.length_ms, self.length_ms(draft.length_ms));
         let mut bursts = Vec::from_iter(draft.bursts.iter().map(squeezed));

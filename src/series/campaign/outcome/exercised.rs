@@ -1,6 +1,6 @@
 //! What a campaign has made the target do. A campaign without findings proves only that much.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::path::Path;
 
@@ -30,13 +30,63 @@ pub struct Exercised {
     pub log_counts: BTreeMap<String, u64>,
     /// The number of distinct log messages after each run.
     pub log_messages: Vec<usize>,
+    /// By workload.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) grammars: BTreeMap<String, OfGrammar>,
     #[serde(skip)]
     messages: HashSet<String>,
+}
+
+/// What the runs of a workload with a grammar have left unchecked.
+#[derive(Default, Serialize)]
+pub(crate) struct OfGrammar {
+    /// The operations and reads that have succeeded in no run.
+    pub never_succeeded: BTreeSet<String>,
+    /// What was ignored because it varies by itself, and because the grammar says so.
+    pub varying: BTreeSet<String>,
+    pub ignored: BTreeSet<String>,
+    /// The operations that some runs have left out.
+    pub skipped: BTreeSet<String>,
+    #[serde(skip)]
+    pub succeeded: BTreeSet<String>,
+}
+
+impl OfGrammar {
+    fn add(&mut self, results: &Results) {
+        let listed = |figure: &'static str| {
+            let lists = results
+                .report
+                .iter()
+                .filter_map(move |it| it.figures.get(figure)?.as_array());
+            lists
+                .flatten()
+                .filter_map(|it| Some(it.as_str()?.to_owned()))
+        };
+        self.succeeded.extend(listed("succeeded"));
+        self.never_succeeded.extend(listed("never_succeeded"));
+        self.never_succeeded
+            .retain(|it| !self.succeeded.contains(it));
+        self.varying.extend(listed("varying"));
+        self.ignored.extend(listed("ignored"));
+        self.skipped.extend(
+            results
+                .setting
+                .grammar()
+                .into_iter()
+                .flat_map(|it| it.without.clone()),
+        );
+    }
 }
 
 impl Exercised {
     pub(crate) fn add(&mut self, run: &Record, results: &Results, patterns: &LogPatterns) {
         self.calls += run.ok_ops;
+        if results.setting.grammar().is_some() {
+            self.grammars
+                .entry(results.setting.workload.clone())
+                .or_default()
+                .add(results);
+        }
         self.elections += run.service.as_ref().map_or(0, |service| service.failovers);
         for fault in &results.faults {
             if fault.observed() {

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use super::operations::Failed;
 use crate::faults::crash_states::Flaw;
 use crate::series::campaign::Campaign;
 use crate::series::campaign::cases::crash_points::shown_name;
@@ -16,6 +17,7 @@ use crate::series::judge::{self, Standing, Status};
 use crate::series::known;
 use crate::series::record::Record;
 use crate::verdict::explanation::Explanation;
+use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Exit, Symptom};
@@ -36,6 +38,16 @@ pub(crate) struct Account {
     pub names: BTreeMap<Symptom, String>,
     pub after_s: f64,
     pub has_smallest_plan: bool,
+    /// One for each symptom, if its workload has a grammar.
+    pub of_grammar: Vec<Failed>,
+}
+
+impl Account {
+    pub fn failed(&self, failure: &judge::Failure) -> Option<&Failed> {
+        self.of_grammar
+            .iter()
+            .find(|it| Some(&it.symptom) == failure.symptom.as_ref())
+    }
 }
 
 /// The runs that show one symptom because of one fault.
@@ -75,6 +87,9 @@ pub struct Finding {
     pub(crate) reruns: Option<judge::Odds>,
     #[serde(skip)]
     flaw: Option<Flaw>,
+    /// Findings that need the same operations of a grammar have this in common.
+    #[serde(skip)]
+    bug: Option<usize>,
     /// Another finding has the same symptom with another flaw.
     #[serde(skip)]
     shares_symptom: bool,
@@ -121,6 +136,15 @@ pub struct Sighting {
     /// Its position among the runs that the judge gets.
     #[serde(skip)]
     pub(crate) run: usize,
+    /// Its position among that run's failures.
+    #[serde(skip)]
+    pub(crate) failure: usize,
+    /// In a workload with a grammar, the symptom's position in the run's results.
+    #[serde(skip)]
+    pub(crate) position: Option<usize>,
+    /// Those of its smallest plan, or else those of its key group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) requests: Option<Requests>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -175,7 +199,14 @@ impl Finding {
         let sightings = implied.chain([judged]).flat_map(|it| &it.sightings);
         let symptoms = BTreeSet::from_iter(sightings.filter_map(|it| it.failure.symptom.clone()));
         let (symptom, account) = (&judged.symptom, &campaign.accounts[best.run]);
-        let runs = Vec::from_iter(judged.sightings.iter().map(|it| Sighting::of(it, campaign)));
+        let mut runs = Vec::from_iter(judged.sightings.iter().map(|it| Sighting::of(it, campaign)));
+        let failed = account.failed(&best.failure);
+        runs[0].requests = failed.map(|it| {
+            it.shrunk
+                .as_ref()
+                .map_or(&it.requests, |it| &it.requests)
+                .clone()
+        });
         let message = message_of(symptom, &runs, &account.record);
         let name = account.names.get(symptom).map(String::as_str);
         let is_a_stop = message.as_ref().is_some_and(|it| it.is_of_a_stop);
@@ -189,7 +220,10 @@ impl Finding {
             number: 0,
             symptom: symptom.clone(),
             signature: symptom.to_string(),
-            title: short_title.clone() + &title::details(symptom, judged.flaw(), message.as_ref()),
+            title: short_title.clone()
+                + &title::details(symptom, judged.flaw(), message.as_ref())
+                + &title::operations(failed),
+            bug: best.bug(&campaign.evidence).map(|it| it.number),
             short_title,
             message,
             aimed: aimed(best, &campaign.evidence[best.run]),
@@ -242,18 +276,27 @@ fn aimed(sighting: &judge::Sighting, run: &judge::Run) -> Option<String> {
 impl Sighting {
     /// The file of its smallest plan, if it was shrunk.
     pub fn smallest(&self) -> Option<PathBuf> {
-        let dir = self.dir.as_ref().filter(|_| self.is_main)?;
-        Some(RunDir::open(Path::new(dir)).smallest()).filter(|it| it.exists())
+        let position = self.position.or(self.is_main.then_some(0))?;
+        Some(RunDir::open(Path::new(self.dir.as_ref()?)).smallest_of(position))
+            .filter(|it| it.exists())
     }
 
     fn of(judged: &judge::Sighting, campaign: &Campaign) -> Sighting {
         let account = &campaign.accounts[judged.run];
         let suspects = campaign.evidence[judged.run].suspects(&judged.failure);
         let mut failures = campaign.evidence[judged.run].facts.failures.iter();
-        let text = failures
-            .position(|it| *it == judged.failure)
-            .map(|at| &account.texts[at]);
+        let failure = failures.position(|it| *it == judged.failure);
+        let failed = account.failed(&judged.failure);
+        // The text of a crash state names its files, which only the original run has kept.
+        let is_plain = |it: &&Failed| it.symptom.is_of_dumps() && judged.failure.flaw.is_none();
+        let text = failed
+            .filter(is_plain)
+            .and_then(|it| Some(&it.shrunk.as_ref()?.text));
+        let text = text.or(failure.map(|at| &account.texts[at]));
         Sighting {
+            failure: failure.unwrap_or_default(),
+            position: failed.map(|it| it.position),
+            requests: None,
             text: text.cloned().unwrap_or_default(),
             circumstances: format!("{}, {}", account.workload, account.faults),
             workload: account.workload.clone(),

@@ -26,6 +26,7 @@ impl Campaign {
 
     /// Brings the verdict, the findings and the table up to date.
     pub(crate) fn judge(&mut self) {
+        self.tell_bugs_apart();
         let is_own = |classes: &&Vec<usize>| classes.iter().all(|it| self.shard.has(*it));
         let policy = Policy {
             classes: self.tolerance.0.iter().map(Row::class).collect(),
@@ -151,6 +152,7 @@ impl Campaign {
                 "The store may have hung in a run that did not finish. --resume repeats it first.";
             self.notes.insert(note.to_owned());
         }
+        self.judge();
         self.learn_from_smallest_plans();
         self.judge();
         if self.judgement.gaps.contains(&Gap::Unchecked) {
@@ -179,7 +181,7 @@ impl Campaign {
         let counting = self.findings.0.iter().filter(|it| it.counts());
         for sighting in counting.flat_map(|it| &it.runs).filter(|it| it.is_promised) {
             if let Some(plan) = sighting.smallest().and_then(|it| Plan::load(&it).ok()) {
-                let main = &mut self.evidence[sighting.run].facts.failures[0];
+                let main = &mut self.evidence[sighting.run].facts.failures[sighting.failure];
                 main.after.retain(|id| match Unplanned::with_id(*id) {
                     Some(fault) => fault.can_happen_in(&plan),
                     None => plan.faults.iter().any(|it| it.id == *id),

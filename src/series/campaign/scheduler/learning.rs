@@ -6,6 +6,7 @@ use crate::series::Ran;
 use crate::series::campaign::cases::classes::{ClassId, Cluster, known};
 use crate::series::campaign::cases::crash_points::{Ended, RECORDING};
 use crate::series::campaign::outcome::findings::{Account, names_in, text_of};
+use crate::series::campaign::outcome::operations::Failed;
 use crate::series::campaign::planning::RUNS_PER_CORE_MAX;
 use crate::series::campaign::scheduler::resume::{Note, results_in_dir};
 use crate::series::campaign::{Combination, Earlier, Progress, Strategy, is_decided};
@@ -14,8 +15,11 @@ use crate::series::judge::{Purpose, Reach, Run, Standing};
 use crate::series::record::{Record, record_of};
 use crate::series::unplanned::Unplanned;
 use crate::text::json;
-use crate::verdict::Exit;
 use crate::verdict::results::Results;
+use crate::verdict::{Exit, Symptom};
+
+/// A journal has a key group's requests up to this size. The run's page has the others.
+const REQUESTS_BYTES_MAX: usize = 1000;
 
 /// What is known of a run beyond its record.
 pub struct Seen {
@@ -80,6 +84,19 @@ impl Search<'_> {
         for explanation in results.iter_mut().flat_map(|it| &mut it.explanations) {
             explanation.operations.clear();
             explanation.unusual_lines.clear();
+            if let Some(it) = &mut explanation.requests
+                && it.lines.iter().map(String::len).sum::<usize>() > REQUESTS_BYTES_MAX
+            {
+                it.lines.clear();
+            }
+        }
+        for report in results.iter_mut().flat_map(|it| &mut it.report) {
+            report.figures.retain(|name, _| name != "failed_groups");
+            for finding in report.findings.iter_mut().filter(|it| it.is_of_dumps()) {
+                for large in ["steps", "expected", "found"] {
+                    finding.details[large].take();
+                }
+            }
         }
         let planned = || {
             attempt
@@ -146,6 +163,7 @@ impl Search<'_> {
                 workload: combination.workload.clone(),
                 faults: combination.fault.clone(),
                 names: names_in(results),
+                of_grammar: results.map(Failed::all_of).unwrap_or_default(),
                 during: combination.during.clone(),
                 texts: evidence
                     .facts
@@ -196,7 +214,11 @@ impl Search<'_> {
                 && first.is_some_and(|it| campaign.evidence[it].key == key)
         });
         let is_control = combination.strategy == Strategy::Control;
-        let is_wasted = !is_control && !is_new && run.exit() != Exit::Valid;
+        // A difference spoils only its own key group.
+        let has_gone_on = run.exit() == Exit::Safety
+            && run.symptoms.iter().all(Symptom::is_difference)
+            && !run.symptoms.is_empty();
+        let is_wasted = !is_control && !has_gone_on && !is_new && run.exit() != Exit::Valid;
         // A run that mostly waits still takes the place of another. In virtual time, none waits.
         let cpu_ms = seen.results.as_ref().and_then(|it| it.cpu_ms);
         let least_s = run.seconds / RUNS_PER_CORE_MAX as f64;

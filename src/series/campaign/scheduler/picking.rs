@@ -1,4 +1,5 @@
-//! Picks the next case: a promised class without an answer, or else what the ledger's rule says.
+//! Picks the next case: a workload without a run, a promised class without an answer, or else what
+//! the ledger's rule says.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,11 +12,12 @@ use crate::seed::Seed;
 use crate::series::campaign::cases::classes::ClassId;
 use crate::series::campaign::cases::crash_points::{Drawn, Scope};
 use crate::series::campaign::cases::crash_states::{Lone, Tours};
-use crate::series::campaign::cases::lessons::Lessons;
+use crate::series::campaign::cases::lessons::{Lessons, Workloads};
 use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
 use crate::series::campaign::cases::space::Draft;
 use crate::series::campaign::ledger::{Choice, Ledger, Offer};
 use crate::series::campaign::{Answer, Strategy, cores};
+use crate::series::gate::file::Case;
 use crate::series::judge::Gap;
 
 /// The most sequences that are written for one run, to find one whose faults fit together.
@@ -38,29 +40,106 @@ impl<'s> Search<'s> {
     pub(super) fn pick(&mut self) -> Option<Attempt> {
         let lessons = self.lessons();
         let ledger = std::mem::take(&mut self.ledger);
-        let attempt = self.pick_from(&ledger, &lessons);
+        let attempt = self.pick_from(&ledger, lessons);
         self.ledger = ledger;
+        attempt.map(|it| self.around_findings(it))
+    }
+
+    /// Leaves out some of the operations that have failed, in the options of the run.
+    fn around_findings(&self, mut attempt: Attempt) -> Attempt {
+        let campaign = &*self.of.campaign;
+        let workload = &campaign.combinations[attempt.at].workload;
+        let skipped = campaign.operations_to_skip(workload, self.next_seed() + attempt.at as u64);
+        if !skipped.is_empty() {
+            let mut spec = attempt.case.spec;
+            spec.skipped_ops.extend(skipped);
+            attempt.case = Case::new(attempt.case.name, spec.spelled(), &[attempt.seed]);
+        }
         attempt
     }
 
-    fn pick_from(&mut self, ledger: &Ledger, lessons: &Lessons) -> Option<Attempt> {
-        let root = ledger.choice();
+    /// Each workload gets a run before any gets a second.
+    fn pick_from(&mut self, ledger: &Ledger, mut lessons: Lessons) -> Option<Attempt> {
+        let (root, space) = (ledger.choice(), self.of.space);
+        let all = &self.of.campaign.combinations;
+        let tests = root.only(|at| all[at].strategy != Strategy::Control);
+        let is_untried = |name: &&String| tests.only(|at| all[at].workload == **name).runs() == 0;
+        let untried =
+            BTreeSet::from_iter(space.matrix.workloads.iter().filter(is_untried).cloned());
+        if !untried.is_empty() && tests.runs() > 0 {
+            lessons.workloads = Workloads::Untried(untried);
+            let first = self.urgent(&root, &lessons);
+            if let Some(attempt) = first.or_else(|| self.cheapest(&root, &root, &lessons)) {
+                return Some(attempt);
+            }
+            lessons.workloads = Workloads::All;
+        }
+        self.urgent(&root, &lessons).or_else(|| {
+            self.shares(&root)
+                .into_iter()
+                .find_map(|(workloads, share)| {
+                    lessons.workloads = workloads;
+                    self.cheapest(&root, &share, &lessons)
+                })
+        })
+    }
+
+    /// The workloads with a grammar get half of the time. The half that has had less comes first.
+    fn shares<'a>(&self, root: &Choice<'a>) -> Vec<(Workloads, Choice<'a>)> {
+        let space = self.of.space;
+        let kinds = space
+            .matrix
+            .workloads
+            .iter()
+            .map(|it| space.target.has_grammar(it));
+        if BTreeSet::from_iter(kinds).len() < 2 {
+            return vec![(Workloads::All, root.clone())];
+        }
+        // Recordings choose their own workloads.
+        let is_of_grammar = |at: usize| {
+            let it = &self.of.campaign.combinations[at];
+            space.target.has_grammar(&it.workload)
+                && !it.strategy.has_points()
+                && !it.picked.iter().any(|it| it == CLUSTER)
+        };
+        let mut both = vec![
+            (Workloads::WithGrammar, root.only(is_of_grammar)),
+            (
+                Workloads::WithoutGrammar,
+                root.only(|at| !is_of_grammar(at)),
+            ),
+        ];
+        if both[0].1.seconds() > both[1].1.seconds() {
+            both.reverse();
+        }
+        both
+    }
+
+    fn urgent(&mut self, root: &Choice<'_>, lessons: &Lessons) -> Option<Attempt> {
         let is_promised = |it: &ClassId| self.of.space.classes[*it].is_promised;
-        if let Some(draft) = self.first_case(&root, lessons, is_promised) {
-            return Some(self.add(&draft, None));
-        }
-        let clusters = root.with(Strategy::CrashStates).with(CLUSTER);
-        if self.of.strategies.contains(&Strategy::CrashStates)
-            && let Some(draft) = self.tours(lessons).first_snapshot(&clusters)
-        {
-            return Some(self.add(&draft, None));
-        }
-        let strategies = root.among(self.of.strategies.iter().map(|it| Offer::new(it, *it)));
+        let draft = self.first_case(root, lessons, is_promised).or_else(|| {
+            let clusters = root.with(Strategy::CrashStates).with(CLUSTER);
+            let is_wanted = self.of.strategies.contains(&Strategy::CrashStates)
+                && lessons.workloads.may_record();
+            is_wanted.then(|| self.tours(lessons).first_snapshot(&clusters))?
+        })?;
+        Some(self.add(&draft, None))
+    }
+
+    /// `share` has the runs of the workloads whose turn it is.
+    fn cheapest(
+        &mut self,
+        root: &Choice<'_>,
+        share: &Choice<'_>,
+        lessons: &Lessons,
+    ) -> Option<Attempt> {
+        let strategies = share.among(self.of.strategies.iter().map(|it| Offer::new(it, *it)));
         strategies.into_iter().find_map(|it| {
             let draft = match it.value {
-                Strategy::Single => return self.single(&it.choice),
-                Strategy::Swarm => self.sequence(&root, lessons, &it.choice),
+                Strategy::Single => return self.single(&lessons.workloads, &it.choice),
+                Strategy::Swarm => self.sequence(root, lessons, &it.choice),
                 Strategy::CrashStates => self.states(lessons, &it.choice),
+                _ if !lessons.workloads.may_record() => None,
                 strategy => {
                     let Drawn { draft, rounds } = self.crashes(strategy, lessons, &it.choice)?;
                     return Some(self.add(&draft, rounds));
@@ -90,6 +169,7 @@ impl<'s> Search<'s> {
         let is_wasteful = |id: &&ClassId| self.ledger.is_wasteful(&classes[**id].title);
         let measures = self.of.strategies.contains(&Strategy::CrashPoints);
         Lessons {
+            workloads: Workloads::All,
             settings: campaign.settings_to_avoid(),
             closed: classes.ids().filter(is_closed).collect(),
             untested: self.untested(),
@@ -116,9 +196,9 @@ impl<'s> Search<'s> {
         all
     }
 
-    fn single(&mut self, choice: &Choice<'_>) -> Option<Attempt> {
+    fn single(&mut self, workloads: &Workloads, choice: &Choice<'_>) -> Option<Attempt> {
         let campaign = &mut *self.of.campaign;
-        let Single { at, seed } = self.singles.find(|it| {
+        let is_open = |it: &Single| {
             let next = &campaign.combinations[it.at];
             next.case.seeds.has(it.seed)
                 && next.runs.iter().all(|run| run.seed != it.seed)
@@ -127,6 +207,21 @@ impl<'s> Search<'s> {
                     .unfinished
                     .iter()
                     .any(|run| run.is(&next.case.name, it.seed))
+        };
+        let is_due = |it: &Single| {
+            let next = &campaign.combinations[it.at];
+            workloads.has(self.of.space, &next.workload)
+                && !(workloads.are_untried() && next.strategy == Strategy::Control)
+        };
+        let earlier = self
+            .passed_over
+            .extract_if(.., |it| is_due(it))
+            .find(is_open);
+        let Single { at, seed } = earlier.or_else(|| {
+            self.singles.find(|it| {
+                self.passed_over.extend((!is_due(it)).then_some(*it));
+                is_due(it) && is_open(it)
+            })
         })?;
         let combination = &mut campaign.combinations[at];
         combination.picked.clone_from(&choice.path);
@@ -203,6 +298,8 @@ impl<'s> Search<'s> {
             return None;
         } else if !self.of.space.has_cluster_states {
             return self.lone_states(lessons, choice);
+        } else if !lessons.workloads.may_record() {
+            return self.lone_states(lessons, &choice.with(ALONE));
         }
         let points = &self.of.campaign.crash_points;
         if !self.of.strategies.contains(&Strategy::CrashPoints)

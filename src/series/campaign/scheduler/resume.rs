@@ -334,6 +334,7 @@ fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
         nodes: stored.nodes.filter(|it| space.sizes().contains(it)),
         rate: stored.rate,
         bursts: stored.bursts.clone(),
+        skipped_ops: stored.skipped_ops.clone(),
         concurrency: stored.concurrency,
         time_limit: stored.time_limit,
         schedule: stored.schedule.clone(),

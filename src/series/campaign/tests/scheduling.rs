@@ -113,3 +113,79 @@ fn the_absence_grows_until_a_node_gets_a_snapshot() {
         assert_eq!(is_hit, log_calls == 500);
     }
 }
+
+const WORKLOADS: [&str; 4] = ["api", "list-append", "register", "set"];
+
+fn with_grammar(nodes: usize) -> Night {
+    let night = Night::new(nodes, &[]);
+    night
+        .add_to_target("workload.api.grammar = { ops = ['INCR {group}'], dump = ['GET {group}'] }");
+    let file = night.selection.given.target();
+    let text = std::fs::read_to_string(file).unwrap();
+    std::fs::write(
+        file,
+        text.replace("['set']", &format!("{:?}", &WORKLOADS[1..])),
+    )
+    .unwrap();
+    night
+}
+
+proptest::proptest! {
+    #![proptest_config(crate::series::tests::model::config(3))]
+
+    #[test]
+    fn workloads_share_the_time_and_keep_the_laws(
+        nodes in proptest::sample::select(vec![1, 3]),
+        jobs in 1..4_usize,
+        campaigns in 0..99_u32,
+    ) {
+        let mut night = with_grammar(nodes);
+        night.selection.memory.campaigns = campaigns;
+        let campaign = night.search(&correct(), Process { jobs, ..for_seconds(400 / jobs as u64) });
+        let all = campaign.combinations.iter();
+        let mut runs = Vec::from_iter(all.flat_map(|it| it.runs.iter().map(move |run| (run, it))));
+        runs.sort_by_key(|it| &it.0.started);
+        let mut first = Vec::from_iter(runs[..WORKLOADS.len()].iter().map(|it| &*it.1.workload));
+        first.sort_unstable();
+        assert_eq!(first, WORKLOADS);
+        for (fault, (run, _)) in campaign.required.iter().zip(&runs) {
+            assert!(run.faults.iter().any(|it| it.starts_with(fault)), "{:?}", run.faults);
+        }
+        let seconds = |is_api: bool| {
+            let own = runs.iter().filter(|it| (it.1.workload == "api") == is_api);
+            own.map(|it| it.0.seconds).sum::<f64>()
+        };
+        let share = seconds(true) / (seconds(true) + seconds(false));
+        assert!((0.35..0.65).contains(&share), "{share}");
+    }
+}
+
+#[test]
+fn the_first_line_names_a_workload_that_was_not_tested() {
+    for bugs in [vec![], vec![loss(&[])]] {
+        let mut night = with_grammar(1);
+        night.search(&Store::new(bugs, 0.0, 1), super::runs(1));
+        let report = crate::report::campaign::text(&night.merge_as_ended(), "".as_ref());
+        let line = report.lines().next().unwrap();
+        assert!(
+            line.contains("3 workloads (api, list-append, register)"),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn an_expected_loss_is_one_finding_in_however_many_reads_it_shows() {
+    let bugs = ["GET", "HGETALL", "LRANGE"].map(|read| crate::series::tests::model::Bug {
+        symptom: crate::verdict::Symptom::anomaly("changed-dump", Some(read)),
+        odds: 0.7,
+        ..loss(&["power"])
+    });
+    let campaign = super::search(&mut Night::new(1, &[]), &bugs);
+    expect(
+        &campaign,
+        Exit::Valid,
+        &["after a power cut", "also as changed-dump: "],
+    );
+    assert_eq!(campaign.findings.groups().len(), 1);
+}

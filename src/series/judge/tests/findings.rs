@@ -120,3 +120,25 @@ fn a_row_fails_only_by_its_own_findings() {
         );
     }
 }
+
+#[test]
+fn differences_are_one_finding_until_shrinking_tells_them_apart() {
+    let mut all = runs(&[
+        "kill !changed-dump !differs-from-reference !crash:a",
+        "kill !changed-dump",
+    ]);
+    let sizes = |all: &[Run]| {
+        let findings = judge(all, &promising(&[])).findings;
+        assert!(findings.iter().all(|it| it.implied_by.is_none()));
+        Vec::from_iter(findings.iter().map(|it| it.sightings.len()))
+    };
+    assert_eq!(sizes(&all), [3, 1]);
+    let bug = |name, number| Bug {
+        symptom: symptom(name),
+        number,
+        shrunk_lines: Some(number),
+    };
+    all[0].bugs = vec![bug("changed-dump", 1), bug("differs-from-reference", 2)];
+    all[1].bugs = vec![bug("changed-dump", 2)];
+    assert_eq!(sizes(&all), [1, 2, 1]);
+}

@@ -38,6 +38,9 @@ impl<'a> Group<'a> {
 impl Finding {
     /// An anomaly has no message, and the same one can have any number of causes.
     fn has_same_cause(&self, other: &Finding) -> bool {
+        if let Some((own, others)) = self.bug.zip(other.bug) {
+            return own == others;
+        }
         let [own, others] = [self, other].map(|it| it.message.as_ref()?.identity.as_ref());
         own.is_some()
             && own == others

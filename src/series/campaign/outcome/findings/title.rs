@@ -3,7 +3,9 @@
 use super::message::Message;
 use crate::faults::crash_states::Flaw;
 use crate::series::campaign::cases::classes::known::OCCASIONS;
+use crate::series::campaign::outcome::operations::Failed;
 use crate::text::clip::{clipped, escaped};
+use crate::text::names::joined;
 use crate::verdict::logs::assertion::Reason;
 use crate::verdict::{Symptom, glossary};
 
@@ -52,4 +54,12 @@ pub(super) fn details(symptom: &Symptom, flaw: Option<&Flaw>, message: Option<&M
     text.extend(words.map(|it| format!(": \"{}\"", clipped(&it, QUOTE_CHARS_MAX))));
     text.extend(site.map(|it| format!(" at {}", clipped(&it, QUOTE_CHARS_MAX))));
     text
+}
+
+/// The end of the title, if the operations of a grammar were shrunk.
+pub(super) fn operations(failed: Option<&Failed>) -> String {
+    let names = failed.and_then(|it| joined(&Vec::from_iter(it.needed())));
+    names.map_or(String::new(), |it| {
+        format!(", with {}", clipped(&it, QUOTE_CHARS_MAX))
+    })
 }

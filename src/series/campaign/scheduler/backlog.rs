@@ -1,0 +1,72 @@
+//! The failures of workloads with a grammar that wait to be shrunk. They are shrunk during the
+//! search, because their operations tell the search what to go around.
+
+use faultbench_checkers::dumps::PARTIAL;
+
+use crate::series::campaign::outcome::operations::Failed;
+
+/// The most failures that are tried of those that resemble each other, in one run, and in all.
+const ALIKE_MAX: usize = 4;
+const PER_RUN_MAX: usize = 8;
+const TRIES_MAX: usize = 60;
+
+#[derive(Default)]
+pub(super) struct Backlog {
+    pub failures: Vec<Failed>,
+    /// The search will add no more.
+    pub is_complete: bool,
+    running: Vec<Failed>,
+    /// Each with the reason why it could not be shrunk, if there is one.
+    pub ended: Vec<(Failed, Option<String>)>,
+}
+
+impl Backlog {
+    /// Takes the failure that is most likely to be a new bug, and of those the smallest.
+    pub fn take(&mut self) -> Option<Failed> {
+        let tried = self.ended.iter().map(|it| &it.0);
+        let shrunk = Vec::from_iter(
+            tried
+                .clone()
+                .chain(&self.failures)
+                .filter(|it| it.shrunk.is_some()),
+        );
+        let tries = |own: &Failed| tried.clone().filter(|it| it.resembles(own)).count();
+        let is_due = |own: &&Failed| {
+            let mut of_run = tried.clone().filter(|it| it.dir == own.dir);
+            own.dir.is_some()
+                && own.shrunk.is_none()
+                && tries(own) < ALIKE_MAX
+                && of_run.clone().count() < PER_RUN_MAX
+                && of_run.all(|it| it.position != own.position)
+                && self
+                    .running
+                    .iter()
+                    .all(|it| it.dir != own.dir && !it.resembles(own))
+                && !shrunk.iter().any(|it| own.is_explained_by(it))
+        };
+        let next = self.failures.iter().filter(is_due).min_by_key(|own| {
+            // An interrupted operation depends on timing, so it takes long to shrink.
+            let is_familiar = shrunk.iter().any(|it| own.includes(it));
+            let size = own.requests.operations.len();
+            (
+                own.symptom.is_named(PARTIAL),
+                tries(own) + usize::from(is_familiar),
+                size,
+            )
+        });
+        let next = next.filter(|_| self.ended.len() < TRIES_MAX)?.clone();
+        self.running.push(next.clone());
+        Some(next)
+    }
+
+    pub fn end(&mut self, mut failed: Failed, problem: Option<String>) {
+        self.running.retain(|it| it.dir != failed.dir);
+        failed.refresh();
+        self.ended.push((failed, problem));
+    }
+
+    /// Whether [`Backlog::take`] can return more later, if it has just returned nothing.
+    pub fn may_grow(&self) -> bool {
+        !self.is_complete || !self.running.is_empty()
+    }
+}
