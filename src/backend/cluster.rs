@@ -383,7 +383,7 @@ impl Deployment for Cluster {
     }
 
     fn poll(&self) {
-        self.clocks.renew();
+        self.renew_clocks();
         self.watch();
         self.sdk.catch_up();
     }

@@ -53,7 +53,8 @@ pub(super) fn overwrite(run: &RunDir, reach: Reach) -> Overwritten {
             let is_record = RECORDS
                 .iter()
                 .any(|it| path.extension() == Some(it.as_ref()));
-            let is_wanted = is_record || path.starts_with(run.nodes());
+            let is_wanted =
+                is_record || path.starts_with(run.nodes()) || path.starts_with(run.reference());
             let is_data = dir.iter().count() > 1;
             match entry.metadata() {
                 Ok(it)

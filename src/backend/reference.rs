@@ -39,6 +39,8 @@ use crate::verdict::run_dir::{RunDir, cannot_write};
 use replay::{Replaying, Task};
 
 const INSTANCES_MAX: usize = 20;
+/// So much of each log is kept of an instance that has failed.
+const LOG_BYTES_MAX: u64 = 1 << 20;
 /// After this time, instances are started only for differences that have had too few. A shrunk
 /// plan, whose difference is already known, gets no others at all.
 const LEARNING_TIME: Duration = Duration::from_secs(3);
@@ -217,8 +219,15 @@ impl Reference<'_> {
         cluster.end_commands();
         let ending = cluster.finish();
         let is_full = scratch.as_ref().is_some_and(Scratch::is_nearly_full);
+        let has_failed = !ending.crashes.is_empty() || !matches!(replayed, Ok(Ok((_, None))));
+        let logs = if has_failed { cluster.log_ends(LOG_BYTES_MAX) } else { Vec::new() };
         drop((cluster, scratch));
         fs::remove_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
+        for (path, text) in logs {
+            let written = fs::create_dir_all(path.parent().unwrap_or(&dir))
+                .and_then(|()| fs::write(&path, text));
+            written.map_err(|error| cannot_write(&path, &error))?;
+        }
         if is_full {
             return Err("its data does not fit in memory; lower --rate or --time-limit".to_owned());
         }

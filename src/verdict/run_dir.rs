@@ -135,7 +135,7 @@ impl RunDir {
         }
     }
 
-    /// The nodes of a reference instance, while it runs.
+    /// The nodes of a reference instance while it runs, and their logs if it has failed.
     #[cfg(can_run)]
     pub(crate) fn reference(&self) -> PathBuf {
         self.path.join("reference")

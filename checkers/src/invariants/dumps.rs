@@ -106,6 +106,9 @@ impl Dumps {
         });
         if !found.is_empty() {
             report.figure("failed_groups", Vec::from_iter(listed));
+            let lead =
+                "make sure that these operations keep to their group, which they do not name";
+            findings::add_list(report, "without_group", lead, self.0.without_group());
         }
         let mut seen = BTreeSet::new();
         let distinct = found

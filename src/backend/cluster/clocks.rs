@@ -64,18 +64,19 @@ impl Clocks {
         self.0.as_ref()?.iter().for_each(|it| it.hold(ns));
         Ok(())
     }
+}
 
+impl Cluster {
     /// See [`Clock::hold`].
-    pub fn renew(&self) {
-        self.0
+    pub(in crate::backend) fn renew_clocks(&self) {
+        self.clocks
+            .0
             .iter()
             .flatten()
             .filter(|it| it.is_held())
             .for_each(Clock::renew);
     }
-}
 
-impl Cluster {
     /// Measures the offset of the node's clock and counts the processes that use the clock.
     pub(super) fn clock_seen(&self, node: NodeId) -> Result<ClockSeen, String> {
         let clock = self

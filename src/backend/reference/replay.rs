@@ -1,6 +1,7 @@
 //! Gives one reference instance the operations of some groups.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -112,8 +113,16 @@ impl Replaying {
             biased;
             () = stop.requested() => return Ok((Vec::new(), None)),
             problem = self.start_and_replay(&mut groups) => problem?,
+            never = self.renew_clocks() => match never {},
         };
         Ok((groups.into_iter().map(|it| it.replay).collect(), problem))
+    }
+
+    async fn renew_clocks(&self) -> Infallible {
+        loop {
+            sleep(RETRY_PAUSE).await;
+            self.cluster.renew_clocks();
+        }
     }
 
     async fn start_and_replay(&self, groups: &mut [OnGroup<'_>]) -> Result<Option<String>, String> {

@@ -254,6 +254,20 @@ impl Workload for Generator {
         GrammarCall::Dump(self.dump(Group::EMPTY, &self.remembered())).into()
     }
 
+    fn warnings(&self) -> Vec<String> {
+        let names = self
+            .rules
+            .all
+            .iter()
+            .flat_map(|it| &it.alternatives)
+            .filter_map(|it| it.name);
+        let unknown = &self.without - &names.collect();
+        unknown
+            .iter()
+            .map(|it| format!("`without` lists `{it}`, but no operation has that name"))
+            .collect()
+    }
+
     fn claim(&self) -> Claim {
         Claim::of(dumps::NAME)
     }

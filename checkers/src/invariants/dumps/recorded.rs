@@ -342,6 +342,19 @@ impl Recorded {
         Some(())
     }
 
+    /// The names of the operations whose text lacks the name of their group.
+    pub fn without_group(&self) -> Vec<String> {
+        let all = self.groups.values().flat_map(|group| {
+            group
+                .operations
+                .iter()
+                .filter(|it| !it.text.contains(&group.name))
+        });
+        BTreeSet::from_iter(all.map(|it| format!("`{}`", it.name)))
+            .into_iter()
+            .collect()
+    }
+
     /// The names of the operations and reads that have succeeded at least once, or of the others.
     pub fn requests(&self, has_succeeded: bool) -> Vec<String> {
         let operations = self.successes.iter().map(|(name, has)| (&**name, has));
