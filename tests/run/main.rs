@@ -133,6 +133,7 @@ fn main() -> std::process::ExitCode {
         containers::sources::TESTS,
         backends::TESTS,
         real::TESTS,
+        real::api::TESTS,
         signals::TESTS,
         blame::TESTS,
         campaign::TESTS,

@@ -2,6 +2,8 @@
 //!
 //! A test whose database is not installed is ignored.
 
+pub mod api;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
