@@ -26,7 +26,7 @@ for request in map(json.loads, sys.stdin):
         match request["f"]:
             case "start":
                 db = sqlite3.connect(f"{value}/db", isolation_level=None)
-                db.executescript("""pragma journal_mode = wal; pragma synchronous = full; pragma foreign_keys = on;
+                db.executescript("""pragma journal_mode = wal; pragma synchronous = full;
                     create table if not exists kv (k text primary key, v)""")
                 with suppress(sqlite3.Error):  # Some compatible engines lack this setting.
                     db.execute("pragma wal_autocheckpoint = 50")
@@ -46,6 +46,7 @@ for request in map(json.loads, sys.stdin):
                     answer["value"] = [respond(db, statement) for statement in value]
                 finally:
                     db.rollback()
+                    db.execute("pragma foreign_keys = off")
             case "maintain" | "flush":
                 db.execute("pragma wal_checkpoint(truncate)").fetchall()
             case _:
