@@ -90,6 +90,8 @@ pub struct Matrix {
     /// The options that the user has left open.
     pub(crate) options: BTreeMap<String, Choices>,
     has_roles: bool,
+    /// For each workload with a grammar, the options that it draws by itself.
+    drawn: BTreeMap<String, Vec<String>>,
 }
 
 impl Matrix {
@@ -126,6 +128,12 @@ impl Matrix {
                 .position(|first| first == name)
                 .unwrap_or(FIRST_WORKLOADS.len() + usize::from(target.has_grammar(name)))
         });
+        let drawn = target.workload.iter().filter_map(|(name, it)| {
+            Some((
+                name.clone(),
+                it.grammar.as_ref()?.options.keys().cloned().collect(),
+            ))
+        });
         Matrix {
             settings,
             workloads,
@@ -136,6 +144,7 @@ impl Matrix {
             pinned: pinned.clone(),
             options,
             has_roles: !target.role.is_empty(),
+            drawn: drawn.collect(),
         }
     }
 
@@ -187,10 +196,20 @@ impl Matrix {
         let affects = |setting: &OptionValue, workload: &str| {
             self.others(&setting.name, workload)
                 .contains(&&setting.value)
+                && self
+                    .drawn
+                    .get(workload)
+                    .is_none_or(|it| !it.contains(&setting.name))
         };
         let mut ranked = Vec::new();
         for (f, fault) in self.faults.iter().enumerate() {
             for (w, workload) in self.workloads.iter().enumerate() {
+                // Most bugs that a grammar finds show when a node reads its files again.
+                let f = match self.drawn.contains_key(workload) {
+                    true if fault.entry.request.effects().restarts() => 0,
+                    true => f + 1,
+                    false => f,
+                };
                 for setting in &self.settings {
                     let rank = self.rank(f, w, setting.is_some());
                     if setting.iter().all(|setting| affects(setting, workload)) {

@@ -121,9 +121,11 @@ impl Sequences<'_> {
         let is_calm = |id: ClassId| [known::LOAD, known::MAINTENANCE].contains(&classes[id].name);
         let open = classes.ids().filter(|it| !self.lessons.closed.contains(it));
         let open = open.filter(|it| is_calm(*it) || classes[*it].is_drawn());
-        // An expected loss would hide what a grammar is there to find.
+        // A grammar needs faults, but an expected loss would hide what it is there to find.
         let is_of_grammar = self.lessons.workloads == Workloads::WithGrammar;
-        let open = open.filter(|it| !is_of_grammar || classes[*it].is_promised);
+        let open = open.filter(|it| {
+            !is_of_grammar || classes[*it].is_promised && classes[*it].name != known::LOAD
+        });
         let offers = open.map(|it| classes.offer(it));
         choice.among(offers).into_iter().find_map(|class| {
             let is_new = class.choice.runs() == 0 && self.lessons.untested.contains(&class.value);

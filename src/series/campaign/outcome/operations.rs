@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use faultbench_checkers::dumps::PARTIAL;
 use rand::Rng;
 
 use crate::seed::Seed;
@@ -31,6 +32,9 @@ pub(crate) struct Failed {
     pub dir: Option<String>,
     pub requests: Requests,
     pub shrunk: Option<Summary>,
+    /// It may need an interrupted operation, or the restart after a crash in another group. Only
+    /// the slow search can shrink it then.
+    pub needs_timing: bool,
     /// The last name in the path of the field that differs.
     field: Option<String>,
     /// The operation that got no response.
@@ -45,6 +49,9 @@ impl Failed {
             return Vec::new();
         };
         let unanswered = Unanswered::of(results);
+        let crash_ns = unanswered
+            .as_ref()
+            .and_then(|it| results.shown_ns(&it.symptom));
         let findings = results.report.iter().flat_map(|it| &it.findings);
         let findings = findings.zip(&results.explanations);
         let failed = |(position, symptom): (usize, &Symptom)| {
@@ -63,6 +70,10 @@ impl Failed {
                 position,
                 dir: Some(results.dir.clone()).filter(|it| !it.is_empty()),
                 shrunk: None,
+                needs_timing: symptom.is_named(PARTIAL)
+                    || found
+                        .zip(crash_ns)
+                        .is_some_and(|(it, ns)| it.0.time > Some(ns)),
                 field: path.and_then(|it| it.rsplit('/').next()).map(str::to_owned),
                 unanswered: match call {
                     Some(call) => call.operation.clone(),
@@ -123,6 +134,7 @@ impl Failed {
     pub fn is_explained_by(&self, other: &Failed) -> bool {
         let has_no_group = other.shrunk.is_some() && self.requests.operations.is_empty();
         self.looks_like(other) && (self.includes(other) || has_no_group)
+            || self.needs_timing && self.includes(other) && !other.needed().is_empty()
     }
 
     fn decisive(&self) -> Option<&String> {
@@ -137,7 +149,10 @@ impl Failed {
     }
 
     fn is_one_lost_write(&self) -> bool {
-        self.symptom.is_difference() && self.needs_fault() && self.needed().len() <= 1
+        let all = self.shrunk.iter().flat_map(|it| &it.requests.operations);
+        self.symptom.is_difference()
+            && self.needs_fault()
+            && all.filter(|it| !self.first.contains(it)).count() <= 1
     }
 
     /// For two that were shrunk. Other operations can often prepare the same bug.
@@ -244,6 +259,7 @@ mod tests {
         Failed {
             symptom: Symptom::anomaly("changed-dump", Some(subject)),
             position: 0,
+            needs_timing: false,
             dir: None,
             requests: requests.clone(),
             shrunk: Some(Summary {

@@ -1,8 +1,6 @@
 //! The failures of workloads with a grammar that wait to be shrunk. They are shrunk during the
 //! search, because their operations tell the search what to go around.
 
-use faultbench_checkers::dumps::PARTIAL;
-
 use crate::series::campaign::outcome::operations::Failed;
 
 /// The most failures that are tried of those that resemble each other, in one run, and in all.
@@ -35,6 +33,7 @@ impl Backlog {
             let mut of_run = tried.clone().filter(|it| it.dir == own.dir);
             own.dir.is_some()
                 && own.shrunk.is_none()
+                && !(own.needs_timing && self.may_grow())
                 && tries(own) < ALIKE_MAX
                 && of_run.clone().count() < PER_RUN_MAX
                 && of_run.all(|it| it.position != own.position)
@@ -45,11 +44,10 @@ impl Backlog {
                 && !shrunk.iter().any(|it| own.is_explained_by(it))
         };
         let next = self.failures.iter().filter(is_due).min_by_key(|own| {
-            // An interrupted operation depends on timing, so it takes long to shrink.
             let is_familiar = shrunk.iter().any(|it| own.includes(it));
             let size = own.requests.operations.len();
             (
-                own.symptom.is_named(PARTIAL),
+                own.needs_timing,
                 tries(own) + usize::from(is_familiar),
                 size,
             )

@@ -17,6 +17,8 @@ const EDITED_OPERATIONS_MAX: usize = 12;
 /// This many lowercase letters in a row are taken for a value.
 const VALUE_LETTERS_MIN: usize = 24;
 const SHORT_VALUE_LETTERS: usize = 3;
+/// An inner request is looked for among this many words.
+const OUTER_WORDS_MAX: usize = 32;
 
 /// A call, with its time in the failed run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +56,7 @@ pub fn size(candidate: &[Step]) -> (usize, usize) {
 }
 
 /// The smallest come first, and all keep the dumps. `likely` has the times of the operations that
-/// are probably needed, and `names` has those of the grammar's operations.
+/// are probably needed, and `names` has those of the operations with one request.
 pub fn smaller(best: &[Step], likely: &BTreeSet<i64>, names: &BTreeSet<Name>) -> Vec<Candidate> {
     let times = Vec::from_iter(
         best.iter()
@@ -93,9 +95,13 @@ pub fn smaller(best: &[Step], likely: &BTreeSet<i64>, names: &BTreeSet<Name>) ->
                 .map(|it| with_shorter_values(it, usize::MAX))
                 .collect(),
         );
+        all.push(best.iter().map(|it| inner_request(it, names)).collect());
         for (at, step) in best.iter().enumerate() {
             let edits = [usize::MAX, 16, 2].map(|it| with_shorter_values(step, it));
-            let edits = edits.into_iter().chain(with_fewer_lines(step, names));
+            let edits = edits
+                .into_iter()
+                .chain(with_fewer_lines(step, names))
+                .chain([inner_request(step, names)]);
             all.extend(edits.map(|it| [&best[..at], &[it], &best[at + 1..]].concat()));
         }
     }
@@ -119,6 +125,28 @@ fn with_shorter_values(step: &Step, divisor: usize) -> Step {
             [&part[..kept], &part[letters..]]
         });
         operation.text = shortened.collect();
+    })
+}
+
+/// The longest name that begins like the request, and whose other words follow in it.
+fn name_of(request: &str, names: &BTreeSet<Name>) -> Option<Name> {
+    let fitting = names.iter().filter(|name| {
+        let (mut own, mut words) = (name.split(' '), request.split(' '));
+        own.next() == words.next() && own.all(|own| words.any(|it| it == own))
+    });
+    fitting.copied().max_by_key(|it| it.len())
+}
+
+/// If a request ends with another, as the call of a script may, only that one.
+fn inner_request(step: &Step, names: &BTreeSet<Name>) -> Step {
+    step.edited(|it| {
+        let ends = it.text.match_indices(' ').map(|(at, _)| &it.text[at + 1..]);
+        let inner = ends
+            .take(OUTER_WORDS_MAX)
+            .find_map(|end| Some((name_of(end, names)?, end.to_owned())));
+        if let Some(inner) = inner.filter(|own| own.1.contains(GROUP) && !it.text.contains('\n')) {
+            (it.name, it.text) = inner;
+        }
     })
 }
 

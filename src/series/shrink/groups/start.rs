@@ -36,7 +36,11 @@ impl Start {
                 at_ns: made.at_ns,
                 call: made.call.clone(),
             };
-            names.extend(step.operation().map(|it| it.name));
+            names.extend(
+                step.operation()
+                    .filter(|it| !it.text.contains('\n'))
+                    .map(|it| it.name),
+            );
             let is_shared =
                 matches!(&made.call, GrammarCall::Admin(it) if !it.text.contains(GROUP));
             let Some(own) = made.call.group().filter(|_| !is_shared) else {

@@ -152,3 +152,18 @@ fn a_transaction_stays_atomic_and_keeps_what_it_remembers() {
         assert_eq!(pointer, line.map(|at| format!("/{at}/2")));
     }
 }
+
+#[test]
+fn a_request_is_taken_out_of_the_script_that_calls_it() {
+    let names = ["READ", "READ FROM", "READ ALL FROM"].into();
+    let all = smaller(
+        &[step(0, "CALL script READ 1 FROM {group}")],
+        &BTreeSet::new(),
+        &names,
+    );
+    let inner = all.iter().flatten().find_map(Step::operation).unwrap();
+    assert_eq!(
+        (inner.name, &*inner.text),
+        ("READ FROM", "READ 1 FROM {group}")
+    );
+}
