@@ -73,11 +73,13 @@ const SHORT_EXAMPLES_MAX: usize = 3;
 const OPTIONS: [(&str, &str); 8] = [
     (
         "Workload",
-        "workload concurrency rate burst op-timeout plan key-count max-txn-length max-writes-per-key",
+        "workload concurrency rate burst skip-ops op-timeout plan key-count max-txn-length \
+         max-writes-per-key",
     ),
     (
         "System under test",
-        "target compose with reads binary upgrade-to bug nodes node-count bin topology recovery-deadline",
+        "target compose with reads binary upgrade-to reference bug nodes node-count bin topology \
+         recovery-deadline",
     ),
     (
         "Verdict",
@@ -108,7 +110,10 @@ const OPTIONS: [(&str, &str); 8] = [
 /// The options that a command shares with others but has no use for. Its help leaves them out. They
 /// are still parsed, so that a refusal can say what to do instead.
 const UNUSABLE: [(&str, &str); 4] = [
-    ("sim", "virtual kernel-seed binary upgrade-to image ids"),
+    (
+        "sim",
+        "virtual kernel-seed binary upgrade-to reference skip-ops image ids",
+    ),
     ("probe", "twice upgrade-to"),
     ("selftest", "twice"),
     ("findings", "twice"),

@@ -22,6 +22,10 @@ fn last_lines(requests: &Requests, lines_max: usize, chars_max: usize) -> Vec<St
     note.into_iter().chain(lines).collect()
 }
 
+fn settings(requests: &Requests) -> Option<String> {
+    Some(escaped(&requests.settings.join(", "))).filter(|it| !it.is_empty())
+}
+
 fn entry(requests: &Requests) -> Option<String> {
     Some(format!("ignore = [{}]", escaped(requests.ignore.as_ref()?)))
 }
@@ -36,6 +40,7 @@ pub fn write(out: &mut Text, requests: &Requests) {
     if !requests.lines.is_empty() {
         out.unwrapped(&(block(requests) + "\n"));
     }
+    out.copyable("settings", settings(requests));
     out.copyable("if harmless", entry(requests));
 }
 
@@ -44,6 +49,7 @@ pub fn section(requests: Option<&Requests>) -> Markup {
         @if let Some(it) = requests.filter(|it| !it.lines.is_empty()) {
             pre tabindex="0" { (last_lines(it, PAGE_LINES_MAX, PAGE_LINE_CHARS_MAX).join("\n")) }
         }
+        @if let Some(all) = requests.and_then(settings) { p { "Settings: " code { (all) } } }
         @if let Some(entry) = requests.and_then(entry) {
             p { "If this difference is harmless, add to the grammar: " code { (entry) } }
         }

@@ -22,6 +22,9 @@ pub struct Requests {
     /// The entry for the grammar's `ignore` that would accept the difference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignore: Option<String>,
+    /// The target options of a shrunk plan, as `NAME=VALUE`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<String>,
 }
 
 /// As a finding's details have it: either requests or an event.

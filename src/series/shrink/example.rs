@@ -61,12 +61,14 @@ pub(super) fn requests(
         .iter()
         .take_while(|it| end_ns.is_none() || it.time <= end_ns)
         .count();
-    Some(Requests::of_group(
-        &history[..until],
-        Group(1),
-        finding,
-        results.restarted_ns,
-    ))
+    let settings = setting
+        .options
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"));
+    Some(Requests {
+        settings: settings.collect(),
+        ..Requests::of_group(&history[..until], Group(1), finding, results.restarted_ns)
+    })
 }
 
 fn fault(op: &Op) -> Option<Operation> {

@@ -99,6 +99,14 @@ impl Search<'_> {
             .chain(operations.rev().take(1));
         self.likely = likely.map(|it| it.at_ns).collect();
         self.fewer_events(&best)?;
+        // Under stress, one candidate can set off a compaction that hides the failure of another.
+        for name in &start.stress {
+            let mut calmer = self.setup.clone();
+            calmer.base.setting.options.remove(name);
+            if self.fails(&calmer.plan(std::slice::from_ref(&best)))? {
+                self.setup = calmer;
+            }
+        }
         loop {
             self.has_doubts = false;
             match self.first_failing(&smaller(&best, &self.likely, &start.names))? {

@@ -164,10 +164,9 @@ fn with_fewer_lines(step: &Step, names: &BTreeSet<Name>) -> Vec<Step> {
                 .iter()
                 .filter_map(|it| moved(it, &kept))
                 .collect();
-            let own = names
-                .iter()
-                .rfind(|name| it.text.starts_with(&format!("{name} ")));
-            it.name = own.copied().filter(|_| kept.len() == 1).unwrap_or(it.name);
+            it.name = name_of(&it.text, names)
+                .filter(|_| kept.len() == 1)
+                .unwrap_or(it.name);
         })
     };
     let versions = |one: usize| {

@@ -9,7 +9,7 @@ use super::candidates::{Candidate, Step, size};
 use super::setup::{Event, Setup};
 use crate::faults::selector::NodeSelector;
 use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, edit};
+use crate::plan::{Plan, Setting, edit};
 use crate::series::shrink::recorded::Recorded;
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
@@ -22,6 +22,8 @@ pub struct Start {
     /// If the failure names no group, all the others.
     pub(super) others: Vec<Candidate>,
     pub(super) names: BTreeSet<Name>,
+    /// The target options that have a stress value, in place of a default that promises as much.
+    pub(super) stress: Vec<String>,
 }
 
 impl Start {
@@ -75,6 +77,7 @@ impl Start {
             suspects,
             others,
             names,
+            stress: stress(&recorded.plan.setting),
         }
     }
 
@@ -102,6 +105,21 @@ impl Start {
             .collect();
         vec![Vec::new(), restart, with_clock]
     }
+}
+
+fn stress(setting: &Setting) -> Vec<String> {
+    let mut all = crate::targets::describe(&setting.target)
+        .map(|it| it.options)
+        .unwrap_or_default();
+    all.retain(|name, option| {
+        setting
+            .options
+            .get(name)
+            .is_some_and(|it| option.stress.contains(it))
+            && !option.weak.contains(&option.default)
+            && option.survives.is_empty()
+    });
+    all.into_keys().collect()
 }
 
 /// A trigger would fire elsewhere among fewer calls, so its fault gets the time that it had.

@@ -40,6 +40,7 @@ fn step(second: i64, text: &str) -> Step {
 fn start() -> Start {
     let base = draw(crate::plan::Setting {
         rate_per_s: 1,
+        options: [("log-size".to_owned(), "1kb".to_owned())].into(),
         ..setting()
     })
     .unwrap();
@@ -62,6 +63,7 @@ fn start() -> Start {
                 .collect(),
         ],
         names: BTreeSet::new(),
+        stress: vec!["log-size".to_owned()],
     }
 }
 
@@ -114,6 +116,7 @@ proptest! {
         let smallest = smallest.unwrap();
         prop_assert_eq!(is_least, Some(true));
         prop_assert_eq!((edit::operations(&smallest), smallest.faults.len()), (needed.len(), 1));
+        prop_assert!(smallest.setting.options.is_empty());
         let mut file = Vec::new();
         smallest.write(&mut file).unwrap();
         prop_assert_eq!(Plan::read(&file[..]).unwrap(), smallest);
