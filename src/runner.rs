@@ -287,6 +287,8 @@ pub struct RunFacts {
     pub(crate) made: groups::Made,
     /// Why the wall clocks were not held, although the plan asks for that.
     pub(crate) clock_warning: Option<String>,
+    /// A call in the shrunk plan of a grammar was not served, or lacked its clock.
+    pub(crate) has_missed_a_call: bool,
 }
 
 impl RunFacts {

@@ -83,6 +83,7 @@ pub(super) async fn run(
     facts.load = start.elapsed();
     facts.planned = begun.planned - tally.left_out();
     facts.issued = tally.issued();
+    facts.has_missed_a_call = tally.has_missed();
     let calls = (tally.issued() + tally.left_out()) as u64;
     let loaded = Loaded {
         calls: begun.end.calls.unwrap_or(calls),

@@ -25,6 +25,8 @@ pub struct Tally {
     left_out: AtomicUsize,
     issued: AtomicUsize,
     succeeded: AtomicUsize,
+    /// A shrunk plan has not got a call that it needs.
+    has_missed: AtomicBool,
 }
 
 struct Lane {
@@ -82,6 +84,14 @@ impl Tally {
 
     pub fn note_succeeded(&self) {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub fn note_missed(&self, is_needed: bool) {
+        self.has_missed.fetch_or(is_needed, Ordering::Relaxed);
+    }
+
+    pub fn has_missed(&self) -> bool {
+        self.has_missed.load(Ordering::Relaxed)
     }
 
     pub fn left_out(&self) -> usize {

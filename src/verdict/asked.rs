@@ -32,6 +32,13 @@ pub fn length(part: &mut Part, facts: &RunFacts) {
     part.add(Cause::Interrupted, problem);
 }
 
+/// Each call of a grammar's shrunk plan, since its bug needs them all.
+pub(super) fn each_call(facts: &RunFacts) -> Option<String> {
+    let problem = "this shrunk plan needs all its calls, but one was not served, or needs clocks \
+                   that are not held; see the history and `faultbench doctor`";
+    facts.has_missed_a_call.then(|| problem.to_owned())
+}
+
 /// A success of each function, and of each update after the last fault.
 pub fn functions(part: &mut Part, setting: &Setting, facts: &RunFacts, statistics: &Statistics) {
     let needed = facts.unsupported.iter().filter(|it| !it.is_optional);

@@ -49,6 +49,10 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         );
         return part;
     }
+    part.add(
+        Cause::FunctionNeverSucceeded,
+        findings.facts.and_then(asked::each_call),
+    );
     part.add(Cause::NothingTested, nothing(findings));
     let Some(facts) = findings.facts else {
         return part;

@@ -162,5 +162,25 @@ fn a_difference_is_shrunk_and_kept_as_a_test() -> Outcome {
     )
     .unwrap();
     expect(&lab.faultbench(&["gate", "gate.toml"]), 0, "");
+
+    // Without its first operation, the plan changes no dump, and cannot show the bug.
+    let (before, steps) = plan.split_once("\"clock-steps-ms\"").unwrap();
+    let unheld = format!(
+        "{before}\"clock-steps-ms\":[]{}",
+        steps.split_once(']').unwrap().1
+    );
+    let put = r#""name":"PUT""#;
+    let unheld = unheld.replace(put, &format!(r#"{put},"needs_clock":true"#));
+    std::fs::write(lab.path("plans/tags.json"), unheld).unwrap();
+    expect(
+        &lab.faultbench(&["gate", "gate.toml"]),
+        4,
+        "needs all its calls",
+    );
+
+    // A fixed store may refuse it. The case then passes although no dump changes.
+    let refused = plan.replace(r#""text":"PUT "#, r#""text":"NO "#);
+    std::fs::write(lab.path("plans/tags.json"), refused).unwrap();
+    expect(&lab.faultbench(&["gate", "gate.toml"]), 0, "");
     Ok(())
 }

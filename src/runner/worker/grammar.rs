@@ -71,6 +71,13 @@ impl Worker {
         planned: &GrammarCall,
         tally: &Tally,
     ) {
+        let needs_clock = match planned {
+            GrammarCall::Op(it) | GrammarCall::Admin(it) => it.needs_clock,
+            GrammarCall::ClockStepMs(_) => true,
+            GrammarCall::Dump(_) => false,
+        };
+        let is_shrunk = self.context.plan.setting.origin.is_some();
+        tally.note_missed(is_shrunk && needs_clock && !groups.is_clock_held());
         if let GrammarCall::ClockStepMs(ms) = *planned {
             let _alone = groups.clock.write().await;
             if groups.is_clock_held() && advance_clock(&self.context, groups, ms).is_ok() {
@@ -99,6 +106,7 @@ impl Worker {
             tally.note_succeeded();
         } else {
             self.has_given_up = is_shrinking;
+            tally.note_missed(is_shrinking);
         }
         self.replace_if_stuck().await;
     }

@@ -51,6 +51,19 @@ pub(super) fn is_suspect(results: &Results) -> bool {
         || results.report.as_ref().is_some_and(is_unread)
 }
 
+/// Whether a run with a grammar has made all its calls and steps, and has compared its dumps.
+fn was_compared(results: &Results) -> bool {
+    let report = results.report.as_ref();
+    let compared = report.and_then(|it| it.figures.get("compared_with_reference")?.as_u64());
+    compared > Some(0)
+        && results.why_incomplete().is_none()
+        && results
+            .verdict
+            .coverage
+            .cause
+            .is_none_or(|it| it == Cause::NothingTested)
+}
+
 fn has_refused(results: &Results) -> bool {
     let refusals = [
         Reaction::RefusedToRun,
@@ -215,7 +228,9 @@ impl Record {
                 Some(Lack::Overload)
             }
             (Exit::Unknown, _) | (Exit::Coverage, Some(Cause::NothingTested)) => {
-                let is_whole = results?.faults.iter().all(FaultRecord::observed) && self.ok_ops > 0;
+                let is_whole = results?.faults.iter().all(FaultRecord::observed)
+                    && self.ok_ops > 0
+                    && (results?.setting.grammar().is_none() || was_compared(results?));
                 let lack = match is_whole {
                     true if has_refused(results?) => Lack::Refusal,
                     true => Lack::Data,

@@ -107,9 +107,11 @@ impl Named {
     }
 
     pub(crate) fn is_of_dumps(&self) -> bool {
-        self.names
-            .iter()
-            .all(|it| Symptom::anomaly(it, None).is_of_dumps())
+        !self.names.is_empty()
+            && self
+                .names
+                .iter()
+                .all(|it| Symptom::anomaly(it, None).is_of_dumps())
     }
 
     fn whole(&self) -> impl Iterator<Item = &String> {
