@@ -293,7 +293,9 @@ impl Campaign {
             return self.is_exposed(next);
         }
         let is_broken = |setting: &str| self.broken_settings().contains(setting);
-        next.runs.iter().any(Record::is_finding)
+        // With another seed, a grammar can show other bugs.
+        let has_grammar = self.exercised.grammars.contains_key(&next.workload);
+        !has_grammar && next.runs.iter().any(Record::is_finding)
             || self.tolerance.has_unusable_setting(next)
             || next.setting.as_deref().is_some_and(is_broken)
     }

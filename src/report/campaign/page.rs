@@ -145,7 +145,8 @@ fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
                 dd { (in_brief(campaign, other)) (links(other.runs[0].dir.as_deref())) }
             }
             dt { "Seen" } dd { (seen(group)) }
-            dt { "Run it again" } dd { code { (again(finding)) } (links_of(best.dir.as_deref(), best.position)) }
+            dt { "Run it again" }
+            dd { code { (again(finding)) } (links_of(best.dir.as_deref(), best.position)) }
         }
     };
     html! {

@@ -34,10 +34,12 @@ pub(crate) struct Summary {
     /// The name of the last operation before the last fault, or else of the last one at all.
     pub decisive: Option<String>,
     pub faults: usize,
+    /// The plan has passed without each of its faults and operations.
+    pub is_least: bool,
 }
 
 impl Summary {
-    pub(super) fn of(plan: &Plan, example: &Explanation) -> Summary {
+    pub(super) fn of(plan: &Plan, example: &Explanation, is_least: bool) -> Summary {
         let mut operations = plan.ops.iter().filter_map(|op| match &op.call {
             Call::Grammar { call } => match &**call {
                 GrammarCall::Op(it) => Some((op.at_us, it.name)),
@@ -52,6 +54,7 @@ impl Summary {
             requests: example.requests.clone().unwrap_or_default(),
             decisive: before.or(operations.next_back()).map(|it| it.1.to_owned()),
             faults: plan.faults.len(),
+            is_least,
         }
     }
 

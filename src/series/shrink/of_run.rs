@@ -140,7 +140,7 @@ pub(crate) fn shrink_symptom(
         .save_beside_edits(&run.smallest_of(position))
         .map_err(ShrinkError::Broken)?;
     if found.is_one_group {
-        Summary::of(&plan, &found.example)
+        Summary::of(&plan, &found.example, found.is_least)
             .write(run, position)
             .map_err(ShrinkError::Broken)?;
     }

@@ -240,7 +240,8 @@ impl Finding {
                     .class()
                     .rules_out(Some(&judged.symptom)),
             cause: best.word().map(str::to_owned),
-            is_confirmed: best.is_confirmed && judged.odds.is_none_or(|it| it.confirm_the_cause()),
+            is_confirmed: best.is_confirmed && judged.odds.is_none_or(|it| it.confirm_the_cause())
+                || failed.is_some_and(|it| it.has_confirmed(best)),
             reruns: judged.odds,
             flaw: judged.flaw().cloned(),
             is_open: best.standing == Standing::Open,

@@ -9,7 +9,7 @@ use rand::Rng;
 
 use crate::seed::Seed;
 use crate::series::campaign::Campaign;
-use crate::series::judge::{Bug, Standing};
+use crate::series::judge::{Bug, Sighting, Standing};
 use crate::series::shrink::of_grammar::Summary;
 use crate::verdict::Symptom;
 use crate::verdict::requests::Requests;
@@ -135,6 +135,16 @@ impl Failed {
         let has_no_group = other.shrunk.is_some() && self.requests.operations.is_empty();
         self.looks_like(other) && (self.includes(other) || has_no_group)
             || self.needs_timing && self.includes(other) && !other.needed().is_empty()
+    }
+
+    /// Whether shrinking has shown that a failure which counts needs the one fault that is left.
+    pub fn has_confirmed(&self, sighting: &Sighting) -> bool {
+        self.shrunk
+            .as_ref()
+            .is_some_and(|it| it.is_least && it.faults == 1)
+            && sighting.standing == Standing::Counts
+            && sighting.failure.after.len() == 1
+            && !sighting.is_explained
     }
 
     fn decisive(&self) -> Option<&String> {

@@ -135,6 +135,10 @@ impl Search<'_> {
     /// The rerun of a failure that counts anyway. Without its kill it has no restart either, or the
     /// same bug would be reported a second time, under `restart`.
     fn cause_of(&mut self, run: usize, contrast: Contrast) -> Option<Attempt> {
+        // With a grammar, shrinking finds the cause at a fraction of the cost.
+        if self.of.shrinks && !self.of.campaign.accounts[run].of_grammar.is_empty() {
+            return None;
+        }
         let whole = |fault| Removal {
             fault,
             leaves: None,
