@@ -56,6 +56,7 @@ fn plan() -> Plan {
         images: BTreeMap::new(),
         ids: None,
         upgrades: BTreeMap::new(),
+        references: BTreeMap::new(),
         nodes: 5,
         leaderless: false,
         workload: "register".into(),

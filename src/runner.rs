@@ -33,6 +33,7 @@ pub mod stop;
 mod suite;
 mod timetable;
 mod trouble;
+mod unanswered;
 mod updates;
 mod waited;
 mod waits;

@@ -61,8 +61,12 @@ pub(super) async fn make(
 ) -> StepOutcome {
     let accepted = until_accepted(context, facts).await;
     let is_accepted = accepted == StepOutcome::Done && facts.updates_declined.is_empty();
-    if !is_accepted || context.lacks_majority() || !context.system.may_lose_writes() {
+    if !is_accepted || context.lacks_majority() {
         return accepted;
+    }
+    let repeated = super::unanswered::repeat(context).await;
+    if repeated != StepOutcome::Done || !context.system.may_lose_writes() {
+        return repeated;
     }
     let unused = facts.calls_planned + 1 + context.update_rounds.load(Ordering::Relaxed);
     read_back::make(context, issued, unused).await

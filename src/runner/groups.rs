@@ -236,6 +236,19 @@ impl Groups {
         }
     }
 
+    /// The operations of unknown outcome with their nodes, ready to be sent again. Those of the
+    /// newest groups come first.
+    pub fn unknown(&self) -> Vec<(NodeId, Operation)> {
+        let state = self.state.lock();
+        let of_group = |it: &Followed| {
+            Some((
+                it.changed.0,
+                it.remembered.fill(&it.made.unknown.as_ref()?.1)?,
+            ))
+        };
+        state.groups.values().rev().filter_map(of_group).collect()
+    }
+
     pub fn take_made(&self) -> Made {
         let State { groups, held_ns } = std::mem::take(&mut *self.state.lock());
         Made {

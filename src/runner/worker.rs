@@ -366,6 +366,16 @@ impl Worker {
         }
     }
 
+    /// Makes a call that may take until the deadline. `None` if its outcome is known.
+    pub(super) async fn why_unknown(&mut self, call: &Call, deadline: Instant) -> Option<Unserved> {
+        let process = self.caller.process;
+        self.extension = deadline.saturating_duration_since(Instant::now());
+        self.call(call)
+            .await
+            .err()
+            .filter(|_| self.caller.process != process)
+    }
+
     /// Repeats an update while the store is unavailable, as long as it has certainly had no effect.
     pub(super) async fn call_once_available(
         &mut self,

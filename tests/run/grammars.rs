@@ -25,6 +25,7 @@ pub const TESTS: &[Test] = tests![
     a_hang_needs_no_fault => finds(&["--with=bug=hangs"], 1, "No response"),
     nodes_that_do_not_replicate,
     a_lifetime_must_survive_a_restart,
+    an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
 ];
@@ -173,5 +174,18 @@ fn an_operation_is_atomic_in_each_crash_state() -> Outcome {
 fn nodes_that_do_not_replicate() -> Outcome {
     let lab = notes(|it| it.replace("[[process]]", "[role.store]\nnodes = 2"))?;
     expect(&until_failed(&lab, &[]), 1, "Replicas differ");
+    Ok(())
+}
+
+fn an_operation_must_work_again_after_a_restart() -> Outcome {
+    let fails = "    elif used and request['value'][0].startswith('LOCK') and request['key'] < 'g9':\n        \
+             response |= {'type': 'info', 'error': 'broken'}\n    else:";
+    let opens = "used = os.path.exists(request['value'] + '/log'); store = ";
+    let lab = notes(|it| it.replace("    else:", fails).replace("store = ", opens))?;
+    expect(
+        &until_failed(&lab, &[KILLS]),
+        3,
+        "still gave no response to `LOCK`",
+    );
     Ok(())
 }

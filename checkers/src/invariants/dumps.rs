@@ -15,6 +15,7 @@ mod comparison;
 mod difference;
 mod findings;
 mod ignored;
+mod mismatch;
 mod names;
 mod recorded;
 
@@ -27,9 +28,10 @@ use crate::check::budget::Budget;
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
-use comparison::{Comparison, Mismatch};
+use comparison::Comparison;
 pub use difference::nodes_agree;
 pub use ignored::{Ignore, Only};
+use mismatch::Mismatch;
 pub use names::*;
 use recorded::Recorded;
 pub use recorded::{Position, Replay};
@@ -167,6 +169,14 @@ impl Checker for Dumps {
             "ignored",
             Vec::from_iter(self.0.ignore.iter().map(Ignore::to_string)),
         );
+        let unread = self
+            .0
+            .copies
+            .iter()
+            .filter(|it| !it.1)
+            .map(|it| it.0.clone());
+        let lead = "not compared, because the client could not read their own copies";
+        findings::add_list(&mut report, "unread_nodes", lead, unread.collect());
         if let Some(problem) = &self.0.unreadable {
             report.withdraw(problem);
         } else if report.validity == Validity::Valid

@@ -6,10 +6,10 @@ use serde_json::Value as Json;
 
 use super::difference::{Differ, Difference};
 use super::ignored::{Ignored, Kind, Scope};
-use super::names::{CHANGED, DIFFERS, GROUP, NO_RESPONSE, PARTIAL, REPLICAS_DIFFER, first_words};
+use super::mismatch::{Found, Mismatch};
+use super::names::{CHANGED, DIFFERS, GROUP, NO_RESPONSE, PARTIAL, REPLICAS_DIFFER};
 use super::recorded::{Dump, Group, Instance, Operation, Position, Reads, Recorded};
 use crate::check::budget::{Budget, Exhausted};
-use crate::check::words::Moment;
 
 pub(super) struct Comparison<'a> {
     recorded: &'a Recorded,
@@ -18,87 +18,6 @@ pub(super) struct Comparison<'a> {
     pub with_earlier: u64,
     pub between_nodes: u64,
     pub with_reference: u64,
-}
-
-/// A request with a difference. Its first side is the expected one.
-type Found<'a> = (&'a str, Difference<'a>);
-
-pub(super) struct Mismatch<'a> {
-    pub anomaly: &'static str,
-    pub group: &'a Group,
-    pub position: Position,
-    pub end: Moment,
-    pub request: &'a str,
-    pub difference: Difference<'a>,
-    /// `None` if the request is a read of a dump.
-    pub operation: Option<&'a Operation>,
-    /// The expected dump and the wrong one, if both are the store's own.
-    pub dumps: Option<[&'a Dump; 2]>,
-}
-
-impl<'a> Mismatch<'a> {
-    fn of_dump(anomaly: &'static str, group: &'a Group, dump: &Dump, found: Found<'a>) -> Self {
-        let (position, end, (request, difference)) = (dump.position, dump.end, found);
-        Mismatch {
-            anomaly,
-            group,
-            position,
-            end,
-            request,
-            difference,
-            operation: None,
-            dumps: None,
-        }
-    }
-
-    fn of_operation(anomaly: &'static str, group: &'a Group, at: usize, found: Found<'a>) -> Self {
-        let (operation, (request, difference)) = (&group.operations[at], found);
-        let position = Position {
-            operations: at + 1,
-            clock_steps: operation.clock_steps,
-        };
-        Mismatch {
-            anomaly,
-            group,
-            position,
-            end: operation.end,
-            request,
-            difference,
-            operation: Some(operation),
-            dumps: None,
-        }
-    }
-
-    /// Data that appears or disappears in the store itself is never put down to chance.
-    pub fn may_be_chance(&self) -> bool {
-        self.anomaly != NO_RESPONSE
-            && (self.dumps.is_none() || self.difference.kind != Kind::Structure)
-    }
-
-    /// What would be learned if it were chance.
-    pub fn signature(&self) -> (bool, &'a str, String, Kind) {
-        let name = self.operation.map_or(self.request, |it| &it.name);
-        (
-            self.dumps.is_some(),
-            name,
-            self.difference.path.clone(),
-            self.difference.kind,
-        )
-    }
-
-    pub fn subject(&self) -> String {
-        self.operation
-            .map_or_else(|| first_words(self.request), |it| it.name.clone())
-    }
-
-    /// The number of reference instances that have come as far.
-    pub fn instances(&self) -> usize {
-        let has_come = |it: &&Instance| match self.operation {
-            Some(_) => it.responses.len() >= self.position.operations,
-            None => it.dump_at(self.position).is_some(),
-        };
-        self.group.instances.iter().filter(has_come).count()
-    }
 }
 
 impl<'a> Comparison<'a> {
@@ -117,6 +36,12 @@ impl<'a> Comparison<'a> {
         }
         for pair in recorded.empty.windows(2) {
             comparison.learn_from_dumps(&pair[0].reads, &pair[1].reads, Scope::Nodes);
+        }
+        let groups = recorded.groups.values();
+        for name in Vec::from_iter(groups.flat_map(|it| comparison.random_choices(it))) {
+            comparison
+                .ignored
+                .learn(name, String::new(), Kind::Value, Scope::Instances);
         }
         for group in recorded.groups.values() {
             for other in group.instances.iter().skip(1) {
@@ -138,6 +63,33 @@ impl<'a> Comparison<'a> {
             Kind::Structure if scope == Scope::OneNode => {}
             Kind::Structure | Kind::Value => self.ignored.learn(name, path, kind, scope),
         }
+    }
+
+    /// The names of operations that have returned different things which the group had written.
+    /// Unlike a new id or a time, such a choice may change what follows.
+    fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
+        let first_choice = |other: &'a Instance| {
+            let responses = group.instances[0].responses.iter().zip(&other.responses);
+            group.operations.iter().zip(responses).enumerate().find_map(
+                |(at, (operation, (a, b)))| {
+                    let was_written = |it: &Option<&Json>| {
+                        it.is_some_and(|value| {
+                            group.operations[..at].iter().any(|it| it.has_word(value))
+                        })
+                    };
+                    let mut found = self.in_responses(group, operation, a, b).into_iter();
+                    found
+                        .any(|it| it.1.kind == Kind::Value && it.1.sides.iter().all(was_written))
+                        .then_some(&*operation.name)
+                },
+            )
+        };
+        group
+            .instances
+            .iter()
+            .skip(1)
+            .filter_map(first_choice)
+            .collect()
     }
 
     fn learn_from_dumps(&mut self, one: &'a Reads, other: &'a Reads, scope: Scope) {

@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
-use super::comparison::Mismatch;
 use super::ignored::{Ignore, Kind, Only};
+use super::mismatch::Mismatch;
 use super::names::{CHANGED, GROUP, NO_RESPONSE, PARTIAL};
 use super::recorded::Recorded;
 use crate::check::report::{Finding, Report};

@@ -81,6 +81,8 @@ pub(super) struct Recorded {
     pub events: Vec<(u64, String)>,
     pub last_fault_end: Option<u64>,
     pub unreadable: Option<String>,
+    /// For each node that was asked for its own copy, whether it has ever shown one.
+    pub copies: BTreeMap<String, bool>,
     clock_steps: usize,
     /// The value of each process's open invocation.
     invoked: FxHashMap<Process, String>,
@@ -114,6 +116,18 @@ impl Replay {
                 .map(|(name, value)| (Value::keyword(name), value))
                 .into(),
         )
+    }
+}
+
+impl Operation {
+    pub fn has_word(&self, value: &Json) -> bool {
+        let word = value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned);
+        self.text.match_indices(&word).any(|(at, _)| {
+            !self.text[..at].ends_with(char::is_alphanumeric)
+                && !self.text[at + word.len()..].starts_with(char::is_alphanumeric)
+        })
     }
 }
 
@@ -203,6 +217,13 @@ impl Recorded {
                 .or_insert_with(new)
                 .is_busy = true;
         }
+        if let Some(node) = op
+            .node
+            .as_ref()
+            .filter(|_| op.f == DUMP && !text.is_empty())
+        {
+            self.copies.entry(node.to_string()).or_default();
+        }
         self.invoked.insert(op.process.clone(), text.to_owned());
         Ok(())
     }
@@ -220,6 +241,8 @@ impl Recorded {
             is_local: !invoked.is_empty(),
             end: Moment::of(op),
         };
+        self.copies
+            .extend(dump.is_local.then(|| (dump.node.clone(), true)));
         if self.groups.is_empty() {
             name.clone_into(&mut self.empty_group);
             self.empty.push(dump);

@@ -260,6 +260,32 @@ fn a_random_response_ends_the_comparison_with_the_reference_only() {
 }
 
 #[test]
+fn a_choice_among_written_values_is_random_but_a_new_id_is_not() {
+    for (returned, expected) in [(["a", "b", "c"], "valid"), (["x", "y", "z"], DIFFERS)] {
+        let [own, first, others] = returned.map(|it| json!({ "key": it }));
+        let mut history = History::new(Json::Null, json!([]));
+        history
+            .call("n1", "PUT", json!("PUT g1 a b c"), (OpType::Ok, json!([0])))
+            .dump(json!(0));
+        history.op(OpType::Ok, own).dump(json!(1));
+        let dumps = [(1, json!(0)), (2, json!(2))];
+        history
+            .instances(1, &[json!(0), first], &dumps)
+            .instances(5, &[json!(0), others], &dumps);
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
+fn a_node_whose_copy_was_never_read_is_named() {
+    let mut history = written(json!(1), 1, json!([]));
+    history
+        .on("n1", LOCAL, json!(1))
+        .call("n2", DUMP, json!(LOCAL), (OpType::Fail, Json::Null));
+    assert_eq!(history.report().figures["unread_nodes"], json!(["n2"]));
+}
+
+#[test]
 fn what_was_always_refused_is_named() {
     let mut history = History::new(json!({ ERROR: "a" }), json!([]));
     let report = history.op(OpType::Ok, json!([1, { ERROR: "b" }])).report();

@@ -1,0 +1,93 @@
+//! The place at which a group has first gone wrong.
+
+use super::difference::Difference;
+use super::ignored::Kind;
+use super::names::{NO_RESPONSE, first_words};
+use super::recorded::{Dump, Group, Instance, Operation, Position};
+use crate::check::words::Moment;
+
+/// A request with a difference. Its first side is the expected one.
+pub(super) type Found<'a> = (&'a str, Difference<'a>);
+
+pub(super) struct Mismatch<'a> {
+    pub anomaly: &'static str,
+    pub group: &'a Group,
+    pub position: Position,
+    pub end: Moment,
+    pub request: &'a str,
+    pub difference: Difference<'a>,
+    /// `None` if the request is a read of a dump.
+    pub operation: Option<&'a Operation>,
+    /// The expected dump and the wrong one, if both are the store's own.
+    pub dumps: Option<[&'a Dump; 2]>,
+}
+
+impl<'a> Mismatch<'a> {
+    pub fn of_dump(anomaly: &'static str, group: &'a Group, dump: &Dump, found: Found<'a>) -> Self {
+        let (position, end, (request, difference)) = (dump.position, dump.end, found);
+        Mismatch {
+            anomaly,
+            group,
+            position,
+            end,
+            request,
+            difference,
+            operation: None,
+            dumps: None,
+        }
+    }
+
+    pub fn of_operation(
+        anomaly: &'static str,
+        group: &'a Group,
+        at: usize,
+        found: Found<'a>,
+    ) -> Self {
+        let (operation, (request, difference)) = (&group.operations[at], found);
+        let position = Position {
+            operations: at + 1,
+            clock_steps: operation.clock_steps,
+        };
+        Mismatch {
+            anomaly,
+            group,
+            position,
+            end: operation.end,
+            request,
+            difference,
+            operation: Some(operation),
+            dumps: None,
+        }
+    }
+
+    /// Data that appears or disappears in the store itself is never put down to chance.
+    pub fn may_be_chance(&self) -> bool {
+        self.anomaly != NO_RESPONSE
+            && (self.dumps.is_none() || self.difference.kind != Kind::Structure)
+    }
+
+    /// What would be learned if it were chance.
+    pub fn signature(&self) -> (bool, &'a str, String, Kind) {
+        let name = self.operation.map_or(self.request, |it| &it.name);
+        (
+            self.dumps.is_some(),
+            name,
+            self.difference.path.clone(),
+            self.difference.kind,
+        )
+    }
+
+    pub fn subject(&self) -> String {
+        self.operation
+            .map_or_else(|| first_words(self.request), |it| it.name.clone())
+    }
+
+    /// The number of reference instances that have come as far.
+    pub fn instances(&self) -> usize {
+        let has_come = |it: &&Instance| match self.operation {
+            Some(_) => it.responses.len() >= self.position.operations,
+            None => it.dump_at(self.position).is_some(),
+        };
+        self.group.instances.iter().filter(has_come).count()
+    }
+}

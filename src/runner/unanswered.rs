@@ -1,0 +1,51 @@
+//! Repeats the operations of a grammar whose outcome was unknown.
+//!
+//! A fault explains a missing response only while it lasts. The checker judges nothing in a group
+//! after such a repeat, so they come last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use faultbench_workloads::Call;
+use faultbench_workloads::grammar::GrammarCall;
+use tokio::time::{Instant, sleep};
+
+use super::RunContext;
+use super::steps::StepOutcome;
+use super::worker::Worker;
+
+const REPEATS_MAX: usize = 200;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+pub(super) async fn repeat(context: &Arc<RunContext>) -> StepOutcome {
+    let unknown = context
+        .groups
+        .as_ref()
+        .map(|it| it.unknown())
+        .unwrap_or_default();
+    let mut workers = BTreeMap::new();
+    for (node, operation) in unknown.into_iter().take(REPEATS_MAX) {
+        if context.stop.is_requested() || context.disk_report(node).may_refuse_to_run() {
+            continue;
+        }
+        let worker = workers
+            .entry(node)
+            .or_insert_with(|| Worker::new(node, context));
+        let group = operation.group;
+        let call = Call::from(GrammarCall::Op(operation));
+        let deadline = Instant::now() + context.plan.setting.recovery_deadline();
+        // A node that has become a replica may refuse the operation.
+        while let Some(why) = worker.why_unknown(&call, deadline).await {
+            if Instant::now() + RETRY_PAUSE >= deadline {
+                let (f, node) = (call.f(), context.topology.name(node));
+                return StepOutcome::of([why.as_problem(&format!(
+                    "after the faults, {node} still gave no response to `{f}` on the key group \
+                     {group} within --recovery-deadline"
+                ))]);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+    StepOutcome::Done
+}
