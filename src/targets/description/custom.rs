@@ -379,14 +379,11 @@ impl Description {
             workload.build().map_err(|problem| wrong(&problem))?;
             if workload.grammar.is_some() {
                 self.check_takes_grammar().map_err(|it| wrong(&it))?;
-                continue;
-            }
-            if workload.model.is_none() && self.checks(name).is_empty() {
+            } else if workload.model.is_none() && self.checks(name).is_empty() {
                 return Err(wrong(
                     "nothing checks this workload; add a `model` or a [[check]]",
                 ));
-            }
-            if !matches!(
+            } else if !matches!(
                 self.client,
                 ClientKind::Command(_) | ClientKind::Stdio | ClientKind::Http(_)
             ) {
