@@ -142,22 +142,16 @@ pub(super) fn record(
     let target = targets::build(&plan.setting)?;
     let images = Images::in_store(store, &target, &plan.setting)?;
     let fabric = network(&target, &plan.setting, dir, options)?;
-    fabric
-        .relay(&plan.relayed())
-        .map_err(|error| format!("cannot watch requests: {error}"))?;
+    let relayed = fabric.relay(&plan.relayed());
+    relayed.map_err(|error| format!("cannot watch requests: {error}"))?;
     let network = fabric.backend().backend.to_string();
     let needs = plan.needs();
     let runtime = runtime_in_hub(&fabric)?;
     let is_installed = target.description.container(NodeId(0)).is_none();
     let detect = || runtime.block_on(targets::version::detect(&target));
     let of_host = is_installed.then(detect).flatten();
-    let cluster = Arc::new(Cluster::with_images(
-        fabric,
-        target,
-        &images,
-        &dir.nodes(),
-        needs,
-    )?);
+    let cluster = Cluster::with_images(fabric, target, &images, &dir.nodes(), needs)?;
+    let cluster = Arc::new(cluster);
     let target_version = of_host.or_else(|| cluster.version_of_image());
     if let Some(keeper) = &options.keeper {
         keeper.keep(&cluster, dir, &plan);

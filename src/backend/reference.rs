@@ -9,6 +9,7 @@ mod replay;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -76,6 +77,17 @@ pub(super) fn setting_of(run: &Setting) -> Result<Setting, String> {
         setting.nodes = targets::describe(&run.target)?.nodes.min;
     }
     Ok(setting)
+}
+
+/// Replaces an instance's directory with these logs.
+fn keep_only(dir: &Path, logs: Vec<(PathBuf, String)>) -> Result<(), String> {
+    fs::remove_dir_all(dir).map_err(|error| cannot_write(dir, &error))?;
+    for (path, text) in logs {
+        let written =
+            fs::create_dir_all(path.parent().unwrap_or(dir)).and_then(|()| fs::write(&path, text));
+        written.map_err(|error| cannot_write(&path, &error))?;
+    }
+    Ok(())
 }
 
 impl<'a> History<'a> {
@@ -222,12 +234,7 @@ impl Reference<'_> {
         let has_failed = !ending.crashes.is_empty() || !matches!(replayed, Ok(Ok((_, None))));
         let logs = if has_failed { cluster.log_ends(LOG_BYTES_MAX) } else { Vec::new() };
         drop((cluster, scratch));
-        fs::remove_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
-        for (path, text) in logs {
-            let written = fs::create_dir_all(path.parent().unwrap_or(&dir))
-                .and_then(|()| fs::write(&path, text));
-            written.map_err(|error| cannot_write(&path, &error))?;
-        }
+        keep_only(&dir, logs)?;
         if is_full {
             return Err("its data does not fit in memory; lower --rate or --time-limit".to_owned());
         }

@@ -314,10 +314,8 @@ impl CampaignArgs {
             .prepare(&cases, self.shard, start.earlier.is_some())
             .map_err(broken)?;
         home.claim(selection)?;
-        series.journal(
-            folder.journal(self.shard).map_err(broken)?,
-            Records::default(),
-        );
+        let journal = folder.journal(self.shard).map_err(broken)?;
+        series.journal(journal, Records::default());
         let started = series.options.started;
         let mut status = StatusLine::begin(Some(started + self.time_limit), output.quiet);
         let shrinking = Shrinking::after(&series, output);

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::RunContext;
 use super::steps::StepOutcome;
 use super::worker::Worker;
+use crate::topology::node::NodeId;
 
 const REPEATS_MAX: usize = 200;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -35,9 +36,11 @@ pub(super) async fn repeat(context: &Arc<RunContext>) -> StepOutcome {
         let group = operation.group;
         let call = Call::from(GrammarCall::Op(operation));
         let deadline = Instant::now() + context.plan.setting.recovery_deadline();
-        // A node that has become a replica may refuse the operation.
+
         while let Some(why) = worker.why_unknown(&call, deadline).await {
-            if Instant::now() + RETRY_PAUSE >= deadline {
+            if is_served_elsewhere(context, node, &call).await {
+                break;
+            } else if Instant::now() + RETRY_PAUSE >= deadline {
                 let (f, node) = (call.f(), context.topology.name(node));
                 return StepOutcome::of([why.as_problem(&format!(
                     "after the faults, {node} still gave no response to `{f}` on the key group \
@@ -48,4 +51,14 @@ pub(super) async fn repeat(context: &Arc<RunContext>) -> StepOutcome {
         }
     }
     StepOutcome::Done
+}
+
+/// A node that has become a replica may fail in the middle of a transaction.
+async fn is_served_elsewhere(context: &Arc<RunContext>, own: NodeId, call: &Call) -> bool {
+    for node in context.servers() {
+        if node != own && Worker::new(node, context).call(call).await.is_ok() {
+            return true;
+        }
+    }
+    false
 }

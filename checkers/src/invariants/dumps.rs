@@ -8,8 +8,8 @@
 //! | `admin` | requests that must change no dump | their responses |
 //! | any other | requests, one on each line | a list with the response to each |
 //!
-//! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the planned
-//! operations, `clock-step`, and `reference` with a [`Replay`].
+//! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the
+//! planned operations, `clock-step`, and `reference` with a [`Replay`].
 
 mod comparison;
 mod difference;

@@ -115,10 +115,8 @@ pub fn main(args: &AddArgs) -> CommandResult {
     check_tests_own_files(&run)?;
     let mut series = args.prepare(&run, position)?;
     let mut runs = 0;
-    for file in [run.smallest_of(position), run.plan()]
-        .iter()
-        .filter(|it| it.exists())
-    {
+    let files = [run.smallest_of(position), run.plan()];
+    for file in files.iter().filter(|it| it.exists()) {
         let mut plan = with_needed_faults(&Plan::load(file).map_err(Failure::usage)?, &results);
         crate::targets::secrets::hide(&mut plan.setting);
         let given = plan.setting.given_text();

@@ -76,12 +76,15 @@ async fn exchange(wire: &mut Wire, requests: &[&str]) -> Result<Vec<Value>, NoRe
 fn had_no_effect(requests: &[&str], responses: &[Value]) -> bool {
     let mut is_queued = false;
     requests.iter().zip(responses).all(|(request, response)| {
-        is_queued |= is(request, "MULTI");
+        let is_discarded = is(request, "DISCARD");
+        is_queued = is(request, "MULTI") || is_queued && !is_discarded && !is(request, "EXEC");
         match response.get(dumps::ERROR).and_then(Value::as_name) {
             // A script may have written before it failed.
             Some(error) if error.contains("@user_") || error.starts_with("IOERR") => false,
-            Some(error) => is_temporary(error) || error.starts_with("EXECABORT"),
-            None => is(request, "MULTI") || is_queued && response.as_name() == QUEUED,
+            Some(error) => is_queued || is_temporary(error) || error.starts_with("EXECABORT"),
+            None => {
+                is(request, "MULTI") || is_discarded || is_queued && response.as_name() == QUEUED
+            }
         }
     })
 }
@@ -116,6 +119,8 @@ mod tests {
         let transaction = ["MULTI", "A", "EXEC"];
         let aborted = asked(&transaction, "+OK -LOADING -EXECABORT").await;
         assert_eq!(aborted, Err(NoResponse::NoEffect("LOADING".into())));
+        let discarded = asked(&["MULTI", "A", "B", "DISCARD"], "+OK -ERR -MOVED +OK").await;
+        assert_eq!(discarded, Err(NoResponse::NoEffect("MOVED".into())));
         let begun = asked(&transaction, "+OK +QUEUED *1 -OOM").await;
         assert_eq!(begun, Err(NoResponse::InDoubt("OOM".into())));
         assert!(asked(&transaction, "+OK -ERR -EXECABORT").await.is_ok());

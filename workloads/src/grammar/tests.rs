@@ -1,3 +1,5 @@
+//! What grammars draw, and which ones are refused.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use faultbench_checkers::history::json;

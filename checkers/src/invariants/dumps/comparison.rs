@@ -11,6 +11,9 @@ use super::names::{CHANGED, DIFFERS, GROUP, NO_RESPONSE, PARTIAL, REPLICAS_DIFFE
 use super::recorded::{Dump, Group, Instance, Operation, Position, Reads, Recorded};
 use crate::check::budget::{Budget, Exhausted};
 
+/// One thing can hide another: the order of rows shows only once their ids are ignored.
+const LEARNING_ROUNDS: usize = 3;
+
 pub(super) struct Comparison<'a> {
     recorded: &'a Recorded,
     pub ignored: Ignored<'a>,
@@ -60,8 +63,10 @@ impl<'a> Comparison<'a> {
         match kind {
             // A process may seed its hash tables when it starts.
             Kind::Order => self.ignored.learn(name, path, kind, Scope::OneNode),
-            Kind::Structure if scope == Scope::OneNode => {}
-            Kind::Structure | Kind::Value => self.ignored.learn(name, path, kind, scope),
+            Kind::Structure | Kind::Names if scope == Scope::OneNode => {}
+            Kind::Structure | Kind::Names | Kind::Value => {
+                self.ignored.learn(name, path, kind, scope)
+            }
         }
     }
 
@@ -93,8 +98,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn learn_from_dumps(&mut self, one: &'a Reads, other: &'a Reads, scope: Scope) {
-        // The order of rows shows only once their ids are ignored.
-        for _ in 0..2 {
+        for _ in 0..LEARNING_ROUNDS {
             for (read, difference) in self.in_dumps(one, other, scope) {
                 self.learn(read, difference, scope);
             }
@@ -108,8 +112,10 @@ impl<'a> Comparison<'a> {
             .iter()
             .zip(one.responses.iter().zip(&other.responses))
         {
-            for (_, difference) in self.in_responses(group, operation, a, b) {
-                self.learn(&operation.name, difference, Scope::Instances);
+            for _ in 0..LEARNING_ROUNDS {
+                for (_, difference) in self.in_responses(group, operation, a, b) {
+                    self.learn(&operation.name, difference, Scope::Instances);
+                }
             }
             if a != b && self.is_random(group, operation) {
                 break;
@@ -328,7 +334,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Whether a dump shows an effect of the group's operations, in a part that is compared.
-    fn has_changed(&self, group: &Group) -> bool {
+    fn has_changed(&self, group: &Group, scope: Scope) -> bool {
         let Recorded {
             empty, empty_group, ..
         } = self.recorded;
@@ -347,7 +353,7 @@ impl<'a> Comparison<'a> {
             group
                 .dumps
                 .iter()
-                .any(|it| !self.in_dumps(first, &it.reads, Scope::Nodes).is_empty())
+                .any(|it| !self.in_dumps(first, &it.reads, scope).is_empty())
         })
     }
 
@@ -364,7 +370,7 @@ impl<'a> Comparison<'a> {
             .recorded
             .groups
             .values()
-            .filter(|it| self.has_changed(it))
+            .filter(|it| self.has_changed(it, Scope::Nodes))
             .peekable();
         if changed.peek().is_none() {
             Some(
@@ -374,6 +380,16 @@ impl<'a> Comparison<'a> {
             Some("no dump had changed before the last fault ended; schedule the faults later")
         } else if self.with_reference == 0 {
             Some("no dump was compared with a reference instance")
+        } else if !self
+            .recorded
+            .groups
+            .values()
+            .any(|it| self.has_changed(it, Scope::Instances))
+        {
+            Some(
+                "all that changes in the dumps differs between reference instances; declare the \
+                 random operations under `ignore`, or add a read whose response is not random",
+            )
         } else {
             None
         }

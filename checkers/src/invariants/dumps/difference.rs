@@ -155,7 +155,7 @@ impl<'a> Differ<'a> {
         one: &'v Map<String, Json>,
         other: &'v Map<String, Json>,
     ) -> Vec<Difference<'v>> {
-        let mut found = Vec::new();
+        let (mut found, mut unpaired) = (Vec::new(), Vec::new());
         for name in one
             .keys()
             .chain(other.keys().filter(|it| !one.contains_key(*it)))
@@ -163,19 +163,30 @@ impl<'a> Differ<'a> {
             let below = format!("{path}/{name}");
             match [one.get(name), other.get(name)] {
                 [Some(a), Some(b)] => found.extend(self.at(&below, a, b)),
-                _ if self.is_skipped(&below) || self.varies(path, Kind::Structure) => {}
-                sides => found.push(Difference {
-                    path: path.to_owned(),
-                    kind: Kind::Structure,
-                    missing: Some(name),
-                    sides,
-                }),
+                sides => unpaired.extend((!self.is_skipped(&below)).then_some((name, sides))),
             }
+        }
+        let [a, b] = [0, 1].map(|side| Vec::from_iter(unpaired.iter().filter_map(|it| it.1[side])));
+        let kind = if a.len() == b.len() { Kind::Names } else { Kind::Structure };
+        if !self.varies(path, kind) {
+            found.extend(unpaired.into_iter().map(|(name, sides)| Difference {
+                path: path.to_owned(),
+                kind,
+                missing: Some(name),
+                sides,
+            }));
+        } else if kind == Kind::Names {
+            let below = format!("{path}/*");
+            found.extend(without_moved(self.of_pairs(
+                &below,
+                self.sorted(&below, a),
+                self.sorted(&below, b),
+            )));
         }
         found
     }
 
-    fn sorted<'v>(&self, path: &str, items: &'v [Json]) -> Vec<&'v Json> {
+    fn sorted<'v>(&self, path: &str, items: impl IntoIterator<Item = &'v Json>) -> Vec<&'v Json> {
         let mut items = Vec::from_iter(items);
         items.sort_by_cached_key(|it| self.sort_key(path, it));
         items
@@ -190,8 +201,13 @@ impl<'a> Differ<'a> {
                     .iter()
                     .map(|(name, it)| (format!("{path}/{name}"), it));
                 let kept = fields.filter(|(path, _)| !self.is_skipped(path));
-                kept.map(|(path, it)| format!("{path}={},", self.sort_key(&path, it)))
-                    .collect()
+                let any = self.varies(path, Kind::Names).then(|| format!("{path}/*"));
+                let kept = kept.map(|(path, it)| (any.clone().unwrap_or(path), it));
+                let mut keys = Vec::from_iter(
+                    kept.map(|(path, it)| format!("{path}={}", self.sort_key(&path, it))),
+                );
+                keys.sort_unstable();
+                keys.join(",")
             }
             Json::Array(items) => {
                 let mut keys = Vec::from_iter(items.iter().map(|it| self.sort_key(path, it)));

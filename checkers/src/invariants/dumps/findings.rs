@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::ignored::{Ignore, Kind, Only};
+use super::ignored::{Ignore, Kind, Only, matches};
 use super::mismatch::Mismatch;
 use super::names::{CHANGED, GROUP, NO_RESPONSE, PARTIAL};
 use super::recorded::Recorded;
@@ -104,14 +104,19 @@ fn ignore(mismatch: &Mismatch<'_>) -> Ignore {
     let request = match mismatch.operation {
         None => mismatch.request.to_owned(),
         // What follows the key differs from one operation to the next.
-        Some(_) => format!(
-            "{}*",
-            mismatch
+        Some(operation) => {
+            let by_name = operation.name.replace(' ', "*") + "*";
+            let before_key = mismatch
                 .request
                 .split(&mismatch.group.name)
                 .next()
-                .unwrap_or_default()
-        ),
+                .unwrap_or_default();
+            if matches(&by_name, mismatch.request) && operation.name.contains(' ') {
+                by_name
+            } else {
+                format!("{before_key}*")
+            }
+        }
     };
     let only = match mismatch.dumps {
         _ if mismatch.difference.kind == Kind::Order => Some(Only::Order),

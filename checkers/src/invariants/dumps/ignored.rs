@@ -1,4 +1,4 @@
-//! The differences that do not count: those that the user has declared, and those that were learned.
+//! The differences that do not count, whether they were declared or learned.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -40,6 +40,8 @@ pub(super) enum Scope {
 pub(super) enum Kind {
     /// Something is missing, or has another type.
     Structure,
+    /// Two maps have equally many fields, but with other names.
+    Names,
     /// Two numbers, texts or booleans differ.
     Value,
     Order,
@@ -52,7 +54,7 @@ pub(super) struct Ignored<'a> {
     learned: BTreeSet<(&'a str, String, Kind, Scope)>,
 }
 
-fn matches(pattern: &str, text: &str) -> bool {
+pub(super) fn matches(pattern: &str, text: &str) -> bool {
     let Some((first, others)) = pattern.split_once('*') else {
         return pattern == text;
     };
@@ -123,7 +125,12 @@ impl<'a> Ignored<'a> {
 
     pub fn learned(&self) -> Vec<String> {
         let text = |(name, path, kind, scope): &(&str, String, Kind, Scope)| {
-            let order = if *kind == Kind::Order { "the order of " } else { "" };
+            let order = match kind {
+                Kind::Order => "the order of ",
+                Kind::Names => "the field names of ",
+                Kind::Value => "",
+                Kind::Structure => "the presence or size of ",
+            };
             let field = path
                 .strip_prefix('/')
                 .map(|it| format!("{it} in "))

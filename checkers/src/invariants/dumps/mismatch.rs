@@ -63,7 +63,7 @@ impl<'a> Mismatch<'a> {
     /// Data that appears or disappears in the store itself is never put down to chance.
     pub fn may_be_chance(&self) -> bool {
         self.anomaly != NO_RESPONSE
-            && (self.dumps.is_none() || self.difference.kind != Kind::Structure)
+            && (self.dumps.is_none() || matches!(self.difference.kind, Kind::Value | Kind::Order))
     }
 
     /// What would be learned if it were chance.

@@ -1,3 +1,5 @@
+//! Small histories of one group, with and without what varies by itself.
+
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
@@ -224,6 +226,14 @@ fn a_pass_needs_a_changed_dump_before_a_fault_and_a_reference() {
             "no operation has changed",
         ),
         (written(json!(1), 0, json!([])), "no dump was compared"),
+        (
+            written(
+                json!(1),
+                1,
+                json!([{ "request": "*", "only": "reference" }]),
+            ),
+            "between reference instances",
+        ),
         (late, "before the last fault"),
     ] {
         let report = history.report();
@@ -283,6 +293,24 @@ fn a_node_whose_copy_was_never_read_is_named() {
         .on("n1", LOCAL, json!(1))
         .call("n2", DUMP, json!(LOCAL), (OpType::Fail, Json::Null));
     assert_eq!(history.report().figures["unread_nodes"], json!(["n2"]));
+}
+
+#[test]
+fn rows_under_random_ids_are_still_compared() {
+    let rows = |instance: usize, values: &[u8]| {
+        Json::from_iter(values.iter().enumerate().map(|(at, it)| {
+            let id = format!("{instance}-{}", (at + instance) % 2);
+            (id.clone(), json!({ "id": id, "n": it }))
+        }))
+    };
+    for (values, expected) in [(&[1, 2][..], "valid"), (&[1, 3], DIFFERS), (&[1], DIFFERS)] {
+        let mut history = History::new(json!({}), json!([]));
+        history.op(OpType::Ok, json!(0)).dump(rows(0, values));
+        for instance in 1..=6 {
+            history.instances(1, &[json!(0)], &[(1, rows(instance, &[1, 2]))]);
+        }
+        assert_eq!(history.verdict(), expected);
+    }
 }
 
 #[test]
