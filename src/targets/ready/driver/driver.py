@@ -16,7 +16,7 @@ def respond(db, statement):
         if re.search("(?i)i/o|disk|space|locked|busy|readonly|unable to open|not a database", str(error)):
             raise
         return {"error": str(error)}
-    return [{column[0]: repr(it) for column, it in zip(cursor.description, row)} for row in rows]
+    return [{cursor.description[at][0]: repr(it) for at, it in enumerate(row)} for row in rows]
 
 
 for request in map(json.loads, sys.stdin):
