@@ -7,7 +7,7 @@ import sys
 from contextlib import suppress
 
 
-def respond(db, statement):
+def respond(db: sqlite3.Connection, statement: str) -> object:
     """Answers a request of the workload `api`. An error that a fault may cause is no response."""
     try:
         cursor = db.execute(statement)
