@@ -144,6 +144,16 @@ impl Requests {
             };
             steps.insert(op.index, Step::event(&what));
         }
+        // An operation of unknown outcome is followed only by its repeats. One is worth showing
+        // if something has happened in between.
+        sent.retain(Sent::is_operation);
+        for pair in sent.windows(2).filter(|it| it[0].is_unknown()) {
+            let (before, repeat) = (pair[0].invocation.index, pair[1].invocation.index);
+            let previous = steps.range(..repeat).next_back();
+            if previous.is_some_and(|(index, _)| *index <= before) {
+                steps.remove(&repeat);
+            }
+        }
         let restart = restarted_ns.and_then(|ns| history.iter().find(|it| it.time > Some(ns)));
         let later = steps.split_off(&restart.map_or(u64::MAX, |it| it.index));
         let check =
@@ -195,6 +205,9 @@ mod tests {
             kill,
             call(1, "unsent", "fail"),
             call(1, r"BEGIN;\nCOMMIT", "info"),
+            // Its repeats after the faults.
+            call(1, r"BEGIN;\nCOMMIT", "info"),
+            call(1, r"BEGIN;\nCOMMIT", "ok"),
         ];
         let history = read_events(std::io::Cursor::new(lines.concat().join("\n")), "").unwrap();
         let history = Vec::from_iter(history.map(Result::unwrap));
