@@ -369,11 +369,10 @@ impl Worker {
     /// Makes a call that may take until the deadline. `None` if its outcome is known.
     pub(super) async fn why_unknown(&mut self, call: &Call, deadline: Instant) -> Option<Unserved> {
         let process = self.caller.process;
-        self.extension = deadline.saturating_duration_since(Instant::now());
-        self.call(call)
-            .await
-            .err()
-            .filter(|_| self.caller.process != process)
+        let left = deadline.saturating_duration_since(Instant::now());
+        self.extension = Duration::from_secs_f64(left.as_secs_f64().ceil());
+        let why = self.call(call).await.err();
+        why.filter(|_| self.caller.process != process)
     }
 
     /// Repeats an update while the store is unavailable, as long as it has certainly had no effect.

@@ -194,6 +194,8 @@ mod tests {
             ("python-cause", "Damaged no epoch"),
             ("python-signal", "Fatal Python error Segmentation fault"),
             ("python-struct", "struct error unpack requires a buffer"),
+            ("redis-assert", "M debug c is not true"),
+            ("redis-panic", "M Guru Meditation DEBUG PANIC called"),
             ("rust-panic", "the log is torn"),
         ] {
             let logs = [PathBuf::new(), samples.join(format!("{sample}.txt"))];

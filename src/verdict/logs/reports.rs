@@ -20,7 +20,7 @@ const JAVA_THREAD: &str = "Exception in thread \"";
 const PYTHON_THREAD: &str = ", in _bootstrap_inner";
 
 /// What a runtime prints when it gives up a thread or a process.
-const PANICS: [Form; 12] = [
+const PANICS: [Form; 14] = [
     // Go. A supervisor may put its own prefix before the line.
     form("panic: ", |before, after| {
         before.is_empty() || after.starts_with("runtime error: ")
@@ -38,6 +38,9 @@ const PANICS: [Form; 12] = [
     form("Assertion failed: ", |before, after| {
         before.is_empty() && after.ends_with(')')
     }),
+    // Redis and its forks.
+    form(" # ==> ", |_, after| after.ends_with("' is not true")),
+    form(" # Guru Meditation: ", |_, after| after.contains(" #")),
     // glibc's checks of the heap and the stack.
     form("(): ", |before, _| {
         ["free", "malloc", "realloc", "munmap_chunk"].contains(&before)
