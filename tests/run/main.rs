@@ -34,6 +34,7 @@ mod faults;
 mod gate;
 #[cfg(target_os = "linux")]
 mod grammars;
+#[cfg(target_os = "linux")]
 mod hosts;
 #[cfg(target_os = "linux")]
 mod html;

@@ -61,7 +61,7 @@ fn with_each(lab: &Lab, test: impl Fn(&Lab, &Path)) {
 }
 
 /// Copies one version's files into the lab.
-fn version(lab: &Lab, name: &str) -> PathBuf {
+pub fn version(lab: &Lab, name: &str) -> PathBuf {
     let to = lab.path(name);
     copy(&Path::new(RELEASED).join(name), &to, text(&to));
     to
@@ -98,7 +98,7 @@ fn runs(version: &Path) -> Vec<PathBuf> {
 }
 
 /// The first run of a target and workload, such as `raft-bank`.
-fn run_of(version: &Path, family: &str) -> PathBuf {
+pub fn run_of(version: &Path, family: &str) -> PathBuf {
     let is_of_family = |run: &PathBuf| run.parent().unwrap().ends_with(family);
     runs(version).into_iter().find(is_of_family).expect(family)
 }
@@ -467,8 +467,10 @@ fn released_searches_go_on_where_they_stopped() -> Outcome {
     };
     let before = seeds();
     // These runs mostly wait. Without `--jobs`, a busy machine would make them one at a time.
-    let args = "campaign store.toml --only swarm,crash-points --rate 10 --seeds 1 --no-shrink \
-                --resume --jobs 4";
+    // The longest stored run took 17 s. With no time for a rerun, the campaign tries only promised
+    // faults. The store fails under others, at times so rarely that confirming it takes minutes.
+    let args = "campaign store.toml --only swarm,crash-points --rate 10 --no-shrink \
+                --resume --jobs 4 --time-limit 34s";
     let resumed = lab.faultbench(&Vec::from_iter(args.split(' ')));
     assert_code(&resumed, 0);
     let after = seeds();
