@@ -7,6 +7,7 @@ use crate::blame::{expect, with_disks};
 use crate::faults::needs;
 use crate::lab::{Ended, Lab, until_covered};
 use crate::real;
+use crate::released::{run_of, version};
 use crate::trials::{Outcome, Skipped, Test, tests};
 
 const KILLS: &str = "--schedule=kill for 20ms every 1s";
@@ -20,6 +21,7 @@ pub const TESTS: &[Test] = tests![
     a_reference_must_replace_a_program_of_the_target,
     a_crash_needs_no_fault => finds(&["--with=bug=crashes"], 3, "cannot lock a note"),
     a_dump_has_a_limit,
+    released_plans_show_their_bug_until_it_is_fixed,
     [nightly]
     state_that_no_read_shows => finds(&["--with=bug=forgets-locks", KILLS], 1, "is locked"),
     a_hang_needs_no_fault => finds(&["--with=bug=hangs"], 1, "No response"),
@@ -182,10 +184,23 @@ fn an_operation_must_work_again_after_a_restart() -> Outcome {
              response |= {'type': 'info', 'error': 'broken'}\n    else:";
     let opens = "used = os.path.exists(request['value'] + '/log'); store = ";
     let lab = notes(|it| it.replace("    else:", fails).replace("store = ", opens))?;
-    expect(
-        &until_failed(&lab, &[KILLS]),
-        3,
-        "still gave no response to `LOCK`",
-    );
+    let ended = until_failed(&lab, &[KILLS]);
+    expect(&ended, 3, "still gave no response to `LOCK`");
+    assert!(ended.stdout.contains("\n    LOCK g0"), "{ended}");
+    Ok(())
+}
+
+fn released_plans_show_their_bug_until_it_is_fixed() -> Outcome {
+    let lab = real::lab(&["python3"])?;
+    let run = run_of(&version(&lab, "9164b68c"), "notes-api");
+    for file in ["plan.json", "smallest.json"] {
+        let plan = run.join(file).display().to_string();
+        expect(&lab.faultbench(&["replay", &plan]), 1, "`tags` in");
+        expect(
+            &lab.faultbench(&["replay", &plan, "--with=bug=none"]),
+            0,
+            "valid",
+        );
+    }
     Ok(())
 }
