@@ -10,7 +10,7 @@ use faultbench_checkers::history::sorting::sort_few;
 use super::policy::Policy;
 use super::reruns::{PASSES_MIN, Reruns, TRIES_MAX};
 use super::ruling::{Sighting, Standing};
-use super::run::{Failure, Fault, Lack, Reach, Removal, Run};
+use super::run::{Bug, Failure, Fault, Lack, Reach, Removal, Run};
 use crate::faults::effects::Milder;
 use crate::verdict::{Exit, Symptom};
 
@@ -164,7 +164,10 @@ impl<'a> Scales<'a> {
                 )
             };
         }
-        let cause = harshest(&suspects, |_| true);
+        // Most differences between dumps appear when a node reads its files again.
+        let is_difference = symptom.is_some_and(Symptom::is_difference);
+        let cause = harshest(&suspects, |it| is_difference && it.kills())
+            .or_else(|| harshest(&suspects, |_| true));
         let contrast = cause.map(|it| without_name(run, |name| it.is_called(name)));
         Claim {
             is_certain: true,
@@ -272,11 +275,27 @@ impl<'a> Scales<'a> {
             || tries.any(|run| run.facts.failures.iter().any(|it| it.is_like(&of.failure)))
     }
 
+    /// With a grammar, one symptom can have many causes. So a shrunk failure keeps its own, and
+    /// explains only the other failures of its bug.
+    fn by_shrunk(&self, own: &Sighting, bug: &Bug, roots: &[&Sighting]) -> Sighting {
+        let suspects = self.runs[own.run].suspects(&own.failure);
+        let is_its = |it: &Bug| it.number == bug.number && it.shrunk_lines.is_some();
+        let root = roots.iter().find(|root| {
+            bug.shrunk_lines.is_none()
+                && root.bug(self.runs).is_some_and(is_its)
+                && are_among(&self.runs[root.run].suspects(&root.failure), &suspects)
+        });
+        root.map_or_else(|| own.clone(), |root| own.clone().explained_by(root))
+    }
+
     /// A fault is neither an excuse nor the cause if the failure counts in any run without it.
     /// `roots` are the failures with a standing of their own: the worst, then the mildest first.
     fn by_mildest(&self, own: &Sighting, roots: &[&Sighting]) -> Sighting {
         let run = &self.runs[own.run];
         let suspects = run.suspects(&own.failure);
+        if let Some(bug) = own.bug(self.runs) {
+            return self.by_shrunk(own, bug, roots);
+        }
         let is_milder = |root: &Sighting| {
             root.standing == own.standing
                 && harshness(root.cause.as_ref()) < harshness(own.cause.as_ref())

@@ -28,7 +28,7 @@ pub(crate) struct Run {
     pub bugs: Vec<Bug>,
 }
 
-/// What shrinking has shown of a symptom in a workload with a grammar. It only groups findings.
+/// What shrinking has shown of a symptom in a workload with a grammar. It changes no verdict.
 #[derive(Debug, Clone)]
 pub(crate) struct Bug {
     pub symptom: Symptom,

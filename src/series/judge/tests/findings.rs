@@ -142,3 +142,25 @@ fn differences_are_one_finding_until_shrinking_tells_them_apart() {
     all[1].bugs = vec![bug("changed-dump", 2)];
     assert_eq!(sizes(&all), [1, 2, 1]);
 }
+
+#[test]
+fn a_shrunk_failure_keeps_its_cause_and_explains_only_its_own_bug() {
+    let mut all = runs(&[
+        "!changed-dump",
+        "partition !changed-dump",
+        "partition clock !changed-dump",
+        "kill clock !changed-dump",
+    ]);
+    let bugs = [(0, Some(1)), (1, Some(1)), (1, None), (1, None)];
+    for (run, (number, shrunk_lines)) in all.iter_mut().zip(bugs) {
+        run.bugs.push(Bug {
+            symptom: symptom("changed-dump"),
+            number,
+            shrunk_lines,
+        });
+    }
+    let mut sightings = judge(&all, &promising(&[])).sightings;
+    sightings.sort_by_key(|it| it.run);
+    let causes = Vec::from_iter(sightings.iter().map(|it| it.word().unwrap_or("none")));
+    assert_eq!(causes, ["none", "partition", "partition", "kill"]);
+}
