@@ -249,6 +249,7 @@ impl CrashStates {
 fn is_open(space: &Space, lessons: &Lessons, classes: &[ClassId]) -> bool {
     classes.iter().all(|id| {
         !lessons.closed.contains(id)
+            && lessons.suits(space, *id)
             && (space.classes[*id].is_promised || !lessons.broken.contains(id))
     })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::classes::{ClassId, known};
 use super::matrix::OptionValue;
 use super::space::{Draft, Space};
-use crate::faults::effects::Effects;
+use crate::faults::effects::{Effects, Links, Members};
 use crate::faults::request::Request;
 use crate::faults::{HOLD, PARTITION, RESTART};
 use crate::plan::burst::Burst;
@@ -92,11 +92,30 @@ impl Lessons {
         !self.settings.contains(&setting.to_string())
     }
 
+    /// A grammar needs faults that make a store read, copy or rewrite its data. A loss of data
+    /// would hide what it is there to find, and a clock fault would rule out its tests of expiry.
+    pub fn suits(&self, space: &Space, id: ClassId) -> bool {
+        let class = &space.classes[id];
+        let moves_data = class.name == known::MAINTENANCE
+            || class.kinds.iter().any(|it| {
+                let effects = it.request.effects();
+                effects.restarts()
+                    || effects.can_harm_data()
+                    || effects.links != Links::Intact
+                    || effects.members != Members::Unchanged
+                    || space.target.defines(it.request.family())
+            });
+        let loses_data = class.effects.can_harm_data() && self.broken.contains(&id);
+        self.workloads != Workloads::WithGrammar || class.is_promised && moves_data && !loses_data
+    }
+
     /// Whether a run that is about one class may also have the faults of another. A class that is
     /// not promised gets none under which the store has failed, which would hide its result.
     pub fn may_help(&self, space: &Space, helper: ClassId, main: ClassId) -> bool {
         let failing = if space.classes[main].is_promised { &self.avoided } else { &self.broken };
-        !self.closed.contains(&helper) && (helper == main || !failing.contains(&helper))
+        !self.closed.contains(&helper)
+            && self.suits(space, helper)
+            && (helper == main || !failing.contains(&helper))
     }
 
     /// Whether the nodes of a cluster may be restarted in a sequel.

@@ -176,13 +176,26 @@ impl Matrix {
 
     /// The values of an open option that promise something for a workload, without the usual one.
     pub(crate) fn others(&self, name: &str, workload: &str) -> Vec<&String> {
-        let Some(option) = self.options.get(name).filter(|it| it.affects(workload)) else {
+        let Some(option) = self
+            .options
+            .get(name)
+            .filter(|_| self.may_choose(name, workload))
+        else {
             return Vec::new();
         };
         let weaker = option.promises.keys().filter(|it| {
             option.promise(it, workload).is_some() && !option.is_too_weak(it, workload)
         });
         option.safe().into_iter().skip(1).chain(weaker).collect()
+    }
+
+    /// Whether the option affects the workload, and the workload's grammar does not draw it.
+    pub(crate) fn may_choose(&self, option: &str, workload: &str) -> bool {
+        let mut drawn = self.drawn.get(workload).into_iter().flatten();
+        self.options
+            .get(option)
+            .is_some_and(|it| it.affects(workload))
+            && drawn.all(|it| it != option)
     }
 
     /// All cells, most promising first.
@@ -196,10 +209,6 @@ impl Matrix {
         let affects = |setting: &OptionValue, workload: &str| {
             self.others(&setting.name, workload)
                 .contains(&&setting.value)
-                && self
-                    .drawn
-                    .get(workload)
-                    .is_none_or(|it| !it.contains(&setting.name))
         };
         let mut ranked = Vec::new();
         for (f, fault) in self.faults.iter().enumerate() {

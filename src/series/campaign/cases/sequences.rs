@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::classes::ClassId;
 use super::classes::known;
-use super::lessons::{Lessons, Workloads};
+use super::lessons::Lessons;
 use super::matrix::{FIRST_WORKLOADS, OptionValue};
 use super::space::{Draft, Load, REPEAT_FACTOR, Space};
 use crate::faults::effects::Device;
@@ -121,11 +121,7 @@ impl Sequences<'_> {
         let is_calm = |id: ClassId| [known::LOAD, known::MAINTENANCE].contains(&classes[id].name);
         let open = classes.ids().filter(|it| !self.lessons.closed.contains(it));
         let open = open.filter(|it| is_calm(*it) || classes[*it].is_drawn());
-        // A grammar needs faults, but an expected loss would hide what it is there to find.
-        let is_of_grammar = self.lessons.workloads == Workloads::WithGrammar;
-        let open = open.filter(|it| {
-            !is_of_grammar || classes[*it].is_promised && classes[*it].name != known::LOAD
-        });
+        let open = open.filter(|it| self.lessons.suits(self.space, *it));
         let offers = open.map(|it| classes.offer(it));
         choice.among(offers).into_iter().find_map(|class| {
             let is_new = class.choice.runs() == 0 && self.lessons.untested.contains(&class.value);

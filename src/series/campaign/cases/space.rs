@@ -234,7 +234,7 @@ impl Space {
             let value = option.stress.get(rng.random_range(0..=option.stress.len()));
             Some(OptionValue::new(
                 name,
-                value.filter(|_| option.affects(workload))?,
+                value.filter(|_| self.matrix.may_choose(name, workload))?,
             ))
         });
         stressed.collect()
@@ -246,7 +246,7 @@ impl Space {
             .matrix
             .options
             .iter()
-            .filter(|(_, it)| it.affects(workload));
+            .filter(|(name, _)| self.matrix.may_choose(name, workload));
         let first = |(name, option): (&String, &Choices)| {
             Some(OptionValue::new(name, option.stress.first()?))
         };

@@ -7,6 +7,7 @@ use std::path::Path;
 use faultbench_checkers::dumps::PARTIAL;
 use rand::Rng;
 
+use crate::faults::crash_states::Flaw;
 use crate::seed::Seed;
 use crate::series::campaign::Campaign;
 use crate::series::judge::{Bug, Sighting, Standing};
@@ -19,6 +20,8 @@ use crate::verdict::unanswered::Unanswered;
 
 /// If faults undo this many different operations, each by itself, the store simply loses writes.
 const LOST_OPERATIONS_MIN: usize = 4;
+/// The same if a fault that can lose data spoils this many groups, and a third of all.
+const LOST_GROUPS_MIN: u64 = 8;
 /// The share of runs that leave out an operation which ends a run, and one which spoils its group.
 const SKIPPED_OUTAGE_PERCENT: u32 = 88;
 const SKIPPED_DIFFERENCE_PERCENT: u32 = 50;
@@ -35,12 +38,28 @@ pub(crate) struct Failed {
     /// It may need an interrupted operation, or the restart after a crash in another group. Only
     /// the slow search can shrink it then.
     pub needs_timing: bool,
+    /// Its run has lost data whatever the operations were, so they say nothing about the cause.
+    is_general_loss: bool,
     /// The last name in the path of the field that differs.
     field: Option<String>,
     /// The operation that got no response.
     unanswered: Option<String>,
     /// The operations that every group begins with.
     first: Vec<String>,
+}
+
+fn has_general_loss(results: &Results) -> bool {
+    let count = |figure| {
+        let figure = results.report.as_ref()?.figures.get(figure)?;
+        // A journal has only the length of a list.
+        figure
+            .as_u64()
+            .or(figure.as_array().map(|it| it.len() as u64))
+    };
+    let needed = LOST_GROUPS_MIN.max(count("groups").unwrap_or_default() / 3);
+    matches!(results.flaw(), Some(Flaw::Unsynced(_)))
+        || count("failed_groups") >= Some(needed)
+            && results.faults.iter().any(|it| it.effects().can_harm_data())
 }
 
 impl Failed {
@@ -74,6 +93,7 @@ impl Failed {
                     || found
                         .zip(crash_ns)
                         .is_some_and(|(it, ns)| it.0.time > Some(ns)),
+                is_general_loss: symptom.is_difference() && has_general_loss(results),
                 field: path.and_then(|it| it.rsplit('/').next()).map(str::to_owned),
                 unanswered: match call {
                     Some(call) => call.operation.clone(),
@@ -114,12 +134,16 @@ impl Failed {
     pub fn includes(&self, other: &Failed) -> bool {
         let has = |name: &&str| self.requests.operations.iter().any(|it| it == name);
         other.shrunk.is_some()
+            && !other.is_general_loss
             && self.symptom.is_outage() == other.symptom.is_outage()
             && other.needed().iter().all(has)
     }
 
     fn looks_like(&self, other: &Failed) -> bool {
         match self.symptom.is_difference() && other.symptom.is_difference() {
+            true if self.is_general_loss || other.is_general_loss => {
+                self.is_general_loss == other.is_general_loss
+            }
             true => self.symptom.detail() == other.symptom.detail() && self.field == other.field,
             false => self.symptom.has_same_cause(&other.symptom),
         }
@@ -132,8 +156,10 @@ impl Failed {
 
     /// Whether shrinking it would most likely give the other's operations again.
     pub fn is_explained_by(&self, other: &Failed) -> bool {
-        let has_no_group = other.shrunk.is_some() && self.requests.operations.is_empty();
-        self.looks_like(other) && (self.includes(other) || has_no_group)
+        if self.is_general_loss || self.requests.operations.is_empty() {
+            return other.shrunk.is_some() && self.looks_like(other);
+        }
+        self.looks_like(other) && self.includes(other)
             || self.needs_timing && self.includes(other) && !other.needed().is_empty()
     }
 
@@ -152,6 +178,7 @@ impl Failed {
             .as_ref()
             .map_or(&self.unanswered, |it| &it.decisive)
             .as_ref()
+            .filter(|_| !self.is_general_loss)
     }
 
     fn needs_fault(&self) -> bool {
@@ -167,6 +194,9 @@ impl Failed {
 
     /// For two that were shrunk. Other operations can often prepare the same bug.
     fn is_same_bug(&self, other: &Failed) -> bool {
+        if self.is_general_loss || other.is_general_loss {
+            return self.looks_like(other);
+        }
         let is_of_recovery = self.symptom.is_outage() && self.needs_fault();
         self.symptom.is_outage() == other.symptom.is_outage()
             && self.needed() == other.needed()
@@ -201,10 +231,13 @@ impl Campaign {
         let shrunk = Vec::from_iter(all.filter(|it| it.shrunk.is_some()));
         let numbers = numbers(&shrunk);
         let bug = |own: &Failed| {
+            let has_its_symptom = |it: &&Failed| {
+                own.symptom == it.symptom && own.is_general_loss == it.is_general_loss
+            };
             let at = (shrunk.iter().position(|it| std::ptr::eq(*it, own)))
                 .or_else(|| shrunk.iter().position(|it| own.is_explained_by(it)))
                 .or_else(|| shrunk.iter().position(|it| own.resembles(it)))
-                .or_else(|| shrunk.iter().position(|it| own.symptom == it.symptom))?;
+                .or_else(|| shrunk.iter().position(has_its_symptom))?;
             Some(Bug {
                 symptom: own.symptom.clone(),
                 number: numbers[at],
@@ -270,6 +303,7 @@ mod tests {
             symptom: Symptom::anomaly("changed-dump", Some(subject)),
             position: 0,
             needs_timing: false,
+            is_general_loss: false,
             dir: None,
             requests: requests.clone(),
             shrunk: Some(Summary {
@@ -301,6 +335,18 @@ mod tests {
         let known = shrunk("GET", "PUT TAG");
         assert!(shrunk("GET", "PUT LOCK TAG").is_explained_by(&known));
         assert!(!shrunk("GET", "PUT LOCK").is_explained_by(&known));
+    }
+
+    #[test]
+    fn a_general_loss_is_shrunk_once_and_hides_no_other_bug() {
+        let [one, other] = [shrunk("GET", "PUT"), shrunk("LIST", "TAG")].map(|it| Failed {
+            is_general_loss: true,
+            ..it
+        });
+        let own = shrunk("GET", "PUT");
+        assert_eq!(numbers(&[&one, &own, &other]), [0, 1, 0]);
+        assert!(other.is_explained_by(&one) && !own.is_explained_by(&one));
+        assert_eq!(one.decisive(), None);
     }
 
     #[test]

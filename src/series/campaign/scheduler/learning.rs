@@ -91,7 +91,9 @@ impl Search<'_> {
             }
         }
         for report in results.iter_mut().flat_map(|it| &mut it.report) {
-            report.figures.retain(|name, _| name != "failed_groups");
+            if let Some(groups) = report.figures.get_mut("failed_groups") {
+                *groups = groups.as_array().map(Vec::len).into();
+            }
             for finding in report.findings.iter_mut().filter(|it| it.is_of_dumps()) {
                 for large in ["steps", "expected", "found"] {
                     finding.details[large].take();

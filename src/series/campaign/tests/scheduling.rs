@@ -151,6 +151,9 @@ proptest::proptest! {
         for (fault, (run, _)) in campaign.required.iter().zip(&runs) {
             assert!(run.faults.iter().any(|it| it.starts_with(fault)), "{:?}", run.faults);
         }
+        let later = runs[WORKLOADS.len()..].iter().map(|it| it.1);
+        let of_api = Vec::from_iter(later.filter(|it| it.workload == "api" && it.is_drawn()));
+        assert!(!of_api.is_empty() && of_api.iter().all(|it| !it.has_family("clock")));
         let seconds = |is_api: bool| {
             let own = runs.iter().filter(|it| (it.1.workload == "api") == is_api);
             own.map(|it| it.0.seconds).sum::<f64>()
