@@ -34,8 +34,9 @@ const CONFLICTS: &[&str] = &["23", "40"];
 const COMPLETION_UNKNOWN: &str = "40003";
 
 /// The rollbacks that depend on timing or faults: conflicts (40), a lack of resources (53), a
-/// standby (25006), and objects that another session uses (55006, 55P03).
-const TEMPORARY: &[&str] = &["40", "53", "25006", "55006", "55P03"];
+/// standby (25006), and another session's locks (55P03). A table that is in use (55006) is none of
+/// them, because the session's own transaction uses it.
+const TEMPORARY: &[&str] = &["40", "53", "25006", "55P03"];
 
 pub struct Postgres;
 
@@ -260,5 +261,6 @@ mod tests {
                 ["23505", "42P01"].contains(&code)
             );
         }
+        assert!(is_repeatable("55006", Severity::Error));
     }
 }
