@@ -51,14 +51,15 @@ pub const PYTHON_DRIVER: Driver = Driver {
     files: embed!("ready/driver/", "driver.py"),
     build: None,
     command: r#""python3", "{dir}/driver.py""#,
-    grammar: "sqlite",
+    grammar: r#"grammar.include = "sqlite"
+grammar.dump = ["SELECT * FROM sqlite_sequence WHERE name IN ('{group}_a', '{group}_b')"]"#,
 };
 
 pub const GO_DRIVER: Driver = Driver {
     files: embed!("ready/driver/", "driver.go", "go.mod"),
     build: Some("go mod tidy && go build"),
     command: r#""{dir}/driver""#,
-    grammar: "key-value",
+    grammar: r#"grammar.include = "key-value""#,
 };
 
 pub const RUST_DRIVER: Driver = Driver {
@@ -69,5 +70,5 @@ pub const RUST_DRIVER: Driver = Driver {
     ],
     build: Some("cargo build --release"),
     command: r#""{dir}/target/release/driver""#,
-    grammar: "key-value",
+    grammar: r#"grammar.include = "key-value""#,
 };

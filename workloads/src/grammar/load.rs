@@ -13,6 +13,9 @@ use super::generator::{GROUPS_MAX, Generator};
 use crate::call::grammar::{GrammarCall, Group};
 
 const VISITS_PER_GROUP_MAX: u32 = 4;
+/// The share of visits that go to a new group, in the first quarter of the load and after it. Most
+/// groups thus get operations on both sides of a fault, which shows state that no dump has.
+const NEW_GROUPS_PERCENT: [u32; 2] = [75, 15];
 const OPERATIONS_PER_VISIT_MAX: usize = 24;
 const VISITS_PER_ADMIN_ACTION: u32 = 16;
 const CLOCK_STEPS_MAX: u32 = 3;
@@ -83,7 +86,8 @@ impl Drawing<'_> {
         let mut load = Vec::new();
         for (n, at) in (0..count).zip((0..clients).cycle()) {
             if all[at].due.is_empty() {
-                self.visit(&mut all[at], operations_max);
+                let new_percent = NEW_GROUPS_PERCENT[usize::from(n >= count / 4)];
+                self.visit(&mut all[at], new_percent, operations_max);
             }
             let call = match steps.contains(&n) {
                 true => {
@@ -102,9 +106,10 @@ impl Drawing<'_> {
         Ok(load)
     }
 
-    fn visit(&mut self, client: &mut Client, operations_max: usize) {
+    fn visit(&mut self, client: &mut Client, new_percent: u32, operations_max: usize) {
         let generator = self.generator;
-        let (mut open, first) = if !client.open.is_empty() && self.rng.random_ratio(3, 5) {
+        let comes_back = !client.open.is_empty() && !self.rng.random_ratio(new_percent, 100);
+        let (mut open, first) = if comes_back {
             let open = client
                 .open
                 .swap_remove(self.rng.random_range(0..client.open.len()));

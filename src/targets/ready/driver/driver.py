@@ -28,6 +28,8 @@ for request in map(json.loads, sys.stdin):
                 db = sqlite3.connect(f"{value}/db", isolation_level=None)
                 db.executescript("""pragma journal_mode = wal; pragma synchronous = full;
                     create table if not exists kv (k text primary key, v)""")
+                # This also creates sqlite_sequence, which the dumps of the workload `api` read.
+                db.execute("create table if not exists counted (id integer primary key autoincrement)")
                 with suppress(sqlite3.Error):  # Some compatible engines lack this setting.
                     db.execute("pragma wal_autocheckpoint = 50")
             case "stop":
