@@ -153,12 +153,10 @@ impl Checker for Dumps {
         report.figure("compared_with_earlier", comparison.with_earlier);
         report.figure("compared_between_nodes", comparison.between_nodes);
         report.figure("compared_with_reference", comparison.with_reference);
-        findings::add_list(
-            &mut report,
-            "never_succeeded",
-            "never succeeded",
-            self.0.requests(false),
-        );
+        // The history of a failed crash state lacks the rest of its run.
+        let is_cut_short = self.0.has_crash_states && report.validity == Validity::Invalid;
+        let refused = if is_cut_short { Vec::new() } else { self.0.requests(false) };
+        findings::add_list(&mut report, "never_succeeded", "never succeeded", refused);
         findings::add_list(
             &mut report,
             "varying",

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::ignored::{Ignore, Kind, Only, matches};
 use super::mismatch::Mismatch;
 use super::names::{CHANGED, GROUP, NO_RESPONSE, PARTIAL};
-use super::recorded::Recorded;
+use super::recorded::{Operation, Recorded};
 use crate::check::report::{Finding, Report};
 
 const SHOWN_CHARS_MAX: usize = 120;
@@ -133,12 +133,14 @@ fn ignore(mismatch: &Mismatch<'_>) -> Ignore {
 /// The group's requests up to the wrong response, with the faults and steps of the clock.
 fn steps(mismatch: &Mismatch<'_>, recorded: &Recorded, request: &str) -> Vec<Json> {
     let operations = &mismatch.group.operations[..mismatch.position.operations];
-    let span = operations.first().map_or(0, |it| it.end.index)..mismatch.end.index;
+    // An operation comes before the fault that has interrupted it.
+    let index = |it: &Operation| if it.responses.is_some() { it.end.index } else { it.begin };
+    let span = operations.first().map_or(0, index)..mismatch.end.index;
     let mut steps = std::collections::BTreeMap::new();
     steps.extend(
         operations
             .iter()
-            .map(|it| (it.end.index, json!({ "request": it.text, "name": it.name }))),
+            .map(|it| (index(it), json!({ "request": it.text, "name": it.name }))),
     );
     let events = recorded.events.iter().filter(|it| span.contains(&it.0));
     steps.extend(events.map(|(index, event)| (*index, json!({ "event": event }))));
@@ -146,7 +148,7 @@ fn steps(mismatch: &Mismatch<'_>, recorded: &Recorded, request: &str) -> Vec<Jso
         .dumps
         .iter()
         .map(|it| it[0].end)
-        .chain([mismatch.end])
+        .chain(mismatch.operation.is_none().then_some(mismatch.end))
     {
         steps
             .entry(read.index)

@@ -42,6 +42,8 @@ pub(super) struct Operation {
     /// `None` if its outcome is unknown. Such an operation is the last of its group.
     pub responses: Option<Arc<Json>>,
     pub clock_steps: usize,
+    /// The index of its invocation.
+    pub begin: u64,
     pub end: Moment,
 }
 
@@ -80,12 +82,13 @@ pub(super) struct Recorded {
     /// Faults and steps of the clock in words, each with its index.
     pub events: Vec<(u64, String)>,
     pub last_fault_end: Option<u64>,
+    pub has_crash_states: bool,
     pub unreadable: Option<String>,
     /// For each node that was asked for its own copy, whether it has ever shown one.
     pub copies: BTreeMap<String, bool>,
     clock_steps: usize,
-    /// The value of each process's open invocation.
-    invoked: FxHashMap<Process, String>,
+    /// The index and the value of each process's open invocation.
+    invoked: FxHashMap<Process, (u64, String)>,
     /// Whether each kind of operation, and each read, has ever succeeded.
     successes: BTreeMap<String, bool>,
     reads: FxHashMap<Arc<str>, bool>,
@@ -163,7 +166,7 @@ impl Recorded {
         if op.kind == OpType::Invoke {
             return self.invoke(op, name);
         }
-        let text = self.invoked.remove(&op.process).unwrap_or_default();
+        let (begin, text) = self.invoked.remove(&op.process).unwrap_or_default();
         if op.f == DUMP {
             return if op.kind == OpType::Ok { self.dump(op, name, &text) } else { Ok(()) };
         }
@@ -193,6 +196,7 @@ impl Recorded {
                     text,
                     responses,
                     clock_steps,
+                    begin,
                     end,
                 });
             }
@@ -224,7 +228,8 @@ impl Recorded {
         {
             self.copies.entry(node.to_string()).or_default();
         }
-        self.invoked.insert(op.process.clone(), text.to_owned());
+        self.invoked
+            .insert(op.process.clone(), (op.index, text.to_owned()));
         Ok(())
     }
 
@@ -295,6 +300,8 @@ impl Recorded {
             _ if op.process == Process::NEMESIS => {
                 match field("event").zip(field("what")) {
                     Some(("begin", what)) => self.events.push((op.index, what.to_owned())),
+                    // Crash states come from the whole run, whenever their recording is noted.
+                    Some(("end", _)) if op.f == "crash-states" => self.has_crash_states = true,
                     Some(("end", _)) => self.last_fault_end = Some(op.index),
                     _ => {}
                 }

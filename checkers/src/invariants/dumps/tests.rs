@@ -245,6 +245,18 @@ fn a_pass_needs_a_changed_dump_before_a_fault_and_a_reference() {
 }
 
 #[test]
+fn crash_states_never_come_too_early() {
+    let mut history = History::default();
+    history.event(
+        "kill",
+        value(&json!({ "event": "end", "what": "n1" })).unwrap(),
+    );
+    history.0[0].f = "crash-states".into();
+    history.0.extend(written(json!(1), 1, json!([])).0);
+    assert_eq!(history.verdict(), "valid");
+}
+
+#[test]
 fn a_random_response_ends_the_comparison_with_the_reference_only() {
     let mut history = History::new(Json::Null, json!([]));
     history
