@@ -30,6 +30,7 @@ pub const TESTS: &[Test] = tests![
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
+    a_starved_start_on_a_crash_state_is_no_finding,
 ];
 
 /// A copy of the store, whose files have been through `edit`.
@@ -160,11 +161,12 @@ fn an_operation_is_atomic_in_each_crash_state() -> Outcome {
         "; 0 failed",
     );
     let torn = "Wrong data after an interrupted operation";
-    expect(
-        &until_failed(&lab, &[STATES, "--with=bug=renames-in-two-steps"]),
-        1,
-        torn,
-    );
+    let failed = until_failed(&lab, &[STATES, "--with=bug=renames-in-two-steps"]);
+    expect(&failed, 1, torn);
+    let (before_cut, _) = failed.stdout.split_once("\n    # power cut").unwrap();
+    let interrupted = before_cut.lines().last().unwrap();
+    assert!(interrupted.starts_with("    RENAME"), "{failed}");
+    assert!(!failed.stdout.contains("never succeeded"), "{failed}");
     expect(
         &lab.faultbench(&["replay", &lab.latest().display().to_string()]),
         1,
@@ -196,11 +198,23 @@ fn released_plans_show_their_bug_until_it_is_fixed() -> Outcome {
     for file in ["plan.json", "smallest.json"] {
         let plan = run.join(file).display().to_string();
         expect(&lab.faultbench(&["replay", &plan]), 1, "`tags` in");
-        expect(
-            &lab.faultbench(&["replay", &plan, "--with=bug=none"]),
-            0,
-            "valid",
-        );
+        let fixed = fs::read_to_string(&plan)
+            .unwrap()
+            .replace("loses-tags", "none");
+        fs::write(lab.path("fixed.json"), fixed).unwrap();
+        expect(&lab.faultbench(&["replay", "fixed.json"]), 0, "valid");
     }
+    Ok(())
+}
+
+/// After a torn write, the store's own threads crowd one CPU.
+fn a_starved_start_on_a_crash_state_is_no_finding() -> Outcome {
+    with_disks()?;
+    let crowd = "import _thread, hashlib; os.sched_setaffinity(0, [min(os.sched_getaffinity(0))]); \
+                 work = (hashlib.pbkdf2_hmac, ('sha1', b'', b'', 1 << 30)); \
+                 [_thread.start_new_thread(*work) for _ in range(12)]; time.sleep(99)";
+    let lab = notes(|it| it.replace("break", crowd))?;
+    let ended = run(&lab, 3, &[STATES, "--recovery-deadline=4s"]);
+    expect(&ended, 4, "the machine was overloaded");
     Ok(())
 }

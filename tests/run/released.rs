@@ -190,8 +190,10 @@ fn gates_of_released_versions_are_resumed() -> Outcome {
         let resumed = lab.faultbench(&args);
         assert_code(&resumed, 0);
         let reused = resumed.stderr.matches("reused result").count();
-        // This journal names the build of its target, which here is that version's own binary.
-        let is_of_another_build = version.ends_with("d1323bae");
+        // These journals name the build of their target, which is that version's own binary.
+        let is_of_another_build = ["d1323bae", "9164b68c"]
+            .iter()
+            .any(|it| version.ends_with(it));
         assert_eq!(reused, if is_of_another_build { 0 } else { 3 }, "{resumed}");
     });
     Ok(())

@@ -20,6 +20,7 @@ use crate::backend::cluster::{Cluster, Deployment, Ending};
 use crate::backend::host_watch::names_lack_of_space;
 use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
+use crate::runner::overload::CpuMeter;
 use crate::runner::sequel::{Sequel, Step, may_lag};
 use crate::runner::{RunFacts, Taken};
 use crate::targets::library::{Library, Sent};
@@ -327,12 +328,11 @@ impl<'a> Trials<'a> {
             node.cluster.begin_traces()?;
         }
         let steps = self.steps(story, depth);
-        let mut session = Session::new(
-            &node.cluster,
-            &self.of.plan.setting,
-            story,
-            &mut self.lasting_refusals,
-        );
+        let setting = &self.of.plan.setting;
+        // A failure in a reused process is tried again in a new one.
+        let meter =
+            (node.states == 1).then(|| CpuMeter::start(&*node.cluster, &setting.topology()));
+        let mut session = Session::new(&node.cluster, setting, story, &mut self.lasting_refusals);
         session.is_patient = is_patient;
         let began = Instant::now();
         let served = session.serve(&*self.workload, &steps).await;
@@ -342,6 +342,9 @@ impl<'a> Trials<'a> {
             Err(unserved) => Err(unserved.clone()),
         };
         let is_closed = matches!(closed, Ok(true));
+        let within = setting.recovery_deadline();
+        let late = meter.filter(|_| closed.is_err() && began.elapsed() >= within);
+        let overload = late.and_then(|it| it.overload_in_start(&*node.cluster, within));
         let story = session.into_story();
         let report = self.request.report(story.with_replays())?;
         let validity = report.validity;
@@ -354,8 +357,10 @@ impl<'a> Trials<'a> {
             self.idle = Some(node);
         } else {
             self.reuses &= goes_on || problem.is_some();
-            if let Some(problem) = in_light_of(node.finish(), problem) {
-                return Ok(self.failure(&node, problem, &report, story));
+            match (in_light_of(node.finish(), problem), overload) {
+                (Some(Problem::NoStart { .. }), Some(why)) => return Ok(self.starved(&why)),
+                (Some(problem), _) => return Ok(self.failure(&node, problem, &report, story)),
+                (None, _) => {}
             }
         }
         let recovery = trace.zip(served.ok()).map(|(trace, end)| {
@@ -370,6 +375,14 @@ impl<'a> Trials<'a> {
         } else {
             Tried::Undecided
         })
+    }
+
+    fn starved(&mut self, evidence: &str) -> Tried {
+        self.doubt = Some(format!(
+            "the machine was overloaded ({evidence}), and the store did not serve on a crash state \
+             in time; use a less busy machine, or raise --recovery-deadline"
+        ));
+        Tried::Undecided
     }
 
     /// The nodes have stopped.
