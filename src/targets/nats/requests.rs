@@ -56,6 +56,9 @@ pub async fn ask(
             let is_unheard = reply.status == Some(NO_RESPONDERS);
             let response = match is_unheard && has_no_stream(wire, request.subject).await {
                 true => Ok(refusal("no stream has this subject")),
+                false if servers > 1 && lacks_leader(request.subject, &reply.body) => Err(
+                    NoResponse::NoEffect("the server knows no leader".to_owned()),
+                ),
                 false => response(&reply),
             };
             responses.push(response.map_err(|it| it.after(&responses))?);
@@ -120,6 +123,14 @@ async fn has_no_stream(wire: &mut Wire, subject: &str) -> bool {
             .is_ok_and(|it| it["total"] == 0)
 }
 
+/// A server that is behind may describe a stream or consumer before its leader does.
+fn lacks_leader(subject: &str, body: &[u8]) -> bool {
+    let is_info = subject.starts_with(API) && subject.split('.').nth(3) == Some("INFO");
+    is_info
+        && serde_json::from_slice::<Json>(body)
+            .is_ok_and(|it| it["config"].is_object() && it["cluster"]["leader"].is_null())
+}
+
 fn response(reply: &Message) -> Result<Value, NoResponse> {
     match reply.status {
         Some(NO_RESPONDERS) => return Err(NoResponse::NoEffect("no server listens".to_owned())),
@@ -157,6 +168,13 @@ mod tests {
         assert!(parse("a.b -H", 1).is_err());
         let create = parse(r#"$JS.API.STREAM.CREATE.a {"num_replicas":3}"#, 1);
         assert_eq!(create.unwrap().body, r#"{"num_replicas":1}"#);
+    }
+
+    #[test]
+    fn a_description_needs_a_leader() {
+        let lacks = |body: &str| lacks_leader("$JS.API.CONSUMER.INFO.a.c", body.as_bytes());
+        assert!(lacks(r#"{"config":{}}"#));
+        assert!(!lacks(r#"{"config":{},"cluster":{"leader":"n1"}}"#) && !lacks(r#"{"error":{}}"#));
     }
 
     #[test]
