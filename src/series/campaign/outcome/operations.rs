@@ -163,6 +163,18 @@ impl Failed {
             || self.needs_timing && self.includes(other) && !other.needed().is_empty()
     }
 
+    /// The position of the shrunk failure that most likely has its cause.
+    fn closest_in(&self, shrunk: &[&Failed]) -> Option<usize> {
+        let has_its_symptom =
+            |it: &Failed| self.symptom == it.symptom && self.is_general_loss == it.is_general_loss;
+        let first = |fits: &dyn Fn(&Failed) -> bool| shrunk.iter().position(|it| fits(it));
+        first(&|it| std::ptr::eq(it, self))
+            .or_else(|| first(&|it| self.is_explained_by(it) && self.looks_like(it)))
+            .or_else(|| first(&|it| self.includes(it) && has_its_symptom(it)))
+            .or_else(|| first(&|it| self.resembles(it)))
+            .or_else(|| first(&has_its_symptom))
+    }
+
     /// Whether shrinking has shown that a failure which counts needs the one fault that is left.
     pub fn has_confirmed(&self, sighting: &Sighting) -> bool {
         self.shrunk
@@ -231,13 +243,7 @@ impl Campaign {
         let shrunk = Vec::from_iter(all.filter(|it| it.shrunk.is_some()));
         let numbers = numbers(&shrunk);
         let bug = |own: &Failed| {
-            let has_its_symptom = |it: &&Failed| {
-                own.symptom == it.symptom && own.is_general_loss == it.is_general_loss
-            };
-            let at = (shrunk.iter().position(|it| std::ptr::eq(*it, own)))
-                .or_else(|| shrunk.iter().position(|it| own.is_explained_by(it)))
-                .or_else(|| shrunk.iter().position(|it| own.resembles(it)))
-                .or_else(|| shrunk.iter().position(has_its_symptom))?;
+            let at = own.closest_in(&shrunk)?;
             Some(Bug {
                 symptom: own.symptom.clone(),
                 number: numbers[at],
@@ -347,6 +353,18 @@ mod tests {
         assert_eq!(numbers(&[&one, &own, &other]), [0, 1, 0]);
         assert!(other.is_explained_by(&one) && !own.is_explained_by(&one));
         assert_eq!(one.decisive(), None);
+    }
+
+    #[test]
+    fn common_operations_alone_do_not_make_one_finding() {
+        let own = Failed {
+            shrunk: None,
+            needs_timing: true,
+            ..shrunk("LIST", "COPY MOVE")
+        };
+        let (copy, other) = (shrunk("GET", "COPY"), shrunk("LIST", "MOVE"));
+        assert_eq!(own.closest_in(&[&copy]), None);
+        assert_eq!(own.closest_in(&[&copy, &other]), Some(1));
     }
 
     #[test]

@@ -148,8 +148,10 @@ proptest::proptest! {
         let mut first = Vec::from_iter(runs[..WORKLOADS.len()].iter().map(|it| &*it.1.workload));
         first.sort_unstable();
         assert_eq!(first, WORKLOADS);
-        for (fault, (run, _)) in campaign.required.iter().zip(&runs) {
-            assert!(run.faults.iter().any(|it| it.starts_with(fault)), "{:?}", run.faults);
+        // The first run may have both faults.
+        for (at, fault) in campaign.required.iter().enumerate() {
+            let so_far = Vec::from_iter(runs[..=at].iter().flat_map(|it| &it.0.faults));
+            assert!(so_far.iter().any(|it| it.starts_with(fault)), "{so_far:?}");
         }
         let later = runs[WORKLOADS.len()..].iter().map(|it| it.1);
         let of_api = Vec::from_iter(later.filter(|it| it.workload == "api" && it.is_drawn()));
