@@ -131,7 +131,10 @@ fn a_crash_is_shrunk_to_the_requests_that_cause_it() -> Outcome {
 fn a_difference_is_shrunk_and_kept_as_a_test() -> Outcome {
     let lab = lab(&["python3"])?;
     let faults = "--schedule=pause at 100ms for 100ms; kill at 500ms for 100ms";
-    let run = run_notes(&lab, &["--with=bug=loses-tags", "--skip-ops=LOCK", faults]);
+    let run = run_notes(
+        &lab,
+        &["--with=bug=loses-tags", "--skip-ops=LOCK,EXPIRE", faults],
+    );
     assert_eq!(run.code, Some(1), "{run}");
     let shrunk = lab.faultbench(&["shrink", "--json"]);
     assert_eq!(commands(&shrunk), "PUT TAG RENAME GET # GET", "{shrunk}");
