@@ -4,6 +4,7 @@
 
 mod digest;
 mod maintenance;
+mod monitoring;
 mod requests;
 mod wire;
 
@@ -22,6 +23,7 @@ use super::status::MemberNames;
 use super::{Driver, NodeStatus, Options};
 use crate::plan::Setting;
 use crate::runner::client::Client;
+use monitoring::Monitor;
 use wire::{Message, Wire};
 
 /// JetStream's limit on replicas per stream.
@@ -52,7 +54,9 @@ pub fn driver(_setting: &Setting, _options: &Options) -> Result<Box<dyn Driver>,
 
 impl Driver for Nats {
     fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
+        let servers = location.addresses.iter();
         Box::new(Connection {
+            monitors: servers.map(|it| Monitor::new(&location, *it)).collect(),
             location,
             open: None,
             drained: self.drained.clone(),
@@ -203,6 +207,7 @@ fn document(what: &str, answer: &Message) -> Result<Json, String> {
 struct Connection {
     location: ClientLocation,
     open: Option<Wire>,
+    monitors: Vec<Monitor>,
     drained: Drained,
 }
 
@@ -221,7 +226,7 @@ impl Client for Connection {
                 },
             };
             let outcome = if let Call::Grammar { call: drawn } = call {
-                let asked = requests::ask(&mut wire, drawn, servers).await;
+                let asked = requests::ask(&mut wire, drawn, &mut self.monitors).await;
                 asked.map_or_else(|it| it.outcome(call), answered)
             } else {
                 let made = make(&mut wire, call, &self.drained).await;

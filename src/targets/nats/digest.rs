@@ -1,30 +1,13 @@
 //! Describes one server's own copy of the stream, so that servers can be compared.
-//!
-//! The stream's leader answers all requests of the JetStream API. Only the monitoring port shows a
-//! follower's state.
 
-use std::net::SocketAddr;
-
-use hyper::Method;
 use serde_json::Value as Json;
 
-use crate::targets::http::Http;
+use super::monitoring::Monitor;
 use crate::targets::location::ClientLocation;
 
-/// Must match the target file.
-const MONITORING_PORT: u16 = 8222;
-const PATH: &str = "/jsz?accounts=true&streams=true";
-
 pub async fn digest(location: &ClientLocation) -> Result<String, String> {
-    let server = SocketAddr::from((location.address(), MONITORING_PORT));
-    let mut http = Http::new(location.clone(), server);
-    let answer = http.ask(Method::GET, PATH, Vec::new()).await;
-    let answer = answer.map_err(|error| error.to_string())?;
-    if !answer.status.is_success() {
-        return Err(format!("{server}{PATH} returned {}", answer.status));
-    }
-    let report = serde_json::from_slice(&answer.body)
-        .map_err(|error| format!("{server}{PATH} returned invalid JSON: {error}"))?;
+    let mut monitor = Monitor::new(location, location.address());
+    let report = monitor.report("/jsz?accounts=true&streams=true").await?;
     Ok(describe(&report, &location.access.prefix))
 }
 

@@ -4,6 +4,7 @@ use faultbench_checkers::Value;
 use faultbench_workloads::grammar::{GrammarCall, refusal};
 use serde_json::{Value as Json, json};
 
+use super::monitoring::{Monitor, await_metadata};
 use super::wire::{Message, Wire};
 use super::{NO_MESSAGES, NO_RESPONDERS};
 use crate::targets::responses::{NoResponse, body, document, first_word};
@@ -40,8 +41,9 @@ struct Request<'a> {
 pub async fn ask(
     wire: &mut Wire,
     call: &GrammarCall,
-    servers: usize,
+    monitors: &mut [Monitor],
 ) -> Result<Vec<Value>, NoResponse> {
+    let servers = monitors.len();
     let parsed = |it| parse(it, servers).map_err(|problem| NoResponse::invalid(it, problem));
     let requests = call
         .requests()
@@ -62,6 +64,9 @@ pub async fn ask(
                 false => response(&reply),
             };
             responses.push(response.map_err(|it| it.after(&responses))?);
+            if servers > 1 && changes_metadata(request.subject) {
+                await_metadata(monitors).await;
+            }
         }
     }
     Ok(responses)
@@ -112,6 +117,16 @@ async fn exchange(wire: &mut Wire, requests: &[Request<'_>]) -> Result<Vec<Messa
         }
     }
     Ok(replies.into_iter().filter_map(|it| it.1).collect())
+}
+
+fn changes_metadata(subject: &str) -> bool {
+    let action = subject
+        .strip_prefix(API)
+        .and_then(|it| it.split('.').nth(1));
+    matches!(
+        action,
+        Some("CREATE" | "DURABLE" | "UPDATE" | "DELETE" | "PAUSE")
+    )
 }
 
 /// A stream without a leader does not listen either.
