@@ -16,6 +16,7 @@ mod etcd;
 pub mod grammars;
 pub mod http;
 mod http_kv;
+mod json_calls;
 mod lease;
 pub mod library;
 pub mod location;

@@ -12,13 +12,12 @@ use serde_json::Value as Json;
 
 use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp};
 use super::http::{Answer, Http, HttpError};
-use super::json;
+use super::json_calls::{self, Pointers, argument};
 use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
 use super::responses::answered;
 use super::template::Template;
 use crate::runner::client::Client;
-use crate::text::shell::excerpt;
 use crate::topology::node::NodeId;
 
 /// The entry of `ops` whose status codes apply to the requests of a grammar.
@@ -183,17 +182,6 @@ impl Route {
     }
 }
 
-fn argument(call: &Call, placeholder: &str) -> Option<Json> {
-    let value = json::of(&call.value());
-    match placeholder {
-        "key" => Some(json::of(&call.key().unwrap_or_default())),
-        "value" => Some(value),
-        "old" => value.get(0).cloned(),
-        "new" => value.get(1).cloned(),
-        _ => None,
-    }
-}
-
 /// Percent-encodes a value. Strings are unquoted, and null becomes "".
 fn in_url(value: &Json) -> String {
     let text = match value {
@@ -226,56 +214,27 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         return declined(status);
     }
     let had_no_effect = status.is_client_error() && !IN_DOUBT.contains(&code);
-    let result = if is_in(&rules.missing, call.is_read() && code == 404) {
-        Some(Json::Null)
+    let document = serde_json::from_slice::<Json>(&answer.body);
+    let outcome = if is_in(&rules.missing, call.is_read() && code == 404) {
+        json_calls::missing(call)
     } else if is_in(&rules.unavailable, had_no_effect) {
         return unavailable(status);
     } else if !status.is_success() {
         return in_doubt(call, status);
-    } else if let Some(error) = rules
-        .error
-        .as_ref()
-        .and_then(|it| error_in(&answer.body, it))
-    {
-        return in_doubt(call, excerpt(&error));
-    } else if rules.pointer.is_none() && call.returned(None).is_ok() {
-        return Outcome::Ok(None);
     } else {
-        result(&answer.body, rules.pointer.as_deref().unwrap_or_default())
+        let pointers = Pointers {
+            result: rules.pointer.as_deref(),
+            error: rules.error.as_deref(),
+        };
+        json_calls::outcome(call, pointers, document.as_ref().ok())
     };
-    let result = result.as_ref().and_then(json::value);
-    let expected = match result.as_ref().map(|result| call.returned(Some(result))) {
-        Some(Ok(result)) => return Outcome::Ok(result),
-        Some(Err(_)) if result == json::value(&false.into()) && !call.is_read() => {
-            return declined("the store answered false");
+    outcome.unwrap_or_else(|lack| {
+        let problem = lack.problem(&String::from_utf8_lossy(&answer.body));
+        match document.is_err_and(|error| error.is_eof() && !answer.is_whole) {
+            true => in_doubt(call, problem),
+            false => Outcome::Malformed(problem),
         }
-        Some(Err(expected)) => expected,
-        None => "JSON",
-    };
-    let body = excerpt(&String::from_utf8_lossy(&answer.body));
-    let problem = format!("the response was {body}; expected `pointer` to lead to {expected}");
-    let is_cut_off = |error: serde_json::Error| error.is_eof() && !answer.is_whole;
-    match serde_json::from_slice::<Json>(&answer.body).is_err_and(is_cut_off) {
-        true => in_doubt(call, problem),
-        false => Outcome::Malformed(problem),
-    }
-}
-
-/// Null, false, 0 and anything empty mean that there is no error.
-fn error_in(body: &[u8], pointer: &str) -> Option<String> {
-    let error = result(body, pointer)?.to_string();
-    let is_none = ["null", "false", "0", "\"\"", "[]", "{}"].contains(&&*error);
-    (!is_none).then_some(error)
-}
-
-/// Extracts the result. Many stores hold only strings, so "7" counts as a number.
-fn result(body: &[u8], pointer: &str) -> Option<Json> {
-    let found = serde_json::from_slice::<Json>(body)
-        .ok()?
-        .pointer_mut(pointer)?
-        .take();
-    let number = found.as_str().and_then(|text| text.parse::<i64>().ok());
-    Some(number.map_or(found, Json::from))
+    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use hyper::{Method, StatusCode};
 
 use crate::targets::description::http::HttpOp;
 use crate::targets::http::{Answer, Http, HttpError, parse_request};
+use crate::targets::json_calls::error_in;
 use crate::targets::responses::{NoResponse, body, record, text};
 
 /// The 4xx codes that depend on timing: timeouts, locks and quotas.
@@ -57,7 +58,7 @@ fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
     } else if let Some(error) = rules
         .error
         .as_ref()
-        .and_then(|it| super::error_in(&answer.body, it))
+        .and_then(|it| error_in(&serde_json::from_slice(&answer.body).ok()?, it))
     {
         Err(NoResponse::InDoubt(crate::text::shell::excerpt(&error)))
     } else if !answer.is_whole && !is_json() {
