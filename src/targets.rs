@@ -14,6 +14,7 @@ mod driver;
 pub mod embedded;
 mod etcd;
 pub mod grammars;
+mod grpc;
 pub mod http;
 mod http_kv;
 mod json_calls;
@@ -116,6 +117,7 @@ pub struct Target {
     faultbench: PathBuf,
     /// The client configuration error that `prepare` found, if any.
     client_error: OnceLock<String>,
+    grpc_schema: grpc::SharedSchema,
 }
 
 /// Loads the description of a built-in target by name, or of a target file by path.
@@ -172,9 +174,7 @@ fn described(setting: &Setting) -> Result<Description, String> {
     if workload.moves_sessions() {
         description.clients = ClientPlacement::Moving;
     }
-    if let ClientKind::Http(api) = &mut description.client {
-        api.choose(&setting.workload);
-    }
+    description.client.choose(&setting.workload);
     #[cfg(can_run)]
     if is_built_in(&setting.target) && matches!(description.client, ClientKind::Command(_)) {
         description.dir = ready::cache::unpack()?;
@@ -275,6 +275,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
         upgrades: setting.upgrades.clone(),
         faultbench,
         client_error: OnceLock::new(),
+        grpc_schema: Arc::default(),
     };
     target.check_upgrades()?;
     target.check_references(setting)?;
@@ -372,6 +373,12 @@ impl Target {
                 let render = |text: &Template| self.render(text, &place);
                 Box::new(http_kv::HttpClient::new(location, api, render)?)
             }
+            (ClientKind::Grpc(api), _) => {
+                self.read_grpc_schema()?;
+                let render = |text: &Template| self.render(text, &place);
+                let schema = Arc::clone(&self.grpc_schema);
+                Box::new(grpc::GrpcClient::new(location, api, schema, render)?)
+            }
             (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => {
                 driver.connect(self.among_servers(&location))
             }
@@ -452,6 +459,7 @@ impl Target {
     pub fn check_installed(&self) -> Result<(), String> {
         sql::check_built(&self.description.client)?;
         self.access(&[Ipv4Addr::LOCALHOST])?;
+        self.read_grpc_schema()?;
         self.test_program().transpose()?;
         self.programs()
             .into_iter()

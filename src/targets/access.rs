@@ -10,11 +10,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Target;
-use super::description::{LoginSettings, TlsSettings};
+use super::description::{ClientKind, LoginSettings, TlsSettings};
 use crate::topology::node::NodeId;
 #[cfg(not(feature = "databases"))]
 pub use no_tls::Tls;
@@ -59,6 +61,15 @@ pub struct Login {
 }
 
 impl Login {
+    /// The value of the header `Authorization`.
+    pub(super) fn authorization(&self) -> String {
+        let password = &self.password;
+        match &self.user {
+            Some(user) => format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))),
+            None => format!("Bearer {password}"),
+        }
+    }
+
     fn from_env(settings: &LoginSettings) -> Result<Login, String> {
         let read = |name: &String| {
             let value = std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -95,11 +106,13 @@ impl Target {
         };
         let names = NodeId::all(addresses.len()).filter_map(name).collect();
         let tls = (is_requested || description.tls.is_some())
-            .then(|| Tls::new(&settings, &description.dir, names));
+            .then(|| Tls::new(&settings, &description.dir, names))
+            .transpose()?;
+        let is_grpc = matches!(description.client, ClientKind::Grpc(_));
         Ok(Arc::new(Access {
             port: description.port,
             prefix: format!("faultbench_{}", self.run),
-            tls: tls.transpose()?,
+            tls: if is_grpc { tls.map(Tls::for_http2) } else { tls },
             tls_table: description.tls.clone(),
             dir: description.dir.clone(),
             login: description

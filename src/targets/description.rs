@@ -9,6 +9,7 @@ mod composed;
 pub mod container;
 mod custom;
 mod grammar;
+pub mod grpc;
 mod hosts;
 pub mod http;
 pub mod layout;
@@ -368,9 +369,7 @@ impl Description {
     }
 
     fn check_clients(&self) -> Result<(), String> {
-        if let ClientKind::Http(api) = &self.client {
-            api.check_workloads(&self.workloads)?;
-        }
+        self.client.check_workloads(&self.workloads)?;
         let moves = |name: &&String| {
             workload_named(name).is_some_and(|kind| (kind.build)().moves_sessions())
         };

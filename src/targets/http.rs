@@ -4,8 +4,6 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use futures_util::FutureExt;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
@@ -21,7 +19,7 @@ use super::responses::first_word;
 use crate::runner::client::operation;
 
 /// Not `X-Request-Id`, by which some servers drop duplicates: the numbers recur in every run.
-const OPERATION_HEADER: &str = "x-faultbench-op";
+pub(super) const OPERATION_HEADER: &str = "x-faultbench-op";
 
 /// A connect timeout is a definite failure, because no request was sent.
 pub const CONNECT_WITHIN: Duration = Duration::from_millis(500);
@@ -67,13 +65,8 @@ pub fn parse_request(request: &str) -> Result<(Method, &str, &str), &'static str
 
 impl Http {
     pub fn new(location: ClientLocation, server: SocketAddr) -> Http {
-        let login = location.access.login.as_ref();
-        let authorization = login.map(|Login { user, password, .. }| match user {
-            Some(user) => format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))),
-            None => format!("Bearer {password}"),
-        });
         Http {
-            authorization,
+            authorization: location.access.login.as_ref().map(Login::authorization),
             location,
             server,
             headers: HeaderMap::new(),

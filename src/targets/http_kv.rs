@@ -21,7 +21,7 @@ use crate::runner::client::Client;
 use crate::topology::node::NodeId;
 
 /// The entry of `ops` whose status codes apply to the requests of a grammar.
-const REQUESTS: &str = "requests";
+pub const REQUESTS: &str = "requests";
 
 pub struct HttpClient {
     http: Http,
@@ -183,7 +183,7 @@ impl Route {
 }
 
 /// Percent-encodes a value. Strings are unquoted, and null becomes "".
-fn in_url(value: &Json) -> String {
+pub fn in_url(value: &Json) -> String {
     let text = match value {
         Json::Null => String::new(),
         Json::String(text) => text.clone(),

@@ -43,6 +43,11 @@ pub async fn location(conversations: Vec<Vec<Answer>>) -> ClientLocation {
             tokio::spawn(converse(client, conversation));
         }
     });
+    location_of(server)
+}
+
+/// A location from which every address leads to this server.
+pub fn location_of(server: SocketAddr) -> ClientLocation {
     ClientLocation {
         node: NodeId(0),
         addresses: Arc::new([Ipv4Addr::LOCALHOST]),

@@ -53,6 +53,28 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     }
 }
 
+/// The inverse of [`text`].
+pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
+    if !text.contains("\\x") {
+        return text.as_bytes().into();
+    }
+    let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
+    loop {
+        let digit = |at: usize| char::from(*rest.get(at)?).to_digit(16);
+        let (byte, length) = match (rest, digit(2).zip(digit(3))) {
+            ([b'\\', b'x', ..], Some((high, low))) => ((high * 16 + low) as u8, 4),
+            ([b'\\', b'n', ..], _) => (b'\n', 2),
+            ([b'\\', b'r', ..], _) => (b'\r', 2),
+            ([b'\\', b't', ..], _) => (b'\t', 2),
+            ([b'\\', byte @ (b'\\' | b'\'' | b'"'), ..], _) => (*byte, 2),
+            ([byte, ..], _) => (*byte, 1),
+            ([], _) => return bytes.into(),
+        };
+        bytes.push(byte);
+        rest = &rest[length..];
+    }
+}
+
 /// Also returns the rest, without the spaces before it.
 pub fn first_word(request: &str) -> (&str, &str) {
     let (word, rest) = request

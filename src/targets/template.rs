@@ -3,6 +3,7 @@
 //! literal unless it begins with a role.
 
 use serde::Deserialize;
+use serde_json::Value as Json;
 
 /// The placeholders available to every target, with their descriptions.
 pub const PLACEHOLDERS: &[(&str, &str)] = &[
@@ -115,6 +116,28 @@ impl Template {
         };
         self.0.iter().map(piece).collect()
     }
+
+    /// Expands the placeholders of a JSON text. Within a string, a value becomes a part of it.
+    pub(super) fn render_json(&self, value: impl Fn(&str) -> Option<Json>) -> String {
+        let mut is_in_string = false;
+        let piece = |piece: &Piece| match piece {
+            Piece::Text(text) => {
+                let unescaped = text.replace(r"\\", "").replace("\\\"", "");
+                is_in_string ^= unescaped.matches('"').count() % 2 == 1;
+                text.clone()
+            }
+            Piece::Placeholder(name) => match value(name) {
+                Some(json) if is_in_string => {
+                    let text = if json.is_string() { json } else { json.to_string().into() };
+                    let quoted = text.to_string();
+                    quoted[1..quoted.len() - 1].to_owned()
+                }
+                Some(json) => json.to_string(),
+                None => format!("{{{name}}}"),
+            },
+        };
+        self.0.iter().map(piece).collect()
+    }
 }
 
 /// Parses a leading name enclosed in `open` and `close`. Returns the name and the remaining text.
@@ -137,6 +160,12 @@ mod tests {
 
     fn rendered(text: &str) -> String {
         Template::of(text).render(|name| (name == "ip").then(|| "10.77.0.1".to_owned()))
+    }
+
+    #[test]
+    fn a_value_cannot_change_the_structure_of_json() {
+        let text = Template::of(r#"["\"{a}\\", {a}]"#).render_json(|_| Some("\",".into()));
+        assert_eq!(text, r#"["\"\",\\", "\","]"#);
     }
 
     #[test]

@@ -82,6 +82,10 @@ impl Named {
             named.add(&compose.file.with_file_name(".env"));
         }
         descriptions.iter().for_each(|it| named.add(it));
+        target
+            .into_iter()
+            .flat_map(Target::proto_files)
+            .for_each(|it| named.add(it));
         let custom = setting
             .custom_workload
             .iter()

@@ -81,9 +81,7 @@ fn is_refusal(error: &str) -> bool {
 impl Subject<'_> {
     pub fn missing(&self, history: &[Op]) -> Vec<Missing> {
         let mut target = self.target.clone();
-        if let ClientKind::Http(api) = &mut target.client {
-            api.choose(self.workload);
-        }
+        target.client.choose(self.workload);
         let unsent = self
             .examples
             .iter()
@@ -156,6 +154,9 @@ impl Subject<'_> {
                 "check the client's `url`, and set `method`, `path`, `body` or `pointer` in \
                  [client.http.ops.{f}]. `faultbench logs` shows what the nodes printed"
             ),
+            ClientKind::Grpc(_) => {
+                format!("set `method`, `body` and `pointer` in [client.grpc.ops.{f}]")
+            }
             ClientKind::Command(_) => "make the client program handle it".to_owned(),
             ClientKind::Stdio => "make the driver handle it".to_owned(),
             _ => "send it from a client program, which `faultbench new client` writes".to_owned(),

@@ -17,6 +17,10 @@ impl Tls {
             .to_owned())
     }
 
+    pub(super) fn for_http2(self) -> Tls {
+        self
+    }
+
     pub async fn secure(&self, _: Stream, _: IpAddr, _: &str) -> io::Result<Stream> {
         match *self {}
     }

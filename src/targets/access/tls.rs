@@ -96,6 +96,14 @@ impl Tls {
         })
     }
 
+    /// gRPC servers refuse a client that does not name its protocol in the handshake.
+    pub(super) fn for_http2(self) -> Tls {
+        let mut config = ClientConfig::clone(self.connector.config());
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        let connector = Arc::new(config).into();
+        Tls { connector, ..self }
+    }
+
     /// The name that the server's certificate must have. Defaults to `host`.
     pub fn name(&self, server: IpAddr, host: &str) -> String {
         self.names

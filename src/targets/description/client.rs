@@ -10,6 +10,7 @@ use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+use super::grpc::GrpcApi;
 use super::http::HttpApi;
 use super::{Argv, Description, STOP};
 use crate::targets::template::Template;
@@ -53,6 +54,10 @@ pub enum ClientKind {
     #[serde(deserialize_with = "url_or_table")]
     #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<HttpApi>"))]
     Http(HttpApi),
+    /// One gRPC call per call.
+    #[serde(deserialize_with = "url_or_table")]
+    #[cfg_attr(feature = "schemas", schemars(with = "UrlOr<GrpcApi>"))]
+    Grpc(GrpcApi),
     /// A program that reads requests and writes responses as JSON lines.
     Command(Argv),
     /// The same lines, on the standard streams of the node itself: the driver of a library.
@@ -187,12 +192,13 @@ impl Description {
         matches!(self.client, ClientKind::Command(_)) || self.tests.is_some() || self.has_program
     }
 
-    /// A custom function without an HTTP request is a mistake, which the client reports.
+    /// A custom function without a request is a mistake, which the client reports.
     pub fn supports(&self, call: &Call) -> bool {
         let f = call.f();
         let has_request = match (&self.client, call) {
             (_, Call::Custom { .. } | Call::Grammar { .. }) => true,
             (ClientKind::Http(api), _) => ["read", "write"].contains(&f) || api.ops.contains_key(f),
+            (ClientKind::Grpc(api), _) => api.ops.contains_key(f),
             _ => true,
         };
         let is_named =
@@ -221,10 +227,41 @@ impl Description {
 }
 
 impl ClientKind {
+    /// Whether the target file gives the request for each function.
+    pub(super) fn has_ops(&self) -> bool {
+        matches!(self, ClientKind::Http(_) | ClientKind::Grpc(_))
+    }
+
+    /// Makes `ops` hold the requests of this workload.
+    pub fn choose(&mut self, workload: &str) {
+        match self {
+            ClientKind::Http(api) => api.choose(workload),
+            ClientKind::Grpc(api) => api
+                .ops
+                .extend(api.by_workload.remove(workload).unwrap_or_default()),
+            _ => {}
+        }
+    }
+
+    pub(super) fn check_workloads(&self, known: &[String]) -> Result<(), String> {
+        let is_unknown = |name: &&String| !known.contains(name);
+        let (client, unknown) = match self {
+            ClientKind::Http(api) => ("http", api.by_workload.keys().find(is_unknown)),
+            ClientKind::Grpc(api) => ("grpc", api.by_workload.keys().find(is_unknown)),
+            _ => return Ok(()),
+        };
+        unknown.map_or(Ok(()), |name| {
+            let missing = names::missing("workload", name, known.iter().map(String::as_str));
+            Err(format!("[client.{client}.for]: {missing}"))
+        })
+    }
+
     /// The URLs that the client connects to.
     pub fn urls(&self) -> Vec<&Template> {
         match self {
-            ClientKind::Http(HttpApi { url, .. }) | ClientKind::Redis(url) => vec![url],
+            ClientKind::Http(HttpApi { url, .. })
+            | ClientKind::Grpc(GrpcApi { url, .. })
+            | ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 [&database.url].into_iter().chain(&database.reads).collect()
             }
@@ -236,6 +273,7 @@ impl ClientKind {
         match self {
             ClientKind::Command(argv) => argv.iter().collect(),
             ClientKind::Http(api) => api.templates().collect(),
+            ClientKind::Grpc(api) => api.templates().collect(),
             ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 let choices = [&database.reads, &database.isolation, &database.row_locks];

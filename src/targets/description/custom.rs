@@ -383,12 +383,11 @@ impl Description {
                 return Err(wrong(
                     "nothing checks this workload; add a `model` or a [[check]]",
                 ));
-            } else if !matches!(
-                self.client,
-                ClientKind::Command(_) | ClientKind::Stdio | ClientKind::Http(_)
-            ) {
+            } else if !self.client.has_ops()
+                && !matches!(self.client, ClientKind::Command(_) | ClientKind::Stdio)
+            {
                 return Err(wrong(
-                    "a custom workload needs a `command` or `http` client",
+                    "a custom workload needs a `command`, `http` or `grpc` client",
                 ));
             }
         }
@@ -463,7 +462,7 @@ mod tests {
             (
                 "client.command = ['client']",
                 "client = 'resp'",
-                "`http` client",
+                "`grpc` client",
             ),
         ] {
             let problem = parse(&FILE.replace(text, by)).expect_err(by);

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use crate::targets::template::Template;
-use crate::text::names;
 
 /// The placeholders that are filled in for each call.
 pub const CALL_PLACEHOLDERS: [&str; 4] = ["key", "value", "old", "new"];
@@ -51,14 +50,6 @@ impl HttpApi {
     pub fn choose(&mut self, workload: &str) {
         self.ops
             .extend(self.by_workload.remove(workload).unwrap_or_default());
-    }
-
-    pub(super) fn check_workloads(&self, known: &[String]) -> Result<(), String> {
-        let unknown = self.by_workload.keys().find(|name| !known.contains(name));
-        unknown.map_or(Ok(()), |name| {
-            let missing = names::missing("workload", name, known.iter().map(String::as_str));
-            Err(format!("[client.http.for]: {missing}"))
-        })
     }
 
     pub(super) fn templates(&self) -> impl Iterator<Item = &Template> {

@@ -26,11 +26,11 @@ impl Description {
             known.push(name);
         }
         let client = self.client.templates();
-        let of_http = |text| matches!(self.client, ClientKind::Http(_)) && client.contains(&text);
+        let of_call = |text| self.client.has_ops() && client.contains(&text);
         let with_call = [&known[..], &http::CALL_PLACEHOLDERS].concat();
         self.templates().try_for_each(|text| {
             self.check_parts_of_roles(text)?;
-            text.check(if of_http(text) { &with_call } else { &known })
+            text.check(if of_call(text) { &with_call } else { &known })
         })?;
         let mut peers = self
             .role

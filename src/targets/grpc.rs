@@ -1,0 +1,168 @@
+//! A client that turns each call into one gRPC call, as configured in the target file.
+
+mod channel;
+pub(super) mod messages;
+mod reflection;
+mod requests;
+mod route;
+pub(super) mod schema;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use faultbench_workloads::{Call, Outcome};
+use futures_util::future::BoxFuture;
+use hyper::header::HeaderName;
+
+use super::Target;
+use super::description::ClientKind;
+use super::description::grpc::{GrpcApi, GrpcOp};
+use super::http_kv::{REQUESTS, in_url};
+use super::json_calls::argument;
+use super::location::ClientLocation;
+use super::outcomes::{declined, unsupported};
+use super::responses::{NoResponse, answered};
+use super::template::Template;
+use crate::runner::client::Client;
+use crate::topology::node::NodeId;
+use channel::Channel;
+use route::Route;
+use schema::Schema;
+
+/// All clients of a run share it. With reflection, the first one that gets an answer sets it.
+pub(super) type SharedSchema = Arc<OnceLock<Schema>>;
+
+pub struct GrpcClient {
+    channel: Channel,
+    schema: SharedSchema,
+    node: Option<NodeId>,
+    is_own_node: bool,
+    /// In these, only the placeholders of a call remain.
+    ops: BTreeMap<String, GrpcOp>,
+    metadata: Vec<(HeaderName, Template)>,
+    routes: BTreeMap<&'static str, Route>,
+}
+
+impl Target {
+    /// Reads the gRPC client's files, if there are any, and checks its requests against them.
+    pub(super) fn read_grpc_schema(&self) -> Result<(), String> {
+        let ClientKind::Grpc(api) = &self.description.client else {
+            return Ok(());
+        };
+        if !api.proto.is_empty() && self.grpc_schema.get().is_none() {
+            let path = |it: &PathBuf| {
+                self.description
+                    .dir
+                    .join(it.strip_prefix("{dir}").unwrap_or(it))
+            };
+            let schema = Schema::read(&Vec::from_iter(api.proto.iter().map(path)))
+                .map_err(|problem| format!("`proto` in [client.grpc]: {problem}"))?;
+            for (f, op) in api.ops.iter().filter(|it| it.0 != REQUESTS) {
+                Route::new(f, op, &schema)?;
+            }
+            let _ = self.grpc_schema.set(schema);
+        }
+        Ok(())
+    }
+
+    /// The files from which the gRPC client has its services.
+    pub fn proto_files(&self) -> &[PathBuf] {
+        let schema = self
+            .read_grpc_schema()
+            .ok()
+            .and_then(|()| self.grpc_schema.get());
+        schema.map_or(&[], |it| &it.files)
+    }
+}
+
+impl GrpcClient {
+    pub fn new(
+        location: ClientLocation,
+        api: &GrpcApi,
+        schema: SharedSchema,
+        render: impl Fn(&Template) -> String,
+    ) -> Result<GrpcClient, String> {
+        let url = render(&api.url);
+        let server = url.strip_prefix("http://").or(url.strip_prefix("https://"));
+        let server = server.unwrap_or(&url).trim_end_matches('/').parse().map_err(|_| {
+            "the `url` in [client.grpc] must have the form http://IP:PORT or https://IP:PORT"
+        })?;
+        let mut ops = api.ops.clone();
+        ops.entry(REQUESTS.to_owned()).or_default();
+        for body in ops.values_mut().flat_map(|op| &mut op.body) {
+            *body = render(body).into();
+        }
+        let metadata = api.metadata.iter().map(|(name, value)| {
+            Ok((
+                name.parse().map_err(|_| wrong_metadata(name))?,
+                render(value).into(),
+            ))
+        });
+        let node = location.node_of(server);
+        Ok(GrpcClient {
+            is_own_node: node == Some(location.node),
+            channel: Channel::new(location, server),
+            metadata: metadata.collect::<Result<_, String>>()?,
+            routes: BTreeMap::new(),
+            schema,
+            node,
+            ops,
+        })
+    }
+
+    async fn make(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
+        let f = if matches!(call, Call::Grammar { .. }) { REQUESTS } else { call.f() };
+        let op = match (self.ops.get(f), call) {
+            (_, Call::Grammar { call }) if call.is_local() && !self.is_own_node => {
+                return Ok(declined("the URL does not lead to this node"));
+            }
+            (Some(op), _) => op,
+            (None, Call::Custom { .. }) => {
+                let problem = format!("the target file has no [client.grpc.ops.{f}]");
+                return Err(NoResponse::Invalid(problem));
+            }
+            (None, _) => return Ok(unsupported(call)),
+        };
+        for (name, template) in &self.metadata {
+            let value = template
+                .render(|it| argument(call, it).map(|it| in_url(&it)))
+                .parse();
+            let value = value.map_err(|_| NoResponse::Invalid(wrong_metadata(name.as_str())))?;
+            self.channel.metadata.insert(name, value);
+        }
+        let schema = match self.schema.get() {
+            Some(schema) => schema,
+            None => {
+                let reflected = reflection::schema(&mut self.channel).await?;
+                self.schema.get_or_init(|| reflected)
+            }
+        };
+        if let Call::Grammar { call } = call {
+            let asked = requests::ask(&mut self.channel, schema, op, &call.requests()).await;
+            return asked.map(answered);
+        }
+        if !self.routes.contains_key(f) {
+            self.routes
+                .insert(f, Route::new(f, op, schema).map_err(NoResponse::Invalid)?);
+        }
+        self.routes[f].make(&mut self.channel, call).await
+    }
+}
+
+fn wrong_metadata(name: &str) -> String {
+    format!("`metadata.{name}` in [client.grpc] is not valid; expected an HTTP header")
+}
+
+impl Client for GrpcClient {
+    fn contacted(&self) -> Option<NodeId> {
+        self.node
+    }
+
+    fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
+        Box::pin(async { self.make(call).await.unwrap_or_else(|it| it.outcome(call)) })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! Sends the requests of a grammar, each of which is `Service/Method body`.
+
+use faultbench_checkers::Value;
+use faultbench_workloads::grammar::refusal;
+
+use super::channel::{Channel, Status};
+use super::messages;
+use super::schema::{Schema, full_name};
+use crate::targets::description::grpc::{GrpcOp, StatusCode};
+use crate::targets::json_calls::error_in;
+use crate::targets::responses::{NoResponse, document, first_word, record};
+use crate::text::shell::excerpt;
+
+/// Stores also give these for a conflict, or if the node does not lead.
+const TEMPORARY: [StatusCode; 2] = [StatusCode::FailedPrecondition, StatusCode::Aborted];
+
+pub async fn ask(
+    channel: &mut Channel,
+    schema: &Schema,
+    rules: &GrpcOp,
+    requests: &[&str],
+) -> Result<Vec<Value>, NoResponse> {
+    let mut responses = Vec::new();
+    for request in requests {
+        let response = response(channel, schema, rules, request).await;
+        responses.push(response.map_err(|it| it.after(&responses))?);
+    }
+    Ok(responses)
+}
+
+async fn response(
+    channel: &mut Channel,
+    schema: &Schema,
+    rules: &GrpcOp,
+    request: &str,
+) -> Result<Value, NoResponse> {
+    let invalid = |problem: String| NoResponse::invalid(request, &problem);
+    let (method, body) = first_word(request);
+    let method = schema.method(method).map_err(invalid)?;
+    let sent = messages::encode(&method, body).map_err(invalid)?;
+    let body = match channel.call(&full_name(&method), &sent).await? {
+        Ok(received) => messages::decode(&method, received)?,
+        Err(status) => return refused(rules, &status),
+    };
+    match rules.error.as_ref().and_then(|it| error_in(&body, it)) {
+        Some(error) => Err(NoResponse::InDoubt(excerpt(&error))),
+        // By itself, a message whose only field is `error` would look like a refusal.
+        None => Ok(record([("body", document(&body))])),
+    }
+}
+
+fn refused(rules: &GrpcOp, status: &Status) -> Result<Value, NoResponse> {
+    let (code, why) = (&status.code, status.to_string());
+    if rules.declined.contains(code) {
+        Ok(refusal(&why))
+    } else if rules
+        .unavailable
+        .as_deref()
+        .unwrap_or(&TEMPORARY)
+        .contains(code)
+    {
+        Err(NoResponse::NoEffect(why))
+    } else if super::route::REJECTED.contains(code) && !TEMPORARY.contains(code) {
+        Ok(refusal(&why))
+    } else {
+        Err(NoResponse::InDoubt(why))
+    }
+}

@@ -1,0 +1,208 @@
+//! The services of a gRPC server, from `.proto` files or descriptors.
+//!
+//! Custom options do not change the wire format. They are dropped, so that users need not collect
+//! the files that define them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::{
+    DescriptorProto, EnumDescriptorProto, FileDescriptorProto, FileDescriptorSet,
+};
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+
+use crate::text::names;
+
+const FILE_BYTES_MAX: u64 = 64 << 20;
+
+#[derive(Debug, Clone)]
+pub struct Schema {
+    pool: DescriptorPool,
+    /// The files that it was read from, including imports.
+    pub files: Vec<PathBuf>,
+}
+
+/// `package.Service/Method`.
+pub fn full_name(method: &MethodDescriptor) -> String {
+    format!("{}/{}", method.parent_service().full_name(), method.name())
+}
+
+/// Whether this is a file of the well-known types.
+pub fn is_built_in(import: &str) -> bool {
+    DescriptorPool::global().get_file_by_name(import).is_some()
+}
+
+impl Schema {
+    /// A file whose name does not end in `.proto` is a descriptor set.
+    pub fn read(given: &[PathBuf]) -> Result<Schema, String> {
+        let mut files = Vec::new();
+        let add = |files: &mut Vec<PathBuf>, path| {
+            files.extend(Some(path).filter(|it| !files.contains(it)));
+        };
+        for path in given {
+            add(
+                &mut files,
+                path.canonicalize().map_err(|it| unreadable(path, it))?,
+            );
+        }
+        let (listed, mut parsed, mut next) = (files.clone(), Vec::new(), 0);
+        while let Some(path) = files.get(next).cloned() {
+            next += 1;
+            let bytes = contents(&path)?;
+            if path.extension().is_none_or(|it| it != "proto") {
+                let expected = "expected a name that ends in .proto, or a descriptor set";
+                let set = FileDescriptorSet::decode(&*bytes);
+                parsed.extend(set.map_err(|_| unreadable(&path, expected))?.file);
+                continue;
+            }
+            let mut file = parse(&path.to_string_lossy(), &String::from_utf8_lossy(&bytes))?;
+            for import in file.dependency.iter_mut().filter(|it| !is_built_in(it)) {
+                if let Some(found) = find(Path::new(import), &path, &listed) {
+                    *import = found.to_string_lossy().into_owned();
+                    add(&mut files, found);
+                }
+            }
+            parsed.push(file);
+        }
+        Schema::link(parsed).map(|it| Schema { files, ..it })
+    }
+
+    /// A missing import is an error only if one of its types is used.
+    pub fn link(mut files: Vec<FileDescriptorProto>) -> Result<Schema, String> {
+        let mut known = BTreeSet::new();
+        files.retain(|it| !is_built_in(it.name()) && known.insert(it.name().to_owned()));
+        files.iter_mut().for_each(drop_options);
+        let imports = files.iter().flat_map(|it| it.dependency.clone());
+        let absent =
+            Vec::from_iter(imports.filter(|it| !is_built_in(it) && known.insert(it.clone())));
+        files.extend(absent.iter().map(|it| FileDescriptorProto {
+            name: Some(it.clone()),
+            ..FileDescriptorProto::default()
+        }));
+        let mut pool = DescriptorPool::global();
+        pool.add_file_descriptor_protos(files)
+            .map_err(|error| match absent.is_empty() {
+                true => format!("{error:?}"),
+                false => format!(
+                    "{error:?}; list its file too. These imports were not found: {}",
+                    absent.join(", ")
+                ),
+            })?;
+        let files = Vec::new();
+        Ok(Schema { pool, files })
+    }
+
+    pub fn methods(&self) -> impl Iterator<Item = MethodDescriptor> {
+        self.pool
+            .services()
+            .flat_map(|it| Vec::from_iter(it.methods()))
+    }
+
+    /// The package and the service may be left out if only one method fits.
+    pub fn method(&self, name: &str) -> Result<MethodDescriptor, String> {
+        let dotted = name.trim_start_matches('/').replace('/', ".");
+        if let Some(exact) = self.methods().find(|it| it.full_name() == dotted) {
+            return Ok(exact);
+        }
+        let end = format!(".{dotted}");
+        match &Vec::from_iter(self.methods().filter(|it| it.full_name().ends_with(&end)))[..] {
+            [only] => Ok(only.clone()),
+            [] => {
+                let known = Vec::from_iter(self.methods().map(|it| self.short_name(&it)));
+                Err(names::missing(
+                    "method",
+                    name,
+                    known.iter().map(String::as_str),
+                ))
+            }
+            several => Err(format!(
+                "{name:?} fits several methods; choose from {}",
+                Vec::from_iter(several.iter().map(full_name)).join(", ")
+            )),
+        }
+    }
+
+    /// `Service/Method`, with the package only if another one has such a service.
+    pub fn short_name(&self, method: &MethodDescriptor) -> String {
+        let service = method.parent_service().name();
+        match self
+            .pool
+            .services()
+            .filter(|it| it.name() == service)
+            .count()
+        {
+            1 => format!("{service}/{}", method.name()),
+            _ => full_name(method),
+        }
+    }
+}
+
+fn unreadable(path: &Path, problem: impl std::fmt::Display) -> String {
+    format!("cannot read {}: {problem}", path.display())
+}
+
+/// Reads a file that describes an API.
+pub fn contents(path: &Path) -> Result<Vec<u8>, String> {
+    if path
+        .metadata()
+        .is_ok_and(|it| !it.is_file() || it.len() > FILE_BYTES_MAX)
+    {
+        return Err(unreadable(
+            path,
+            format!("expected a file of at most {FILE_BYTES_MAX} bytes"),
+        ));
+    }
+    fs::read(path).map_err(|it| unreadable(path, it))
+}
+
+pub fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {
+    // Only the debug form of the error has its line.
+    let file = protox::file::File::from_source(name, source).map_err(|it| format!("{it:?}"))?;
+    Ok(file.file_descriptor_proto().clone())
+}
+
+/// Looks among the listed files, and from each directory above the importing file. Then it tries
+/// again without the import's first directories, which are often the name of a Go module.
+fn find(import: &Path, importer: &Path, listed: &[PathBuf]) -> Option<PathBuf> {
+    let mut ends = (0..import.iter().count()).map(|n| PathBuf::from_iter(import.iter().skip(n)));
+    ends.find_map(|end| {
+        let near = importer
+            .ancestors()
+            .filter_map(|it| it.join(&end).canonicalize().ok());
+        let listed = listed.iter().filter(|it| it.ends_with(&end)).cloned();
+        near.chain(listed).find(|it| it != importer)
+    })
+}
+
+/// Keeps the standard options of fields and enums, such as `json_name` and `allow_alias`.
+fn drop_options(file: &mut FileDescriptorProto) {
+    fn of_enum(it: &mut EnumDescriptorProto) {
+        if let Some(options) = &mut it.options {
+            options
+                .uninterpreted_option
+                .retain(|it| !it.name.iter().any(|it| it.is_extension));
+        }
+        it.value.iter_mut().for_each(|it| it.options = None);
+    }
+    fn of_message(it: &mut DescriptorProto) {
+        let own = it.options.iter_mut().map(|it| &mut it.uninterpreted_option);
+        let of_fields = it.field.iter_mut().flat_map(|it| &mut it.options);
+        for options in own.chain(of_fields.map(|it| &mut it.uninterpreted_option)) {
+            options.retain(|it| !it.name.iter().any(|it| it.is_extension));
+        }
+        it.extension.clear();
+        it.oneof_decl.iter_mut().for_each(|it| it.options = None);
+        it.enum_type.iter_mut().for_each(of_enum);
+        it.nested_type.iter_mut().for_each(of_message);
+    }
+    file.options = None;
+    file.extension.clear();
+    file.enum_type.iter_mut().for_each(of_enum);
+    file.message_type.iter_mut().for_each(of_message);
+    for service in &mut file.service {
+        service.options = None;
+        service.method.iter_mut().for_each(|it| it.options = None);
+    }
+}

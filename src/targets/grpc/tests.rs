@@ -1,0 +1,176 @@
+//! The end-to-end tests have real servers. These need replies that a real one does not give on
+//! demand.
+
+use faultbench_checkers::Value;
+use faultbench_workloads::Failure;
+use hyper::{HeaderMap, Response};
+use proptest::prelude::*;
+use serde_json::json;
+
+use super::*;
+use crate::targets::mock_server;
+use crate::targets::responses::text;
+
+const PROTO: &str = r#"syntax = "proto3";
+package a.b;
+import "absent/options.proto";
+import "google/protobuf/wrappers.proto";
+option (absent.fast) = true;
+service Store {
+  rpc Echo(Row) returns (Row) { option (absent.http) = { post: "/" }; }
+  rpc Many(stream Row) returns (stream Row);
+}
+service Other { rpc Many(Row) returns (Row); }
+message Row {
+  bytes row_key = 1 [(absent.nullable) = false];
+  string value = 2;
+  bool found = 3;
+  repeated Row rows = 4;
+  map<string, google.protobuf.BytesValue> tags = 5;
+  int64 number = 6;
+}"#;
+const READ: Call = Call::Read { key: 7 };
+const WRITE: Call = Call::Write { key: 7, value: 2 };
+
+fn schema() -> Schema {
+    Schema::link(vec![schema::parse("a.proto", PROTO).unwrap()]).unwrap()
+}
+
+/// A server echoes the request, and ends with the status in the metadata `end`.
+async fn made(op: &str, end: &str, call: &Call) -> Outcome {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let location = mock_server::location_of(listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        let mut open = h2::server::handshake(listener.accept().await.unwrap().0)
+            .await
+            .unwrap();
+        let (mut request, mut respond) = open.accept().await.unwrap().unwrap();
+        tokio::spawn(async move { open.accept().await });
+        let body = request.body_mut().data().await.unwrap().unwrap();
+        let end = request.headers()["end"].clone();
+        if let Some(reason) = end.to_str().unwrap().strip_prefix("reset ") {
+            return respond.send_reset(reason.parse::<u32>().unwrap().into());
+        }
+        let mut stream = respond.send_response(Response::new(()), false).unwrap();
+        stream.send_data(body, false).unwrap();
+        let trailers = HeaderMap::from_iter([(HeaderName::from_static("grpc-status"), end)]);
+        stream.send_trailers(trailers).unwrap();
+    });
+    let f = call.f();
+    let api =
+        format!("url = '127.0.0.1:1'\nmetadata.end = '{end}'\n[ops.{f}]\nmethod = 'Echo'\n{op}");
+    let (api, schema) = (toml::from_str(&api).unwrap(), Arc::new(schema().into()));
+    let mut client = GrpcClient::new(location, &api, schema, |it| it.render(|_| None)).unwrap();
+    client.call(call).await
+}
+
+#[tokio::test]
+async fn a_write_has_failed_only_if_the_server_has_rejected_it() {
+    let definite = ["3", "5", "6", "7", "9", "10", "11", "12", "16", "reset 7"];
+    let others = ["none", "reset 0", "reset 7", "reset 8"].map(str::to_owned);
+    for end in (1..=17).map(|it| it.to_string()).chain(others) {
+        match made("", &end, &WRITE).await {
+            Outcome::Fail(Failure::Unavailable(_)) if definite.contains(&&*end) => {}
+            Outcome::Info(_) if !definite.contains(&&*end) => {}
+            other => panic!("{end}: {other:?}"),
+        }
+    }
+    assert_eq!(made("", "0", &WRITE).await, Outcome::Ok(None));
+    let own = "unavailable = ['UNAVAILABLE']\ndeclined = ['ALREADY_EXISTS']";
+    assert!(matches!(made(own, "14", &WRITE).await, Outcome::Fail(_)));
+    assert_eq!(
+        made(own, "10", &WRITE).await,
+        Outcome::Info("ABORTED".into())
+    );
+    assert_eq!(made(own, "6", &WRITE).await, declined("ALREADY_EXISTS"));
+}
+
+#[tokio::test]
+async fn a_missing_key_is_told_from_a_value_and_from_a_wrong_pointer() {
+    let (none, some) = (Value::Nil, Value::Int);
+    for (body, pointers, expected) in [
+        (r#"{"rowKey": {key}}"#, "'/row_key'", some(7)),
+        (
+            r#"{"rows": [{"value": "1{key}"}]}"#,
+            "'/rows/0/value'",
+            some(17),
+        ),
+        ("{}", "'/rows/0/value'", none.clone()),
+        ("{}", "'/value'", none.clone()),
+        ("{}", "'/number'\nfound = '/found'", none.clone()),
+        (r#"{"found": true}"#, "'/number'\nfound = '/found'", some(0)),
+    ] {
+        let op = format!("body = '{body}'\npointer = {pointers}");
+        assert_eq!(
+            made(&op, "0", &READ).await,
+            Outcome::Ok(Some(expected)),
+            "{op}"
+        );
+    }
+    assert_eq!(made("", "5", &READ).await, Outcome::Ok(Some(none)));
+    for op in ["pointer = '/rows/0/valeu'", r#"body = '{"valeu": 1}'"#] {
+        let outcome = made(op, "0", &READ).await;
+        assert!(matches!(outcome, Outcome::ClientBroken(it) if it.contains("mean \"value\"")));
+    }
+}
+
+#[test]
+fn a_method_needs_only_as_much_of_its_name_as_tells_it_from_others() {
+    for name in ["Echo", "Store/Echo", "/a.b.Store/Echo", "a.b.Store.Echo"] {
+        assert_eq!(schema().method(name).unwrap().name(), "Echo");
+    }
+    assert!(
+        schema()
+            .method("Many")
+            .unwrap_err()
+            .contains("a.b.Other/Many")
+    );
+    assert!(schema().method("ore/Echo").is_err());
+}
+
+#[test]
+fn imports_are_found_above_a_file_and_a_descriptor_set_gives_the_same() {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, bytes: &[u8]| {
+        let path = dir.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, bytes).map(|()| path).unwrap()
+    };
+    let source = b"import 'module/rows/row.proto';\nservice S { rpc Get(Row) returns (Row); }";
+    let service = [write("api/service.proto", source)];
+    let error = Schema::read(&service).unwrap_err();
+    assert!(
+        error.contains("'Row'") && error.contains("rows/row.proto"),
+        "{error}"
+    );
+    write("rows/row.proto", b"\nmessage {}");
+    assert!(Schema::read(&service).unwrap_err().contains("row.proto:2:"));
+    write(
+        "rows/row.proto",
+        b"import 'api/service.proto'; message Row {}",
+    );
+    let read = Schema::read(&service).unwrap();
+    assert_eq!(read.files.len(), 2);
+    let set = read.method("Get").unwrap().parent_pool().encode_to_vec();
+    assert!(
+        Schema::read(&[write("all.pb", &set)])
+            .unwrap()
+            .method("Get")
+            .is_ok()
+    );
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+    #[test]
+    fn the_bytes_of_a_response_can_be_sent_again(
+        bytes in prop::collection::vec(prop::sample::select(&b"\\x0n\n'\"\xff\0"[..]), 0..8),
+    ) {
+        let (method, key) = (schema().method("Store/Many").unwrap(), text(&bytes));
+        let body = json!([{ "row_key": key }, { "tags": { "a": key } }]);
+        let sent = messages::encode(&method, &body.to_string()).unwrap();
+        prop_assert_eq!(sent[0].get(2..).unwrap_or_default(), &bytes[..]);
+        let back = messages::decode(&method, sent.into_iter().map(Into::into).collect()).unwrap();
+        prop_assert_eq!([&back[0]["row_key"], &back[1]["tags"]["a"]], [&json!(key); 2]);
+    }
+}
