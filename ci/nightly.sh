@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases probes engine containers arm mutants kubernetes slurm)
+checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm mutants kubernetes slurm)
 
 check_builds() {
     echo "the build without default features, which has no Linux-only code"
@@ -142,6 +142,12 @@ check_databases() {
     use_release
     in_halves databases gate ci/databases.toml
     faultbench gate merge store/databases-{1,2} --junit target/databases.xml
+}
+
+check_key_value() {
+    install_packages etcd-server redis-server
+    use_release
+    faultbench gate ci/key-value.toml --jobs 4
 }
 
 # Every built-in database works in its newest version, and below a path that needs quoting.

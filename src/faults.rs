@@ -243,6 +243,11 @@ pub trait Action: fmt::Display + fmt::Debug + Send + Sync {
         self.effects().data == Data::FailedWrites
     }
 
+    /// The most that it does to the wall clocks.
+    fn clock_skew(&self) -> Option<skew::Skew> {
+        None
+    }
+
     /// The crash states that it asks for.
     fn crash_states(&self) -> Option<crash_states::CrashStates> {
         None

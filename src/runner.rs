@@ -11,6 +11,7 @@ pub mod client;
 pub mod demands;
 pub mod disks;
 mod driver;
+mod expiry;
 pub(crate) mod failures;
 pub mod faults;
 pub mod feed;
@@ -362,6 +363,7 @@ fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> 
 
 async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     enter(context, Phase::Setup);
+    expiry::record_tolerance(context);
     facts.first_op = Some(std::time::Instant::now());
     let spares = membership::spares(context.plan.faults.iter().map(|planned| &planned.fault));
     let prepared = prepare(context, facts, &spares).await;

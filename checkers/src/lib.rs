@@ -60,3 +60,5 @@ pub use history::{Op, OpType, Process, Value};
 pub use invariants::bank::{Bank, FUNCTIONS as BANK_FUNCTIONS};
 #[doc(hidden)]
 pub use invariants::dumps;
+#[doc(hidden)]
+pub use linearizable::expiring;

@@ -17,6 +17,8 @@ mod chunks;
 pub mod custom;
 mod events;
 mod evidence;
+#[doc(hidden)]
+pub mod expiring;
 mod explain;
 mod greedy;
 mod judge;

@@ -154,6 +154,10 @@ impl Action for ClockFault {
         &FAMILY
     }
 
+    fn clock_skew(&self) -> Option<Skew> {
+        Some(self.skew())
+    }
+
     fn milder(&self) -> Option<Arc<dyn Action>> {
         let half = |by: i64| Some(by / 2 / MS * MS).filter(|by| *by != 0);
         Some(Arc::new(match *self {

@@ -7,8 +7,8 @@ use faultbench_checkers::history::events::Phase;
 use super::overload::CpuMeter;
 use super::steps::{ProblemKind, RunStep, StepOutcome};
 use super::{
-    RunContext, RunFacts, Unserved, checks, disks, enter, final_reads, final_updates, recovery,
-    sequel,
+    RunContext, RunFacts, Unserved, checks, disks, enter, expiry, final_reads, final_updates,
+    recovery, sequel,
 };
 use crate::topology::node::NodeId;
 
@@ -41,7 +41,10 @@ pub(super) async fn finish(
     let had_recovered = facts.has_recovered();
     let meter = CpuMeter::start(&*context.system, &context.topology);
     enter(context, Phase::FinalReads);
-    let read = final_reads::make(context, issued, facts).await;
+    let mut read = final_reads::make(context, issued, facts).await;
+    if had_recovered && read == StepOutcome::Done && expiry::outlast_keys(context).await {
+        read = final_reads::make(context, issued, facts).await;
+    }
     facts.steps.record(RunStep::FinalReads, read, &context.stop);
     // Skip the checks if the store is down, because their errors would look like violations.
     if !had_recovered {

@@ -3,6 +3,7 @@
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 
+use faultbench_checkers::expiring::Tolerance;
 use faultbench_workloads::{Call, Outcome};
 
 use super::checks::CheckRules;
@@ -134,6 +135,11 @@ pub trait System: Send + Sync {
     /// False if the target is known not to have this call's function.
     fn supports(&self, _call: &Call) -> bool {
         true
+    }
+
+    /// How exactly the store promises to expire keys.
+    fn expiry(&self) -> Tolerance {
+        Tolerance::default()
     }
 
     /// Whether the calls go to the driver of a library.

@@ -237,6 +237,7 @@ async fn keep_until(
     {
         events.begin_activity(&selected.nodes, record.family);
     }
+    super::expiry::record_skew(context, planned, began);
     let begin = note(context, record, "begin");
     record.begin_ns = Some(begin);
     // The recording for crash states does no harm.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use faultbench_checkers::Value;
 use faultbench_workloads::call::Step;
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -55,6 +56,10 @@ fn read_of(update: &Call) -> Option<Call> {
     Some(match *update {
         Call::Write { key, .. } | Call::Inc { key } | Call::Pay { key, .. } => Call::Read { key },
         Call::Add { .. } | Call::Broadcast { .. } => Call::ReadSet,
+        Call::KeyValue { ref call } => match &**call {
+            KeyValueCall::Write { key, .. } => KeyValueCall::Read { key: key.clone() }.into(),
+            _ => return None,
+        },
         Call::Increment { .. } => Call::ReadCounter,
         Call::Txn { ref ops } => {
             let step = ops.iter().find_map(|step| match *step {
@@ -81,10 +86,15 @@ struct Reader {
 impl Reader {
     /// `None` if the node does not answer. The final reads have judged that.
     async fn answer(&mut self, context: &RunContext, read: &Call) -> Option<Value> {
+        if context.answers.is_unsupported(read) {
+            return None;
+        }
         let within = context.plan.setting.op_timeout() + context.start_allowance.get();
         match timeout(within, self.client.call(read)).await {
             Ok(Outcome::Ok(answer)) => Some(match (read, answer.unwrap_or_default()) {
                 (Call::ReadSet, Value::List(items)) => Value::Set(items),
+                // A scan may return its rows in any order.
+                (Call::KeyValue { .. }, Value::List(rows)) => Value::Set(rows),
                 (_, answer) => answer,
             }),
             Ok(Outcome::Fail(_)) => None,

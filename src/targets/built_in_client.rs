@@ -53,6 +53,7 @@ pub fn complete(file: &mut Description) -> Result<(), String> {
     if file.port == 0 {
         file.port = built_in.port;
     }
+    file.expiry = file.expiry.or(built_in.expiry);
     file.notices = file.notices.or(built_in.notices);
     file.recovery_deadline = file.recovery_deadline.or(built_in.recovery_deadline);
     file.leaderless = built_in.leaderless || !built_in.leader.is_empty();

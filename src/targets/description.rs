@@ -8,6 +8,7 @@ mod client;
 mod composed;
 pub mod container;
 mod custom;
+mod expiry;
 mod grammar;
 pub mod grpc;
 mod hosts;
@@ -207,6 +208,8 @@ pub struct Description {
     pub survives: Vec<String>,
     #[serde(default)]
     pub log: LogPatterns,
+    #[serde(default)]
+    pub expiry: expiry::Expiry,
     #[serde(default)]
     pub check: Vec<CustomCheck>,
     #[serde(default)]

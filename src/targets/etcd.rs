@@ -7,6 +7,7 @@
 mod digest;
 mod feed;
 mod gateway;
+mod key_value;
 mod kv;
 mod leadership;
 mod lock;
@@ -193,6 +194,10 @@ impl Client for Connection {
                 Call::Grammar { call: drawn } => {
                     let asked = requests::ask(&mut self.kv.gateway, drawn).await;
                     asked.map_or_else(|it| it.outcome(call), answered)
+                }
+                Call::KeyValue { call: on_strings } => {
+                    let made = key_value::make(&mut self.kv, on_strings).await;
+                    made.unwrap_or_else(|error| error.outcome(call))
                 }
                 Call::Inspect => leadership::inspect(&mut self.kv.gateway).await,
                 _ => self

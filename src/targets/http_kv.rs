@@ -4,10 +4,11 @@ mod requests;
 
 use std::collections::BTreeMap;
 
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 use hyper::Method;
-use hyper::header::HeaderName;
+use hyper::header::{CONTENT_TYPE, HeaderName};
 use serde_json::Value as Json;
 
 use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp};
@@ -22,6 +23,7 @@ use crate::topology::node::NodeId;
 
 /// The entry of `ops` whose status codes apply to the requests of a grammar.
 pub const REQUESTS: &str = "requests";
+const FORM: &str = "application/x-www-form-urlencoded";
 
 pub struct HttpClient {
     http: Http,
@@ -115,9 +117,18 @@ impl HttpClient {
             return asked.map_or_else(|it| it.outcome(call), answered);
         }
         let path = route.path.render(encoded);
-        let body = route
-            .body
-            .render(|name| argument(call, name).map(|json| json.to_string()));
+        let is_form = self
+            .http
+            .headers
+            .get(CONTENT_TYPE)
+            .is_some_and(|it| it == FORM);
+        let body = match call.as_key_value() {
+            Some(KeyValueCall::Delete { .. }) if route.rules.body.is_none() => String::new(),
+            Some(_) if is_form => route.body.render(encoded),
+            _ => route
+                .body
+                .render(|name| argument(call, name).map(|json| json.to_string())),
+        };
         match self
             .http
             .ask(route.method.clone(), &path, body.into_bytes())
@@ -155,14 +166,20 @@ impl Route {
             .to_uppercase()
             .parse()
             .map_err(|_| format!("{method:?} is not an HTTP method"))?;
-        if op
-            .pointer
-            .as_ref()
-            .is_some_and(|pointer| !pointer.is_empty() && !pointer.starts_with('/'))
-        {
-            return Err(format!(
-                "the `pointer` of `{f}` must start with a slash, as in /node/value"
-            ));
+        let pointers = [
+            ("pointer", &op.pointer),
+            ("row-key", &op.row_key),
+            ("row-value", &op.row_value),
+        ];
+        for (field, pointer) in pointers {
+            if pointer
+                .as_ref()
+                .is_some_and(|it| !it.is_empty() && !it.starts_with('/'))
+            {
+                return Err(format!(
+                    "the `{field}` of `{f}` must start with a slash, as in /node/value"
+                ));
+            }
         }
         let path = match op.path.as_ref().map(render) {
             Some(query) if query.starts_with('?') => {
@@ -214,8 +231,14 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         return declined(status);
     }
     let had_no_effect = status.is_client_error() && !IN_DOUBT.contains(&code);
+    let may_be_missing = match call.as_key_value() {
+        Some(KeyValueCall::Delete { .. } | KeyValueCall::Cas { .. }) => true,
+        // A wrong path must not look like an empty store.
+        Some(KeyValueCall::Scan { .. }) => false,
+        _ => call.is_read(),
+    };
     let document = serde_json::from_slice::<Json>(&answer.body);
-    let outcome = if is_in(&rules.missing, call.is_read() && code == 404) {
+    let outcome = if is_in(&rules.missing, may_be_missing && code == 404) {
         json_calls::missing(call)
     } else if is_in(&rules.unavailable, had_no_effect) {
         return unavailable(status);
@@ -225,6 +248,8 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         let pointers = Pointers {
             result: rules.pointer.as_deref(),
             error: rules.error.as_deref(),
+            row_key: rules.row_key.as_deref(),
+            row_value: rules.row_value.as_deref(),
         };
         json_calls::outcome(call, pointers, document.as_ref().ok())
     };

@@ -1,5 +1,6 @@
 //! Calls as JSON, whatever carries them: the arguments of a request, and the result in a response.
 
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::Value as Json;
 
@@ -14,6 +15,9 @@ pub struct Pointers<'a> {
     pub result: Option<&'a str>,
     /// An error in a successful response.
     pub error: Option<&'a str>,
+    /// The key within each row of a scan. Without these two, a row is `[key, value]`.
+    pub row_key: Option<&'a str>,
+    pub row_value: Option<&'a str>,
 }
 
 /// A response that lacks the call's result.
@@ -31,14 +35,20 @@ impl NoResult {
 
 /// The value of a placeholder such as `{key}`.
 pub fn argument(call: &Call, placeholder: &str) -> Option<Json> {
-    let value = json::of(&call.value());
-    match placeholder {
-        "key" => Some(json::of(&call.key().unwrap_or_default())),
-        "value" => Some(value),
-        "old" => value.get(0).cloned(),
-        "new" => value.get(1).cloned(),
-        _ => None,
-    }
+    let strings = call.as_key_value();
+    let value = || strings.map_or_else(|| json::of(&call.value()), KeyValueCall::argument);
+    Some(match (placeholder, strings) {
+        ("value", Some(KeyValueCall::PutWithTtl { value, .. })) => value.text().into(),
+        ("ttl", Some(KeyValueCall::PutWithTtl { ttl_s, .. })) => (*ttl_s).into(),
+        ("ttl-ms", Some(KeyValueCall::PutWithTtl { ttl_s, .. })) => {
+            (u64::from(*ttl_s) * 1000).into()
+        }
+        ("key", _) => json::of(&call.key().unwrap_or_default()),
+        ("value", _) => value(),
+        ("old" | "from", _) => value().get_mut(0)?.take(),
+        ("new" | "to", _) => value().get_mut(1)?.take(),
+        _ => return None,
+    })
 }
 
 /// The outcome of a successful response. `document` is `None` if the response is not JSON.
@@ -54,11 +64,34 @@ pub fn outcome(
         return Ok(Outcome::Ok(None));
     }
     let result = document.and_then(|it| it.pointer(pointers.result.unwrap_or_default()));
-    with_result(call, result.map(unquoted).as_ref())
+    match (call.as_key_value(), result) {
+        (Some(KeyValueCall::Scan { .. }), Some(Json::Array(rows))) => {
+            with_result(call, Some(&as_pairs(rows, pointers)?))
+        }
+        (Some(_), _) => with_result(call, result),
+        (None, _) => with_result(call, result.map(unquoted).as_ref()),
+    }
+}
+
+fn as_pairs(rows: &[Json], pointers: Pointers<'_>) -> Result<Json, NoResult> {
+    let parts = [
+        pointers.row_key.unwrap_or("/0"),
+        pointers.row_value.unwrap_or("/1"),
+    ];
+    let pair =
+        |row: &Json| -> Option<Json> { parts.iter().map(|it| row.pointer(it).cloned()).collect() };
+    let expected = "a list of rows, each with a key at `row-key` and a value at `row-value`";
+    rows.iter()
+        .map(pair)
+        .collect::<Option<Json>>()
+        .ok_or(NoResult { expected })
 }
 
 /// The outcome of a response which says that there is no such key.
 pub fn missing(call: &Call) -> Result<Outcome, NoResult> {
+    if call.as_key_value().is_some() && !call.is_read() {
+        return Ok(declined("there is no such key"));
+    }
     with_result(call, Some(&Json::Null))
 }
 
@@ -84,4 +117,47 @@ pub fn error_in(document: &Json, pointer: &str) -> Option<String> {
 fn unquoted(found: &Json) -> Json {
     let number = found.as_str().and_then(|text| text.parse::<i64>().ok());
     number.map_or_else(|| found.clone(), Json::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use faultbench_workloads::key_value::Payload;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_lifetime_comes_in_either_unit() {
+        let (key, value) = ("kv-a".to_owned(), Payload(7));
+        let call = KeyValueCall::PutWithTtl {
+            key,
+            value,
+            ttl_s: 2,
+        }
+        .into();
+        let found = ["key", "value", "ttl", "ttl-ms"].map(|it| argument(&call, it));
+        assert_eq!(json!(found), json!(["kv-a", value.text(), 2, 2000]));
+    }
+
+    #[test]
+    fn rows_may_be_pairs_or_records_or_a_map() {
+        let (from, to) = ("kv-a".to_owned(), "kv-c".to_owned());
+        let (scan, text) = (KeyValueCall::Scan { from, to }.into(), Payload(7).text());
+        let plain = Pointers::default();
+        let named = Pointers {
+            row_key: Some("/k"),
+            row_value: Some("/v"),
+            ..plain
+        };
+        let records = json!([{"k": "kv-a", "v": text}, {"k": "kv-b", "v": ""}]);
+        assert!(outcome(&scan, plain, Some(&records)).is_err());
+        for (pointers, rows) in [
+            (plain, json!([["run/kv-a", text], ["run/kv-b", ""]])),
+            (plain, json!({"kv-a": text, "kv-b": ""})),
+            (named, records),
+        ] {
+            let expected = Outcome::Ok(json::value(&json!([["kv-a", 7], ["kv-b", 0]])));
+            assert_eq!(outcome(&scan, pointers, Some(&rows)).unwrap(), expected);
+        }
+    }
 }

@@ -269,6 +269,9 @@ pub(super) fn request(id: u64, call: &Call) -> Json {
     } else if let Some(key) = call.key() {
         request["key"] = json::of(&key);
     }
+    if let Call::KeyValue { call } = call {
+        request["value"] = call.argument();
+    }
     if let Call::Grammar { call } = call {
         (request["f"], request["value"]) = ("requests".into(), call.requests().into());
     }

@@ -6,6 +6,7 @@
 //! - The store must have served requests during at least one fault that left a majority of nodes
 //!   connected, if there were such faults.
 
+use faultbench_checkers::expiring;
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 
 use super::{Cause, Part, VerdictInputs, asked};
@@ -74,6 +75,8 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
             None => asked::stored_data(&mut part, setting, statistics),
         }
     }
+    let report = findings.report.filter(|_| drawn.is_some() && part.ok());
+    part.add(Cause::TooFewReads, report.and_then(expiring::untested));
     asked::faults(&mut part, findings.setting, facts);
     if part.ok() {
         asked::ends(&mut part, facts);

@@ -47,6 +47,7 @@ const BEYOND_LOST_WRITES: &[&str] = &[
     "unexpected",
     "unexpected-account",
     "unexpected-payment",
+    "wrong-scan",
     // The write has failed, or was never committed.
     "G1a",
     "G1b",

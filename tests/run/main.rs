@@ -40,6 +40,7 @@ mod hosts;
 mod html;
 #[cfg(target_os = "linux")]
 mod kept;
+mod key_value;
 #[cfg(target_os = "linux")]
 mod lab;
 #[cfg(target_os = "linux")]
@@ -164,6 +165,7 @@ fn main() -> std::process::ExitCode {
         selftest::TESTS,
         logs::TESTS,
         kept::TESTS,
+        key_value::TESTS,
         starts::TESTS,
         steps::TESTS,
         grammars::TESTS,

@@ -5,6 +5,8 @@ use faultbench_checkers::Value;
 
 use crate::call::{Call, Step, ints};
 
+pub(crate) const NO_VALUE: &str = "no value; report a declined call as `fail`";
+
 /// The type of a call's result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Returns {
@@ -58,15 +60,17 @@ impl Returns {
             Call::Watch { .. } | Call::Rewind { .. } => Returns::Events,
             Call::Inspect => Returns::Leader,
             Call::Breaker => Returns::States,
-            Call::Echo { .. } | Call::Send { .. } | Call::Poll { .. } | Call::Storage { .. } => {
-                Returns::Anything
-            }
+            Call::Echo { .. }
+            | Call::Send { .. }
+            | Call::Poll { .. }
+            | Call::Storage { .. }
+            | Call::KeyValue { .. } => Returns::Anything,
         }
     }
 
     fn in_words(self) -> &'static str {
         match self {
-            Returns::Nothing => "no value; report a declined call as `fail`",
+            Returns::Nothing => NO_VALUE,
             Returns::Revision => "the change's revision (a whole number) or null",
             Returns::Events => {
                 "a list of [revision, value] pairs of whole numbers (the value of a delete is \
@@ -101,6 +105,9 @@ impl Call {
     /// for calls that have no result. The error describes the expected value.
     pub fn returned(&self, value: Option<&Value>) -> Result<Option<Value>, &'static str> {
         if let Call::Storage { call } = self {
+            return call.returned(value);
+        }
+        if let Call::KeyValue { call } = self {
             return call.returned(value);
         }
         let returns = Returns::of(self);

@@ -1,7 +1,9 @@
 //! The calls that a client can make, and their representation in a history.
 
 pub(crate) mod grammar;
+pub(crate) mod key_value;
 pub(crate) mod storage;
+mod value_text;
 
 use faultbench_checkers::Value;
 use faultbench_checkers::history::json;
@@ -10,6 +12,7 @@ use serde_json::Value as Json;
 
 use crate::name::Name;
 use grammar::GrammarCall;
+use key_value::KeyValueCall;
 use storage::StorageCall;
 
 /// A client request. Each target translates calls to its own protocol. In a history, a call is
@@ -83,6 +86,8 @@ pub enum Call {
     Storage { call: StorageCall },
     /// Requests in the store's own syntax.
     Grammar { call: Box<GrammarCall> },
+    /// A call on keys and values that are strings.
+    KeyValue { call: Box<KeyValueCall> },
 }
 
 /// A past revision. Only the client knows its number.
@@ -209,6 +214,7 @@ impl Call {
             Call::Custom { call } => call.f,
             Call::Storage { call } => call.f(),
             Call::Grammar { call } => call.f(),
+            Call::KeyValue { call } => call.f(),
             Call::Write { .. } | Call::Put { .. } => "write",
             Call::Watch { .. } => "watch",
             Call::Delete { .. } => "delete",
@@ -236,6 +242,13 @@ impl Call {
         }
     }
 
+    pub fn as_key_value(&self) -> Option<&KeyValueCall> {
+        match self {
+            Call::KeyValue { call } => Some(call),
+            _ => None,
+        }
+    }
+
     /// Whether the call is read-only. An error in a read-only call is always a definite failure.
     pub fn is_read(&self) -> bool {
         match self {
@@ -245,6 +258,7 @@ impl Call {
             Call::Storage { call } => {
                 matches!(call, StorageCall::Get(_) | StorageCall::Scan { .. })
             }
+            Call::KeyValue { call } => call.is_read(),
             Call::Rewind { .. } | Call::Revision => true,
             _ => matches!(self.f(), "read" | "inspect" | "breaker" | "watch"),
         }
@@ -269,6 +283,7 @@ impl Call {
             | Call::Acquire { lock: key }
             | Call::Release { lock: key } => Some(Value::Int(*key)),
             Call::Grammar { call } => Some(Value::str(&call.group()?.to_string())),
+            Call::KeyValue { call } => call.key().map(Value::str),
             Call::Custom { call } => json::value(call.key.as_ref()?),
             _ => None,
         }
@@ -281,6 +296,9 @@ impl Call {
             Call::Custom { ref call } => json::value(&call.value).unwrap_or_default(),
             Call::Storage { ref call } => call.value(),
             Call::Grammar { ref call } => call.value(),
+            Call::KeyValue { ref call } => {
+                json::value(&call.argument_with(|it| it.0.into())).unwrap_or_default()
+            }
             Call::Increment { by } | Call::Pay { amount: by, .. } => Value::Int(by),
             Call::Enqueue { element } => Value::Int(element),
             Call::Write { value, .. } | Call::Put { value, .. } => Value::Int(value),

@@ -43,6 +43,9 @@ impl Call {
 
     /// Whether a workload is still worth running with a client that lacks this call.
     pub fn is_optional(&self) -> bool {
+        if let Call::KeyValue { call } = self {
+            return call.is_optional();
+        }
         matches!(
             self,
             Call::Cas { .. }

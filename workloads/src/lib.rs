@@ -14,6 +14,7 @@ pub mod custom;
 #[doc(hidden)]
 pub mod grammar;
 pub mod health;
+pub mod key_value;
 pub mod kv_mixed;
 pub mod last_write;
 pub mod leader_election;

@@ -4,9 +4,9 @@ use crate::custom::CustomWorkload;
 use crate::suite::{self, Suite};
 use crate::workload::{Workload, WorkloadKind};
 use crate::{
-    bank, breaker, counter, health, kv_mixed, last_write, leader_election, lock, maelstrom,
-    monotonic, payments, queue, ranges, register, sessions, set, storage, transactions, unique_ids,
-    watch,
+    bank, breaker, counter, health, key_value, kv_mixed, last_write, leader_election, lock,
+    maelstrom, monotonic, payments, queue, ranges, register, sessions, set, storage, transactions,
+    unique_ids, watch,
 };
 
 /// The workloads that a client can support.
@@ -35,6 +35,11 @@ pub const WORKLOADS: &[WorkloadKind] = &[
         name: "counter",
         about: "increments and reads a counter; no acknowledged increment is ever lost",
         build: || Box::new(counter::Counter),
+    },
+    WorkloadKind {
+        name: key_value::NAME,
+        about: "writes, deletes, scans and expiry of strings; linearizable, and keys expire on time",
+        build: || Box::new(key_value::KeyValues),
     },
     WorkloadKind {
         name: "kv-mixed",

@@ -10,7 +10,6 @@ use crate::invariants::{
     leader_per_term, lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys,
     set, storage, total_queue, unique_ids, watch,
 };
-use crate::linearizable::Linearizable;
 use crate::linearizable::models::drains::Drains;
 use crate::linearizable::models::versioned::{Numbering, VersionedRegisters};
 use crate::linearizable::models::{
@@ -19,6 +18,7 @@ use crate::linearizable::models::{
 };
 use crate::linearizable::register::Registers;
 use crate::linearizable::vocabulary::Vocabulary;
+use crate::linearizable::{Linearizable, expiring};
 use crate::transactions::{self, Counter, List, Ranges, Register, Set, Transactions};
 pub use kind::ModelKind;
 
@@ -122,6 +122,14 @@ pub static MODELS: &[ModelKind] = &[
         ],
         judged: Judged::Objects,
         build: |params| linearizable(KeyValues::new(params), params),
+    },
+    ModelKind {
+        name: expiring::NAME,
+        aliases: &[],
+        about: "keys with deletes, scans and lifetimes; each is linearizable and expires on time",
+        functions: expiring::FUNCTIONS,
+        judged: Judged::Invariant,
+        build: |_| Box::<expiring::ExpiringKeys>::default(),
     },
     ModelKind {
         name: "counter",

@@ -15,6 +15,7 @@ use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
 use crate::history::events::says_sessions_only;
 use crate::invariants::{dumps, lock_safety};
+use crate::linearizable::expiring::{self, Tolerance};
 use crate::{Op, OpType, Value};
 
 /// The user's explicit choices. Fields left as `None` are inferred.
@@ -80,6 +81,8 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let model = asked.model.or(ops.iter().any(is_command).then_some(&SUITE));
     let is_grammar = |op: &Op| op.f == dumps::GRAMMAR && op.process.client().is_none();
     let model = model.or(ops.iter().any(is_grammar).then_some(&DUMPS));
+    let has_expiry = |op: &Op| op.f == expiring::PUT_WITH_TTL || Tolerance::is_in(op);
+    let model = model.or(model_named(expiring::NAME).filter(|_| ops.iter().any(has_expiry)));
     let asked = Asked { model, ..asked };
     let mut first = Words {
         named_clients: words::name_clients(ops),

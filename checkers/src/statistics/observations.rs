@@ -29,6 +29,7 @@ const UPDATES: &[&str] = &[
     "open",
     "push",
     "put",
+    "put-with-ttl",
     "release",
     "remove",
     "send",
@@ -91,7 +92,7 @@ pub(super) enum Effect {
 impl Effect {
     pub fn of(f: &str) -> Effect {
         match f {
-            "acquire" | "cas" => Effect::MayBeDeclined,
+            "acquire" | "cas" | "put-if-absent" => Effect::MayBeDeclined,
             _ if UPDATES.contains(&f) => Effect::Updates,
             _ if READS.contains(&f) => Effect::Reads,
             _ => Effect::Other,
@@ -109,7 +110,7 @@ impl Observer {
 
     /// Whether the operation queries state that an update could have changed.
     pub fn asks(self, op: &Op) -> bool {
-        match of_transaction(&op.value).filter(|_| op.f != "read") {
+        match of_transaction(&op.value).filter(|_| !has_rows(op)) {
             Some((reads, _)) => reads > 0,
             None => self.has_no_reads || !UPDATES.contains(&op.f.as_ref()),
         }
@@ -139,8 +140,7 @@ impl Observer {
             };
         }
         if matches!(op.value, Value::List(_) | Value::Packed(_))
-            // The rows of a read, such as `["ann" 5]`, are no steps.
-            && op.f != "read"
+            && !has_rows(op)
             && let Some((reads, writes)) = of_transaction(&op.value)
         {
             return Seen {
@@ -160,6 +160,11 @@ impl Observer {
             is_update: self.has_no_updates || effect != Effect::Reads,
         }
     }
+}
+
+/// The rows of a read, such as `["ann" 5]`, are no steps of a transaction.
+fn has_rows(op: &Op) -> bool {
+    op.f == "read" || op.f == "scan"
 }
 
 /// Whether an answer has more than what an empty store says.

@@ -22,6 +22,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::expiring::Tolerance;
 use faultbench_workloads::{Call, Workload};
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
@@ -249,6 +250,10 @@ impl System for Hosts {
         let log = self.clients.logs[node.0].join(CLIENT_LOG);
         let is_program = matches!(self.target.description.client, ClientKind::Command(_));
         is_program.then(|| log::failure_excerpt(&[log]))
+    }
+
+    fn expiry(&self) -> Tolerance {
+        self.target.description.expiry.tolerance()
     }
 
     fn supports(&self, call: &Call) -> bool {

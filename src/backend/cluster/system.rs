@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use faultbench_checkers::expiring::Tolerance;
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
@@ -47,6 +48,10 @@ impl System for Cluster {
 
     fn is_idle(&self, node: NodeId) -> bool {
         !self.members[node.0].lock().is_busy()
+    }
+
+    fn expiry(&self) -> Tolerance {
+        self.target.description.expiry.tolerance()
     }
 
     fn supports(&self, call: &Call) -> bool {

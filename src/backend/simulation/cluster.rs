@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::expiring::Tolerance;
 use faultbench_stores::StoreKind;
 use faultbench_stores::protocol::{ClientError, Op, Reply, Status, Token};
 use faultbench_stores::simulation::Nodes;
@@ -173,6 +174,10 @@ impl System for Cluster {
         } else {
             Session::new(way, 1, 0)
         })
+    }
+
+    fn expiry(&self) -> Tolerance {
+        self.target.description.expiry.tolerance()
     }
 
     fn supports(&self, call: &Call) -> bool {

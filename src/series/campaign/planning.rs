@@ -203,6 +203,7 @@ impl Selection {
             let faults = self.faults.iter().map(|it| single_fault(it, &space.target));
             space.matrix.faults = faults.collect::<Result<_, _>>()?;
             space.matrix.control_faults.clone_from(&space.matrix.faults);
+            space.matrix.key_value_faults.clear();
         }
         Ok(space)
     }
@@ -368,7 +369,13 @@ fn refused(problem: &str) -> RunError {
 
 fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
     let plan = single.case.outline()?;
-    if single.strategy == Strategy::Control || plan.setting.grammar().is_some() {
+    let is_added = space
+        .matrix
+        .key_value_faults
+        .iter()
+        .any(|it| it.name == single.fault)
+        && plan.needs().clocks;
+    if single.strategy == Strategy::Control || plan.setting.grammar().is_some() || is_added {
         backend::check_faults(&plan)?;
     }
     space.target.check_plan(&plan).map_err(RunError::Refused)

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use crate::targets::template::Template;
 
 /// The placeholders that are filled in for each call.
-pub const CALL_PLACEHOLDERS: [&str; 4] = ["key", "value", "old", "new"];
+pub const CALL_PLACEHOLDERS: [&str; 8] =
+    ["key", "value", "old", "new", "from", "to", "ttl", "ttl-ms"];
 
 /// `http = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -27,7 +28,7 @@ pub struct HttpApi {
 
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct HttpOp {
     pub method: Option<String>,
     /// Replaces the path of `url`. A path that starts with `?` replaces only the query.
@@ -35,6 +36,10 @@ pub struct HttpOp {
     pub body: Option<Template>,
     /// The JSON pointer to the result in the response.
     pub pointer: Option<String>,
+    /// The JSON pointer to the key within each row of a scan.
+    pub row_key: Option<String>,
+    /// The JSON pointer to the value within each row of a scan.
+    pub row_value: Option<String>,
     /// The JSON pointer to an error in a successful response. A write's outcome is then unknown.
     pub error: Option<String>,
     /// The status codes that mean "there is no such key".

@@ -1,7 +1,8 @@
 //! Converts between workload operations and the protocol of the embedded stores.
 
 use faultbench_checkers::Value;
-use faultbench_stores::protocol::{self, Op, Reply};
+use faultbench_stores::protocol::{self, Condition, Op, Reply, StringOp};
+use faultbench_workloads::key_value::{KeyValueCall, Payload};
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
 use crate::targets::json;
@@ -45,9 +46,32 @@ pub(super) fn operation(call: &Call) -> Option<Op> {
         Call::Txn { ref ops } => Op::Txn {
             ops: ops.iter().map(micro_op).collect(),
         },
+        Call::KeyValue { ref call } => Op::Strings {
+            op: string_op(call),
+        },
         Call::Inspect | Call::Breaker => Op::Status,
         _ => return None,
     })
+}
+
+fn string_op(call: &KeyValueCall) -> StringOp {
+    let put = |key, value: Payload, ttl_s, only_if| StringOp::Put {
+        key,
+        value: value.text(),
+        ttl_s,
+        only_if,
+    };
+    match call.clone() {
+        KeyValueCall::Read { key } => StringOp::Get(key),
+        KeyValueCall::Scan { from, to } => StringOp::Scan(from, to),
+        KeyValueCall::Delete { key } => StringOp::Delete(key),
+        KeyValueCall::Write { key, value } => put(key, value, None, None),
+        KeyValueCall::PutWithTtl { key, value, ttl_s } => put(key, value, Some(ttl_s), None),
+        KeyValueCall::PutIfAbsent { key, value } => put(key, value, None, Some(Condition::Absent)),
+        KeyValueCall::Cas { key, old, new } => {
+            put(key, new, None, Some(Condition::Holds(old.text())))
+        }
+    }
 }
 
 fn micro_op(step: &Step) -> protocol::MicroOp {
@@ -95,6 +119,7 @@ fn fits(call: &Call, value: &protocol::Value) -> bool {
         | (Call::ReadSet, Result::Set(_) | Result::List(_))
         | (Call::ReadAccounts { .. }, Result::Accounts(_))
         | (Call::Inspect | Call::Breaker, Result::Status(_)) => true,
+        (Call::KeyValue { .. }, Result::Strings(_)) => call.is_read(),
         (_, Result::Done) => call.returned(None).is_ok(),
         _ => false,
     }
@@ -136,6 +161,10 @@ fn returned(call: &Call, value: protocol::Value) -> Option<Value> {
                 protocol::MicroValue::Done => None,
             });
             call.txn_value(found)
+        }
+        protocol::Value::Strings(rows) => {
+            let rows = rows.iter().map(|(key, value)| (&**key, &**value));
+            Some(call.as_key_value()?.found(rows))
         }
         protocol::Value::Done | protocol::Value::Status(_) => None,
     }

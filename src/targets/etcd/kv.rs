@@ -140,12 +140,12 @@ impl Kv {
         Ok(contended())
     }
 
-    async fn range(&mut self, request: &Json) -> Result<Vec<Found>, GatewayError> {
+    pub(super) async fn range(&mut self, request: &Json) -> Result<Vec<Found>, GatewayError> {
         let range = self.gateway.ask("/v3/kv/range", request).await?;
         Ok(gateway::found(&range))
     }
 
-    async fn put(&mut self, key: &str, value: &str) -> Result<Outcome, GatewayError> {
+    pub(super) async fn put(&mut self, key: &str, value: &str) -> Result<Outcome, GatewayError> {
         let request = gateway::put(key, value);
         self.gateway.ask("/v3/kv/put", &request).await?;
         Ok(Outcome::Ok(None))
@@ -169,7 +169,7 @@ impl Kv {
     }
 
     /// Applies `changes` if all conditions hold. Returns whether the changes were applied.
-    async fn commit(
+    pub(super) async fn commit(
         &mut self,
         conditions: Vec<Json>,
         changes: Vec<Json>,
@@ -181,7 +181,7 @@ impl Kv {
 }
 
 /// A put within a transaction.
-fn put(key: &str, value: &str) -> Json {
+pub(super) fn put(key: &str, value: &str) -> Json {
     json!({ "request_put": gateway::put(key, value) })
 }
 

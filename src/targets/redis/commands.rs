@@ -3,14 +3,10 @@
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
-use super::requests;
 use super::wire::{Reply, Wire, WireError, command};
-use crate::targets::outcomes::{declined, in_doubt, unsupported};
+use super::{key_value, requests};
+use crate::targets::outcomes::{in_doubt, unsupported};
 use crate::targets::responses::{NoResponse, answered};
-
-/// An atomic compare-and-set. It uses a script, as the Redis documentation for `SET` advises.
-const CAS: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
-                   redis.call('set', KEYS[1], ARGV[2]) return 1 else return 0 end";
 
 /// The hash tag of every key. On a cluster, this tag puts all keys on one shard, so a transaction
 /// can use several keys.
@@ -72,11 +68,11 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
         }
         Call::Cas { key, old, new } => {
             let key = register(redis, *key);
-            let is_set = redis.ask(&[&"EVAL", &CAS, &1, &key, old, new]).await?;
-            if is_set.int()? != Some(1) {
-                return Ok(declined("the register holds another value"));
-            }
-            None
+            return key_value::compare_and_set(redis, &key, old, new).await;
+        }
+        Call::KeyValue { call } => {
+            let prefix = key(redis, "");
+            return key_value::make(redis, &prefix, call).await;
         }
         Call::Add { element } => {
             redis.ask(&[&"SADD", &key(redis, "set"), element]).await?;

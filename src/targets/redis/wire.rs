@@ -276,7 +276,7 @@ impl Reply {
         }
     }
 
-    fn instead_of(&self, expected: &str) -> WireError {
+    pub fn instead_of(&self, expected: &str) -> WireError {
         WireError::Malformed(format!(
             "the server answered {self:?} instead of {expected}"
         ))

@@ -16,7 +16,8 @@ use super::history::Random;
 use super::{request, seeds, source};
 
 /// The models for which no runs are drawn, and why.
-const EXCEPTIONS: [(&str, &str); 6] = [
+const EXCEPTIONS: [(&str, &str); 7] = [
+    ("expiring-kv", "only faultbench records it, in one file"),
     ("breaker", "judges times, which Jepsen's text files lack"),
     ("storage", "only faultbench records it, in one file"),
     (

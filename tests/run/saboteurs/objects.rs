@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use faultbench_checkers::expiring;
 use serde_json::{Value as Json, json};
 
 #[derive(Clone, Default, PartialEq)]
@@ -12,7 +13,10 @@ pub fn is_read(request: &Json) -> bool {
         "txn" => items(&request["value"])
             .iter()
             .all(|step| step[0] == "r" || step[0] == "scan"),
-        f => ["read", "watch", "poll", "inspect", "breaker", "echo"].contains(&f),
+        f => [
+            "read", "scan", "watch", "poll", "inspect", "breaker", "echo",
+        ]
+        .contains(&f),
     }
 }
 
@@ -45,7 +49,10 @@ impl Objects {
 
     /// Returns the result, or `None` if the request is declined. `model` names the checker.
     pub fn apply(&mut self, model: &str, request: &Json) -> Option<Json> {
-        let result = self.change(model, request);
+        let result = match model {
+            expiring::NAME => self.change_string(request),
+            _ => self.change(model, request),
+        };
         self.0.retain(|_, object| !object.is_null());
         result
     }
@@ -97,6 +104,30 @@ impl Objects {
             ("cas" | "acquire" | "release", _) => return None,
             (f, _) => panic!("teach the saboteur the function `{f}`"),
         }
+        Some(Json::Null)
+    }
+
+    /// A key holds `[value, deadline]`. Each request has its node's time.
+    fn change_string(&mut self, request: &Json) -> Option<Json> {
+        let (value, now_ms) = (&request["value"], request["now_ms"].as_u64().unwrap());
+        let is_alive = |it: &&Json| it[1].as_u64().is_none_or(|deadline| now_ms < deadline);
+        let key = request["key"].as_str().unwrap_or_default();
+        let held = json!(self.0.get(key).filter(is_alive).map(|it| &it[0]));
+        let new = match request["f"].as_str().unwrap() {
+            "read" => return Some(held),
+            "scan" => {
+                let [from, to] = [0, 1].map(|end| value[end].as_str().unwrap().to_owned());
+                let rows = self.0.range(from..to).filter(|(_, it)| is_alive(it));
+                return Some(rows.map(|(key, it)| json!([key, it[0]])).collect());
+            }
+            "delete" => Json::Null,
+            "write" => json!([value]),
+            "cas" => (held == value[0]).then(|| json!([value[1]]))?,
+            "put-if-absent" => held.is_null().then(|| json!([value]))?,
+            "put-with-ttl" => json!([value[0], now_ms + 1000 * value[1].as_u64().unwrap()]),
+            f => panic!("teach the saboteur the function `{f}`"),
+        };
+        self.0.insert(key.to_owned(), new);
         Some(Json::Null)
     }
 

@@ -7,6 +7,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Mutex;
 
+use faultbench_stores::store::{Clock, SystemClock};
 use serde_json::{Value as Json, json};
 
 use super::objects::{is_read, items};
@@ -75,9 +76,12 @@ impl Program {
         Program { node, log }
     }
 
-    fn serve(&mut self, request: Json) -> Answer {
+    fn serve(&mut self, mut request: Json) -> Answer {
         let had_struck = self.node.has_struck;
-        let answer = self.log.locked(|log| self.node.serve(request, log));
+        let answer = self.log.locked(|log| {
+            request["now_ms"] = (SystemClock.wall_ns() / 1_000_000).into();
+            self.node.serve(request, log)
+        });
         if self.node.has_struck && !had_struck {
             eprintln!("{STRUCK}");
         }
@@ -135,6 +139,7 @@ fn client(address: &str) {
         if ["delete", "rewind", "revision"]
             .iter()
             .any(|f| request["f"] == *f)
+            && !request["key"].is_string()
         {
             println!(
                 "{}",

@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use faultbench::{Judged, Limits};
 use faultbench_stores::StoreKind;
-use faultbench_stores::protocol::{MicroOp, MicroValue, Op, Reply, Role, Status, Token, Value};
-use faultbench_stores::store::{Config, Disk, NoChoice, Owner, Store, World};
+use faultbench_stores::protocol::{
+    Condition, MicroOp, MicroValue, Op, Reply, Role, Status, StringOp, Token, Value,
+};
+use faultbench_stores::store::{Clock, Config, Disk, NoChoice, Owner, Store, World};
 use serde_json::{Value as Json, json};
 
 use super::objects::items;
@@ -39,6 +41,7 @@ struct Simulated {
     id: u64,
     node: Arc<Mutex<Node>>,
     owner: Owner,
+    clock: Arc<dyn Clock>,
 }
 
 impl Store for Simulated {
@@ -66,6 +69,7 @@ impl Store for Simulated {
             id: config.id,
             node: Arc::new(Mutex::new(node)),
             owner: world.owner,
+            clock: world.clock,
         })
     }
 
@@ -76,7 +80,9 @@ impl Store for Simulated {
         let answer = RUN.with_borrow_mut(|run| {
             let (cell, log, has_struck) = run.as_mut().unwrap();
             let mut node = self.node.lock().unwrap();
-            let answer = node.serve(request(&op, cell.workload), log);
+            let mut request = request(&op, cell.workload);
+            request["now_ms"] = (self.clock.wall_ns() / 1_000_000).into();
+            let answer = node.serve(request, log);
             *has_struck |= node.has_struck;
             answer
         });
@@ -140,7 +146,28 @@ fn request(op: &Op, workload: &str) -> Json {
             None,
             json!({"from": from, "to": to, "amount": amount}),
         ),
+        Op::Strings { op } => return string_request(op),
         other => panic!("teach the saboteur {other:?}"),
+    };
+    json!({"f": f, "key": key, "value": value})
+}
+
+fn string_request(op: &StringOp) -> Json {
+    let (f, key, value) = match op {
+        StringOp::Get(key) => ("read", key, Json::Null),
+        StringOp::Delete(key) => ("delete", key, Json::Null),
+        StringOp::Scan(from, to) => ("scan", from, json!([from, to])),
+        StringOp::Put {
+            key,
+            value,
+            ttl_s,
+            only_if,
+        } => match (ttl_s, only_if) {
+            (Some(ttl_s), _) => ("put-with-ttl", key, json!([value, ttl_s])),
+            (_, Some(Condition::Absent)) => ("put-if-absent", key, json!(value)),
+            (_, Some(Condition::Holds(old))) => ("cas", key, json!([old, value])),
+            (None, None) => ("write", key, json!(value)),
+        },
     };
     json!({"f": f, "key": key, "value": value})
 }
@@ -157,6 +184,14 @@ fn value(op: &Op, result: &Json) -> Option<Value> {
         MicroOp::Write { .. } | MicroOp::Append { .. } | MicroOp::Delete { .. } => MicroValue::Done,
     };
     Some(match op {
+        Op::Strings {
+            op: StringOp::Get(key),
+        } => Value::Strings(Vec::from_iter(
+            result.as_str().map(|it| (key.clone(), it.to_owned())),
+        )),
+        Op::Strings {
+            op: StringOp::Scan(..),
+        } => Value::Strings(serde_json::from_value(result.clone()).ok()?),
         _ if result.is_string() => return None,
         Op::Read { .. } | Op::Add { .. } => Value::Register(result.as_i64()),
         Op::SetRead { .. } => Value::Set(numbers(result)),

@@ -147,6 +147,7 @@ impl Node {
             "answers-garbage" if has_result && self.calls.is_multiple_of(3) => {
                 Some("garbage".into())
             }
+            "answers-constants" if is_register && request["key"].is_string() => Some("7".into()),
             "answers-constants" if is_register || request["f"] == "echo" => Some(7.into()),
             _ => result,
         }

@@ -113,7 +113,12 @@ async fn call(client: &mut dyn Client, call: &Call) -> Result<Value, String> {
 fn shows_old_data(call: &Call) -> bool {
     matches!(
         call,
-        Call::Read { .. } | Call::ReadSet | Call::ReadCounter | Call::Txn { .. } | Call::Dequeue
+        Call::Read { .. }
+            | Call::ReadSet
+            | Call::ReadCounter
+            | Call::Txn { .. }
+            | Call::Dequeue
+            | Call::KeyValue { .. }
     )
 }
 

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use faultbench_checkers::history::sorting::sort_few;
+use faultbench_workloads::key_value;
 
 use crate::faults::choice::{ALL, LEADER, ONE};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, Scope};
+use crate::faults::{CLOCK, CLOCK_JUMP, DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, Scope};
 use crate::plan::script::Entry;
 use crate::series::campaign::Strategy;
 use crate::targets::description::{Choices, Description};
@@ -29,6 +30,9 @@ pub(crate) const FIRST_WORKLOADS: [&str; 7] = [
 
 /// The delay on the links between two roles.
 const SLOW_LINK: &str = "150ms";
+
+/// Longer than any lifetime of a key.
+const EXPIRING_JUMP: &str = "+30s";
 
 /// The controls come after the combinations of this rank.
 const CONTROL_RANK: usize = 2;
@@ -65,6 +69,15 @@ pub struct SingleFault {
     pub entry: Entry,
 }
 
+impl SingleFault {
+    fn of(request: Request) -> SingleFault {
+        SingleFault {
+            name: request.to_string(),
+            entry: Entry::new(request),
+        }
+    }
+}
+
 /// One cell of the matrix.
 pub(crate) struct Cell<'a> {
     pub strategy: Strategy,
@@ -85,6 +98,8 @@ pub struct Matrix {
     pub faults: Vec<SingleFault>,
     /// A weak setting runs under each of these in turn, until one exposes it.
     pub control_faults: Vec<SingleFault>,
+    /// The workload `key-value` gets these before the other faults.
+    pub(crate) key_value_faults: Vec<SingleFault>,
     /// The options that the user has set.
     pub(crate) pinned: BTreeMap<String, String>,
     /// The options that the user has left open.
@@ -141,6 +156,7 @@ impl Matrix {
             unfair_workloads,
             faults: single_faults(target),
             control_faults: control_faults(target),
+            key_value_faults: key_value_faults(target),
             pinned: pinned.clone(),
             options,
             has_roles: !target.role.is_empty(),
@@ -230,6 +246,14 @@ impl Matrix {
                 }
             }
         }
+        if let Some(workload) = self.workloads.iter().find(|it| *it == key_value::NAME) {
+            for (rank, fault) in (1..).zip(&self.key_value_faults) {
+                ranked.retain(|(_, it)| {
+                    it.workload != workload || it.setting.is_some() || it.fault.name != fault.name
+                });
+                ranked.push((rank, cell(Strategy::Single, None, workload, fault)));
+            }
+        }
         for (step, fault) in self.control_faults.iter().enumerate() {
             let first_rank = CONTROL_RANK + step * CONTROL_RANK_STEP;
             ranked.extend((first_rank..).zip(self.controls(fault)));
@@ -281,11 +305,21 @@ fn control_faults(target: &Description) -> Vec<SingleFault> {
         Request::of(&PARTITION).on(victim),
         Request::of(&PAUSE).on(&ALL),
     ];
-    let fault = |request: Request| SingleFault {
-        name: request.to_string(),
-        entry: Entry::new(request),
-    };
-    requests.map(fault).into()
+    requests.map(SingleFault::of).into()
+}
+
+/// Deletes and lifetimes go wrong when the leader has read them from its files, and when clocks
+/// disagree.
+fn key_value_faults(target: &Description) -> Vec<SingleFault> {
+    let kill = (target.nodes.max > 1).then(|| Request::of(&KILL).on(&ALL));
+    let jump = Request::of(&CLOCK)
+        .in_mode(&CLOCK_JUMP)
+        .with_strength(EXPIRING_JUMP);
+    let jump = jump.expect("it is a valid jump").on(&ONE);
+    kill.into_iter()
+        .chain([jump])
+        .map(SingleFault::of)
+        .collect()
 }
 
 fn single_faults(target: &Description) -> Vec<SingleFault> {
@@ -371,6 +405,16 @@ mod tests {
         assert_eq!(levels("bank"), ["repeatable-read"]);
         assert_eq!(levels("rw-range"), ["read-committed"]);
         assert_eq!(levels("rw-register"), ["read-committed", "repeatable-read"]);
+    }
+
+    #[test]
+    fn deletes_and_lifetimes_first_meet_a_restart_and_a_wrong_clock() {
+        let matrix = Matrix::of(&crate::targets::describe("raft").unwrap(), &BTreeMap::new());
+        let mut cells = matrix.cells();
+        cells.retain(|it| it.workload == key_value::NAME);
+        let faults = Vec::from_iter(cells.iter().map(|it| &*it.fault.name));
+        assert_eq!(faults[..2], ["kill:all", "clock:jump=+30s:one"]);
+        assert_eq!(faults.len(), matrix.faults.len() + 1);
     }
 
     #[test]

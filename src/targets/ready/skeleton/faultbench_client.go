@@ -30,11 +30,12 @@ type Request struct {
 	ID    uint64
 	F     string
 	Key   int64
+	Name  string // The key in the workload key-value.
 	Group string // The key of the function "requests", which a workload with a grammar calls.
 	Value json.RawMessage
 }
 
-// UnmarshalJSON puts a key that is a text into Group.
+// UnmarshalJSON puts a key that is a text into Name and Group.
 func (request *Request) UnmarshalJSON(line []byte) error {
 	type plain Request
 	fields := struct {
@@ -44,7 +45,9 @@ func (request *Request) UnmarshalJSON(line []byte) error {
 	if err := json.Unmarshal(line, &fields); err != nil || fields.Key == nil {
 		return err
 	} else if fields.Key[0] == '"' {
-		return json.Unmarshal(fields.Key, &request.Group)
+		err := json.Unmarshal(fields.Key, &request.Name)
+		request.Group = request.Name
+		return err
 	}
 	return json.Unmarshal(fields.Key, &request.Key)
 }

@@ -100,6 +100,7 @@ pub fn blank_read(kind: &ModelKind) -> Option<&'static str> {
         "sequential-keys" => "read 1 => [1 [nil nil]]",
         "multi-register" => "txn [[:read 1 nil]]",
         "kafka" => "poll [[:poll]] => [[:poll {}]]",
+        "expiring-kv" => "read nil",
         "watch" => "watch nil => []",
         "etcd" => r#"etcd/range [[:range "k" "" 0] 0] => [1 false [0]]"#,
         "breaker" => "breaker nil => {:rest_ms 1000 :states [[:closed 0]]}",

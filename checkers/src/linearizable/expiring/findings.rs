@@ -1,0 +1,235 @@
+//! Says what is wrong with a key. The search alone decides that something is.
+
+use rustc_hash::FxHashSet;
+use serde_json::json;
+
+use super::calls::{Action, Call, Calls, End};
+use super::key::Key;
+use super::model::{Found, KeyOp, Version};
+use crate::Value;
+use crate::check::report::Finding;
+use crate::check::words::{self, duration, seconds};
+use crate::history::intern::{NIL, ValueId};
+use crate::linearizable::search::Furthest;
+
+/// An anomaly with its title.
+type Kind = (&'static str, &'static str);
+
+const DELETED_CAME_BACK: Kind = ("resurrected-key", "Deleted key came back");
+const EXPIRED_CAME_BACK: Kind = ("resurrected-key", "Expired key came back");
+const EARLY: Kind = ("early-expiry", "Key vanished early");
+const LATE: Kind = ("late-expiry", "Key outlived its lifetime");
+const MISSING: Kind = ("nonlinearizable", "Missing key");
+const STALE: Kind = ("nonlinearizable", "Stale read");
+const IMPOSSIBLE: Kind = ("nonlinearizable", "Impossible result");
+const UNWRITTEN: Kind = ("garbage-read", "Value never written");
+const DIRTY: Kind = ("aborted-read", "Dirty read");
+const WRONG_SCAN: Kind = ("wrong-scan", "Wrong rows in a scan");
+
+/// The last call of the `story` has the wrong result.
+fn finding((anomaly, title): Kind, key: &str, summary: String, story: &[&Call]) -> Finding {
+    let mut events = Vec::from_iter(story.iter().map(|it| it.completed.moment));
+    events.dedup();
+    Finding::new(anomaly, summary, &events, json!({ "key": key }))
+        .with_title(title)
+        .with_wrong(events.last().map(|it| it.index))
+}
+
+/// The scans that have returned a key twice, or one outside their range.
+pub(super) fn wrong_scans(calls: &Calls) -> Vec<Finding> {
+    let wrong = |call: &Call| {
+        let Action::Scan { to, rows } = &call.action else {
+            return None;
+        };
+        let outside = rows.iter().find(|(key, _)| *key < call.key || key >= to);
+        let twice = rows.windows(2).find(|it| it[0].0 == it[1].0);
+        let outside = outside.map(|it| (&it.0, ", which is outside that range"));
+        let (key, how) = outside.or(twice.map(|it| (&it[0].0, " twice")))?;
+        let ([from, to, row], process) =
+            ([&call.key, to, key].map(|it| Value::str(it)), call.process);
+        let summary =
+            format!("process {process} scanned from {from} to {to}, and got key {row}{how}");
+        Some(finding(WRONG_SCAN, key, summary, &[call]))
+    };
+    calls.all.iter().filter_map(wrong).collect()
+}
+
+/// Looks for a value that nobody has written. A lost write before it must not hide it.
+pub(super) fn unwritten(key: &Key<'_>) -> Option<Finding> {
+    let written =
+        FxHashSet::from_iter(key.ops.iter().filter_map(|it| Some(it.op.written()?.value)));
+    let mut seen = key
+        .calls
+        .iter()
+        .filter_map(|it| Some((*it, it.seen(key.name)?)));
+    let (reader, value) = seen.find(|(_, it)| *it != NIL && !written.contains(it))?;
+    let claim = key.claim(reader);
+    Some(
+        match key.calls.iter().find(|it| it.written() == Some(value)) {
+            Some(write) => {
+                let summary = format!("{claim}, though its `{}` was reported as failed", write.f());
+                finding(DIRTY, key.name, summary, &[write, reader])
+            }
+            None => {
+                let summary = format!("{claim}, but no client wrote that value to that key");
+                finding(UNWRITTEN, key.name, summary, &[reader])
+            }
+        },
+    )
+}
+
+pub(super) fn stuck(key: &Key<'_>, furthest: &Furthest<Option<Version>>) -> Finding {
+    let wrong = key.callers[furthest.stuck];
+    let case = key.ops[furthest.stuck].op.found().and_then(|found| {
+        let (last, held) = key.known_before(wrong).last()?;
+        Some(Case {
+            key,
+            wrong,
+            found,
+            last,
+            held,
+        })
+    });
+    case.as_ref().and_then(Case::explained).unwrap_or_else(|| {
+        let state = |it: &Option<Version>| key.text(it.map_or(NIL, |it| it.value));
+        let states = words::either(&Vec::from_iter(furthest.states.iter().map(state)));
+        let summary = format!(
+            "{}, but the key could only have had {states} at that point",
+            key.claim(wrong)
+        );
+        let story = Vec::from_iter(case.iter().map(|it| it.last).chain([wrong]));
+        finding(IMPOSSIBLE, key.name, summary, &story)
+    })
+}
+
+impl<'a> Key<'a> {
+    fn text(&self, value: ValueId) -> String {
+        words::abbreviated(&self.history.values.value(value).to_string())
+    }
+
+    /// What a call says about the key, as a clause.
+    fn claim(&self, call: &Call) -> String {
+        let key = Value::str(self.name);
+        let what = match call.seen(self.name) {
+            None if call.end == End::Declined => format!("key {key} present"),
+            None | Some(NIL) => format!("key {key} absent"),
+            Some(value) => format!("{} in key {key}", self.text(value)),
+        };
+        format!("a {} by process {} found {what}", call.f(), call.process)
+    }
+
+    /// The calls that ended before `later` began, each with the value that the key had after it.
+    fn known_before(&self, later: &Call) -> impl Iterator<Item = (&'a Call, ValueId)> {
+        let ops = self.ops.iter().zip(&self.callers);
+        let earlier = ops.filter(|(op, _)| op.finish < later.invoked.position);
+        earlier.filter_map(|(op, call)| match op.op {
+            KeyOp::Delete | KeyOp::Read(Found::Absent) => Some((*call, NIL)),
+            op => Some((*call, op.written().map(|it| it.value).or(op.found_value())?)),
+        })
+    }
+}
+
+/// A call that fits no order.
+struct Case<'a> {
+    key: &'a Key<'a>,
+    wrong: &'a Call,
+    found: Found,
+    /// The last call before it that shows what the key held.
+    last: &'a Call,
+    held: ValueId,
+}
+
+impl Case<'_> {
+    /// `None` unless a few calls that follow each other in real time tell what happened.
+    fn explained(&self) -> Option<Finding> {
+        let key = self.key;
+        let Found::Present { value, clock_ns } = self.found else {
+            return self.vanished(self.write_of(self.held)?);
+        };
+        let last_value = || {
+            key.known_before(self.wrong)
+                .map(|it| it.1)
+                .filter(|it| *it != NIL)
+                .last()
+        };
+        let value = value.or_else(last_value)?;
+        let write = self.write_of(value)?;
+        let written = key.proof_of(write)?.completed;
+        if self.held == value || self.last.invoked.position < written.position {
+            let (_, latest_ns) = key.ends_ns(write).filter(|it| it.1 < clock_ns)?;
+            let age_ns = self.wrong.invoked.ns.saturating_sub(written.ns);
+            let limit = format!("it had to be gone by {}", seconds(latest_ns));
+            return self.mistimed(LATE, write, age_ns, &limit);
+        }
+        if self.held != NIL {
+            let what = format!("it already had the newer value {}", key.text(self.held));
+            return Some(self.despite(STALE, write, self.last, &what));
+        }
+        let mut earlier = key.known_before(self.wrong).map(|it| it.0);
+        let delete = earlier.find(|it| {
+            matches!(it.action, Action::Delete) && it.completed.position > write.invoked.position
+        });
+        let (kind, gone, how) = match delete {
+            Some(delete) => (DELETED_CAME_BACK, delete, "had deleted it"),
+            None if key.ends_ns(write).is_some() => {
+                (EXPIRED_CAME_BACK, self.last, "had found it gone")
+            }
+            None => (STALE, self.last, "had found it gone"),
+        };
+        Some(self.despite(
+            kind,
+            write,
+            gone,
+            &format!("process {} {how}", gone.process),
+        ))
+    }
+
+    fn write_of(&self, value: ValueId) -> Option<&Call> {
+        let writes = self.key.writes_of(value);
+        writes
+            .filter(|it| it.invoked.position < self.wrong.completed.position)
+            .last()
+    }
+
+    fn vanished(&self, write: &Call) -> Option<Finding> {
+        let now_ns = self.wrong.completed.ns;
+        let Some((earliest_ns, _)) = self.key.ends_ns(write) else {
+            let what = format!(
+                "it had the value {}, without a lifetime,",
+                self.key.text(self.held)
+            );
+            return Some(self.despite(MISSING, write, self.last, &what));
+        };
+        let limit = format!("it had to stay until {}", seconds(earliest_ns));
+        let age_ns = now_ns.saturating_sub(write.invoked.ns);
+        self.mistimed(EARLY, write, age_ns, &limit)
+            .filter(|_| now_ns < earliest_ns)
+    }
+
+    /// `what` is what the call `earlier` has done or shown.
+    fn despite(&self, kind: Kind, write: &Call, earlier: &Call, what: &str) -> Finding {
+        let before = words::before(Some(earlier.completed.ns), Some(self.wrong.invoked.ns));
+        let summary = format!("{}, though {what} {before}", self.key.claim(self.wrong));
+        finding(kind, self.key.name, summary, &[write, earlier, self.wrong])
+    }
+
+    fn mistimed(&self, kind: Kind, write: &Call, age_ns: i64, limit: &str) -> Option<Finding> {
+        let Action::PutWithTtl { ttl_ns, .. } = write.action else {
+            return None;
+        };
+        let (claim, age, ttl) = (
+            self.key.claim(self.wrong),
+            duration(age_ns),
+            duration(ttl_ns),
+        );
+        let summary = format!("{claim} {age} after it was written with a lifetime of {ttl}");
+        let proof = [
+            format!("with the store's tolerance and the run's faults, {limit}"),
+            "if the store promises less, say so under `expiry` in its target file".to_owned(),
+        ];
+        let story = [write, self.key.proof_of(write).unwrap_or(write), self.wrong];
+        let mut finding = finding(kind, self.key.name, summary, &story).with_proof(&proof);
+        finding.add("tolerance", Some(json!(self.key.lifetimes.tolerance)));
+        Some(finding)
+    }
+}

@@ -1,0 +1,126 @@
+//! Turns the calls on one key into the operations of its model.
+
+use super::calls::{Action, Call, Calls, End};
+use super::lifetimes::Lifetimes;
+use super::model::{Found, KeyOp, NO_DEADLINE, Version};
+use crate::history::intern::{NIL, ValueId};
+use crate::history::sorting::sort_by_number;
+use crate::linearizable::model::{Interval, NEVER};
+
+pub(super) struct Key<'a> {
+    pub name: &'a str,
+    /// Also those that have failed.
+    pub calls: Vec<&'a Call>,
+    /// Sorted by start.
+    pub ops: Vec<Interval<KeyOp>>,
+    /// The call of each operation. That of an expiry is its write.
+    pub callers: Vec<&'a Call>,
+    pub history: &'a Calls,
+    pub lifetimes: &'a Lifetimes,
+}
+
+impl<'a> Key<'a> {
+    pub fn new(
+        name: &'a str,
+        calls: Vec<&'a Call>,
+        history: &'a Calls,
+        lifetimes: &'a Lifetimes,
+    ) -> Key<'a> {
+        let mut key = Key {
+            name,
+            calls,
+            ops: Vec::new(),
+            callers: Vec::new(),
+            history,
+            lifetimes,
+        };
+        let mut ops = Vec::new();
+        for &call in &key.calls {
+            let Some(op) = key.operation(call) else {
+                continue;
+            };
+            let start = call.invoked.position;
+            let finish = if call.end == End::Unknown { NEVER } else { call.completed.position };
+            ops.push((Interval { op, start, finish }, call));
+            if let Some((version, (earliest_ns, _))) = op.written().zip(key.ends_ns(call)) {
+                let expiry = Interval {
+                    op: KeyOp::Expire(version),
+                    start: history.position_at(earliest_ns).max(start + 1),
+                    finish: NEVER,
+                };
+                ops.push((expiry, call));
+            }
+        }
+        sort_by_number(&mut ops, |(op, _)| op.start.into());
+        (key.ops, key.callers) = ops.into_iter().unzip();
+        key
+    }
+
+    /// `None` if the call neither shows nor changes anything. As with registers, a declined `cas`
+    /// shows nothing, since many stores also decline it in a conflict.
+    fn operation(&self, call: &Call) -> Option<KeyOp> {
+        let found = |value| match value {
+            Some(NIL) => Found::Absent,
+            value => Found::Present {
+                value,
+                clock_ns: self.lifetimes.clock_ns(call),
+            },
+        };
+        let version = |value| {
+            let ends = self.ends_ns(call);
+            Version {
+                value,
+                expiring: ends.map(|_| call.number),
+                deadline_ns: ends.map_or(NO_DEADLINE, |(_, latest)| latest),
+            }
+        };
+        Some(match call.action {
+            Action::PutIfAbsent(_) if call.end == End::Declined => KeyOp::Read(found(None)),
+            _ if !call.may_have_effect() => return None,
+            Action::Read(_) | Action::Scan { .. } => {
+                KeyOp::Read(found(Some(call.seen(self.name)?)))
+            }
+            Action::Delete => KeyOp::Delete,
+            Action::Write(value) | Action::PutWithTtl { value, .. } => KeyOp::Write(version(value)),
+            Action::PutIfAbsent(value) => KeyOp::WriteIf(Found::Absent, version(value)),
+            Action::Cas { old, new } => KeyOp::WriteIf(found(Some(old)), version(new)),
+        })
+    }
+
+    /// The earliest and the latest end of the lifetime that a call gives, if it gives one.
+    pub fn ends_ns(&self, write: &Call) -> Option<(i64, i64)> {
+        let Action::PutWithTtl { ttl_ns, .. } = write.action else {
+            return None;
+        };
+        let applied_ns = self
+            .proof_of(write)
+            .map_or(NO_DEADLINE, |it| it.completed.ns);
+        Some(
+            self.lifetimes
+                .ends_ns((write.invoked.ns, applied_ns), ttl_ns),
+        )
+    }
+
+    /// The call by whose completion a write had taken effect. If its own outcome is unknown, that
+    /// is the first to have seen a value which no other write has.
+    pub fn proof_of<'b>(&'b self, write: &'b Call) -> Option<&'b Call> {
+        if write.end == End::Ok {
+            return Some(write);
+        }
+        let value = write
+            .written()
+            .filter(|it| self.writes_of(*it).count() == 1)?;
+        let readers = self
+            .calls
+            .iter()
+            .copied()
+            .filter(|it| it.seen(self.name) == Some(value));
+        readers.min_by_key(|it| it.completed.position)
+    }
+
+    /// The calls that may have written a value.
+    pub fn writes_of(&self, value: ValueId) -> impl Iterator<Item = &'a Call> {
+        let calls = self.calls.iter().copied();
+        calls.filter(move |it| it.written() == Some(value) && it.may_have_effect())
+    }
+}
