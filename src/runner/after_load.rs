@@ -7,8 +7,8 @@ use faultbench_checkers::history::events::Phase;
 use super::overload::CpuMeter;
 use super::steps::{ProblemKind, RunStep, StepOutcome};
 use super::{
-    RunContext, RunFacts, Unserved, checks, disks, enter, expiry, final_reads, final_updates,
-    recovery, sequel,
+    RunContext, RunFacts, Unserved, checks, disks, enter, final_reads, final_updates, recovery,
+    sequel,
 };
 use crate::topology::node::NodeId;
 
@@ -42,7 +42,7 @@ pub(super) async fn finish(
     let meter = CpuMeter::start(&*context.system, &context.topology);
     enter(context, Phase::FinalReads);
     let mut read = final_reads::make(context, issued, facts).await;
-    if had_recovered && read == StepOutcome::Done && expiry::outlast_keys(context).await {
+    if had_recovered && read == StepOutcome::Done && final_reads::outlast_keys(context).await {
         read = final_reads::make(context, issued, facts).await;
     }
     facts.steps.record(RunStep::FinalReads, read, &context.stop);

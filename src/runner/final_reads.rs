@@ -6,12 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use faultbench_checkers::expiring::PUT_WITH_TTL;
 use faultbench_workloads::Call;
 use faultbench_workloads::closing::Element;
+use faultbench_workloads::key_value::TTL_S_MAX;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::expiry::has_expiry;
 use super::steps::{StepOutcome, StepProblem};
 use super::worker::Worker;
 use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
@@ -62,6 +65,31 @@ pub(super) async fn make(context: &Arc<RunContext>, calls: u64, facts: &RunFacts
     }
     missing.sort_by(|(one, _), (other, _)| one.cmp(other));
     StepOutcome::of(missing.iter().map(|(read, why)| unanswered(read, why)))
+}
+
+/// Waits until every key with a lifetime must be gone. Returns false if there is none, or if the
+/// run is stopped.
+pub(super) async fn outlast_keys(context: &Arc<RunContext>) -> bool {
+    let answers = &context.answers;
+    let serving = context
+        .servers()
+        .into_iter()
+        .max_by_key(|it| answers.last_made_ns(*it));
+    let Some(node) = serving.filter(|_| has_expiry(context) && answers.has_succeeded(PUT_WITH_TTL))
+    else {
+        return false;
+    };
+    let late = Duration::from_nanos(context.system.expiry().late_ns.unsigned_abs());
+    let end = Instant::now() + Duration::from_secs(TTL_S_MAX.into()) + late;
+    let mut worker = Worker::new(node, context);
+    while Instant::now() < end {
+        // An outage can delay expiry, so the history must show one. Only the checker judges it.
+        let _recorded = worker.call(&context.workload.probe()).await;
+        if !context.stop.sleep_until(Instant::now() + RETRY_PAUSE).await {
+            return false;
+        }
+    }
+    true
 }
 
 pub(super) fn unanswered(read: &str, why: &Unserved) -> StepProblem {

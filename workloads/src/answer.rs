@@ -3,9 +3,7 @@
 
 use faultbench_checkers::Value;
 
-use crate::call::{Call, Step, ints};
-
-pub(crate) const NO_VALUE: &str = "no value; report a declined call as `fail`";
+use crate::call::{Call, NO_VALUE, Step, ints};
 
 /// The type of a call's result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

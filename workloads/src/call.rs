@@ -15,6 +15,9 @@ use grammar::GrammarCall;
 use key_value::KeyValueCall;
 use storage::StorageCall;
 
+/// What is expected in the response to a call that has no result.
+pub(crate) const NO_VALUE: &str = "no value; report a declined call as `fail`";
+
 /// A client request. Each target translates calls to its own protocol. In a history, a call is
 /// recorded in the `f`, `key` and `value` fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -126,7 +126,8 @@ impl Workload for KeyValues {
             4 => (keys(10), or_empty).prop_map(|(key, value)| KeyValueCall::Write { key, value }),
             2 => keys(30).prop_map(|key| KeyValueCall::Delete { key }),
             2 => keys(40).prop_map(move |key| KeyValueCall::PutIfAbsent { key, value }),
-            2 => (keys(5), old).prop_map(move |(key, old)| KeyValueCall::Cas { key, old, new: value }),
+            2 => (keys(5), old)
+                .prop_map(move |(key, old)| KeyValueCall::Cas { key, old, new: value }),
             4 => (keys(10), 1..=TTL_S_MAX)
                 .prop_map(move |(key, ttl_s)| KeyValueCall::PutWithTtl { key, value, ttl_s }),
         ];

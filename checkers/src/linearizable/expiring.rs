@@ -6,7 +6,7 @@
 //! may find the value. `lifetimes` computes both ends. However far apart they are, a key that one
 //! client has found gone stays gone.
 //!
-//! A scan is a read of each key in its range. It need not be atomic, as those of many stores are not.
+//! A scan is a read of each key in its range. It need not be atomic.
 
 mod calls;
 mod coverage;

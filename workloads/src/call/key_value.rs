@@ -6,8 +6,8 @@ use faultbench_checkers::expiring::{PUT_IF_ABSENT, PUT_WITH_TTL};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::Call;
 use super::value_text::{of_value, value_in};
+use super::{Call, NO_VALUE};
 
 /// Every key begins with this. A client may put a prefix of its own in front.
 pub const KEY_START: &str = "kv-";
@@ -155,7 +155,7 @@ impl KeyValueCall {
             (Self::Scan { .. }, _) => value
                 .and_then(rows_in)
                 .ok_or("a list of [key, value] pairs of strings, or a map from keys to strings")?,
-            (_, Some(Value::Bool(false))) => return Err(crate::answer::NO_VALUE),
+            (_, Some(Value::Bool(false))) => return Err(NO_VALUE),
             _ => return Ok(None),
         };
         Ok(Some(self.found(rows.into_iter())))

@@ -164,7 +164,7 @@ impl Calls {
         self.all.iter().any(|it| it.end == End::Ok && it.f() == f)
     }
 
-    /// The calls on each key that the history names. A scan is among those of each key in its range.
+    /// The calls on each key that the history names. A scan counts for each key in its range.
     pub fn by_key(&self, meter: &mut Meter<'_>) -> Result<BTreeMap<&str, Vec<&Call>>, Exhausted> {
         let mut keys = BTreeMap::new();
         for call in &self.all {

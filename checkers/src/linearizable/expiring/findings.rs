@@ -80,8 +80,19 @@ pub(super) fn unwritten(key: &Key<'_>) -> Option<Finding> {
 
 pub(super) fn stuck(key: &Key<'_>, furthest: &Furthest<Option<Version>>) -> Finding {
     let wrong = key.callers[furthest.stuck];
+    let mut possible = Vec::from_iter(
+        furthest
+            .states
+            .iter()
+            .map(|it| it.map_or(NIL, |it| it.value)),
+    );
+    possible.dedup();
     let case = key.ops[furthest.stuck].op.found().and_then(|found| {
-        let (last, held) = key.known_before(wrong).last()?;
+        // The very last call may have taken effect before a slow write.
+        let known = key
+            .known_before(wrong)
+            .filter(|(_, held)| possible.contains(held));
+        let (last, held) = known.last()?;
         Some(Case {
             key,
             wrong,
@@ -91,8 +102,7 @@ pub(super) fn stuck(key: &Key<'_>, furthest: &Furthest<Option<Version>>) -> Find
         })
     });
     case.as_ref().and_then(Case::explained).unwrap_or_else(|| {
-        let state = |it: &Option<Version>| key.text(it.map_or(NIL, |it| it.value));
-        let states = words::either(&Vec::from_iter(furthest.states.iter().map(state)));
+        let states = words::either(&Vec::from_iter(possible.iter().map(|it| key.text(*it))));
         let summary = format!(
             "{}, but the key could only have had {states} at that point",
             key.claim(wrong)

@@ -20,7 +20,7 @@ pub struct Version {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Found {
     Absent,
-    /// `value` is `None` if any will do. No node's clock was before `clock_ns` during the operation.
+    /// `value` is `None` if any will do. No clock was before `clock_ns` during the operation.
     Present {
         value: Option<ValueId>,
         clock_ns: i64,

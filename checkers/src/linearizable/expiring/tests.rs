@@ -131,6 +131,12 @@ fn a_write_ends_the_lifetime() {
 }
 
 #[test]
+fn a_finding_names_a_write_that_a_read_has_overtaken() {
+    let history = History::default().call((1, 9), "ok", "write", "1");
+    history.read(5, "nil").read(20, "nil").is("Missing key");
+}
+
+#[test]
 fn a_disturbance_delays_expiry_only_as_declared() {
     for (after_faults, until) in [("on-time", 3100), ("delayed", 5100), ("renewed", 7100)] {
         let history = || History::expiring(after_faults);
