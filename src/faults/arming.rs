@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::link::{Link, one_way};
 use super::testbed::{Files, Testbed};
-use super::trigger::{Armed, Event, Fired, Held, Protocol, RequestCount, RequestEvent, Trigger};
+use super::trigger::{Armed, Event, Fired, Held, RequestCount, RequestEvent, Trigger};
 use super::{Fault, Scope};
 use crate::text::names::joined;
 use crate::topology::Topology;
@@ -108,27 +108,24 @@ fn some_of(classes: impl Iterator<Item = String>) -> Option<String> {
 }
 
 fn requests_seen(wanted: &RequestEvent, counts: &[RequestCount]) -> String {
-    let hidden = counts.iter().filter_map(|it| match it.protocol {
-        Protocol::Tls => Some("TLS".to_owned()),
-        Protocol::Http2 => Some("HTTP/2".to_owned()),
-        Protocol::Http1 | Protocol::Other => None,
+    let hiding = some_of(counts.iter().filter_map(RequestCount::hidden_by));
+    let hidden = hiding.filter(|_| wanted.pattern.is_http()).map(|it| {
+        format!(
+            "; the link carries {it}, in which single requests cannot be seen. To hit the whole \
+             connection, use `request:reset` with `when after message`"
+        )
     });
-    if let Some(hidden) = some_of(hidden).filter(|_| wanted.pattern.is_http()) {
-        return format!(
-            "; the link carries {hidden}, in which requests cannot be seen. Use plain HTTP/1.1, or \
-             `request:reset` with `when after message`"
-        );
-    }
     let of_side = counts
         .iter()
         .filter(|it| it.event.request().is_some_and(|it| it.side == wanted.side));
-    match some_of(of_side.map(|it| format!("`{}`", it.event))) {
+    let seen = match some_of(of_side.map(|it| format!("`{}`", it.event))) {
         Some(seen) => format!("; so far, these were seen: {seen}"),
         None if counts.is_empty() => {
             "; no request was sent. In `a>b`, `a` opens the connection".to_owned()
         }
         None => "; no request has had a successful response".to_owned(),
-    }
+    };
+    seen + &hidden.unwrap_or_default()
 }
 
 /// Waits until faults have failed `nth` more file operations of one of the nodes.

@@ -18,12 +18,12 @@ const NEEDS_REQUEST: &str = "it must wait for a request, as in `when after PUT:*
 
 pub const FAMILY: Family = Family {
     name: "request",
-    about: "fail one HTTP request or TCP message, before or after it is applied",
+    about: "fail one HTTP request, gRPC call or TCP message, before or after it is applied",
     strikes: Scope::Links,
     modes: &[
         Mode {
             name: "error",
-            about: "the sender gets an HTTP error status",
+            about: "the sender gets an HTTP or gRPC error status",
             is_usual: true,
             strength: Strength::Drawn {
                 example: "503",
@@ -36,13 +36,13 @@ pub const FAMILY: Family = Family {
         },
         Mode {
             name: "reset",
-            about: "the connection is reset",
+            about: "the connection is reset, or in HTTP/2 the stream",
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Reset)),
         },
         Mode {
             name: "drop",
-            about: "no response comes; the connection is reset when the fault ends",
+            about: "no response comes; a reset follows when the fault ends",
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Drop)),
         },

@@ -56,7 +56,8 @@ pub enum Event {
 /// A request on its way to the receiver, or the beginning of its answer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestEvent {
-    /// An HTTP request has an `after` only if its status is below 400.
+    /// An HTTP request has an `after` only if its status is below 400, and a gRPC call only if it
+    /// gets a message or the status `OK`.
     pub side: Side,
     pub pattern: RequestPattern,
 }
@@ -145,9 +146,23 @@ pub struct RequestCount {
     pub protocol: Protocol,
     /// The highest count in one stretch of this activity.
     pub count: u32,
+    /// It is a streaming gRPC call, whose later messages are not counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_streaming: bool,
 }
 
 impl RequestCount {
+    /// What hides single requests in this traffic from a trigger.
+    pub(crate) fn hidden_by(&self) -> Option<String> {
+        let method = self.event.request()?.pattern.argument();
+        match self.protocol {
+            Protocol::Tls => Some("TLS".to_owned()),
+            _ => self
+                .is_streaming
+                .then(|| format!("the streaming call {method}")),
+        }
+    }
+
     pub fn link(&self) -> Link {
         Link {
             from: self.from,

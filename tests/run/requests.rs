@@ -12,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     an_own_fault_may_have_a_later_built_in_name,
     only_a_request_that_was_applied_is_duplicated,
     [slow]
+    one_grpc_call_to_etcd_fails,
     too_many_connections_are_named,
     a_relayed_link_looks_the_same_and_tls_is_named,
     a_late_request_repeats_in_virtual_time,
@@ -144,6 +145,36 @@ fn only_a_request_that_was_applied_is_duplicated() -> Outcome {
         assert!(duplicated.iter().any(is_named), "{fault}: {ran}");
     }
     assert!(!results.to_string().contains("hunter2"));
+    Ok(())
+}
+
+/// Go's gRPC is at both ends. The value is larger than the first window of a connection.
+const ETCD_CALLS: &str = r#"eval "$FAULTBENCH_ADDRESSES"
+ctl() { etcdctl --endpoints "$n1:$FAULTBENCH_PORT" --dial-timeout 60s --command-timeout 60s "$@"; }
+for fault in error:before error:after reset:before cut:after orphan:before; do
+    faultbench fault start "request:${fault%:*} on clients>n1 when ${fault#*:} request:KV/Put"
+    seq 50000 | ctl put "$fault" 2>&1 | sed -n 's/^Error.*code = \([A-Za-z]*\).*/\1/p' >> seen
+    ctl get --keys-only "$fault" >> seen
+    faultbench fault end
+done
+test "$(ctl get --print-value-only orphan:before)" = "$(seq 50000)""#;
+
+fn one_grpc_call_to_etcd_fails() -> Outcome {
+    let lab = lab(&["etcd", "etcdctl"])?;
+    let run = [
+        "run",
+        "etcd",
+        "--nodes=1",
+        "--seed=1",
+        "--without=disk,clock",
+    ];
+    let ran = lab.faultbench(&[&run[..], &["--", "sh", "-ec", ETCD_CALLS]].concat());
+    expect(&ran, 0, "5 observed faults");
+    let seen = fs::read_to_string(lab.path("seen")).unwrap();
+    assert_eq!(
+        Vec::from_iter(seen.split_whitespace()).join(" "),
+        "Unavailable Unavailable error:after Internal Internal cut:after Unavailable"
+    );
     Ok(())
 }
 

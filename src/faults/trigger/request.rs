@@ -40,6 +40,8 @@ pub struct RequestLine {
     /// Without its first `/`.
     path: String,
     parameters: Vec<String>,
+    /// The path is then `package.Service/Method`.
+    pub(crate) is_grpc: bool,
 }
 
 /// What a connection speaks, going by its first bytes.
@@ -114,8 +116,10 @@ impl RequestPattern {
         };
         let (path, parameter) = path.split_once('?').unwrap_or((path, ""));
         let root = if path.starts_with('/') { "." } else { "" };
+        let short = request.path.rsplit('.').next().filter(|_| request.is_grpc);
         method.as_ref().is_none_or(|it| *it == request.method)
-            && matches_path(&format!("{root}{path}"), &request.path)
+            && (matches_path(&format!("{root}{path}"), &request.path)
+                || short.is_some_and(|it| matches_path(path, it)))
             && (parameter.is_empty() || request.parameters.iter().any(|it| it == parameter))
     }
 }
@@ -142,6 +146,7 @@ impl RequestLine {
                 .filter(|it| !it.is_empty())
                 .map(str::to_owned)
                 .collect(),
+            is_grpc: false,
         }
     }
 
@@ -168,7 +173,12 @@ impl RequestLine {
         let path: String = self.path.chars().take(PATH_CHARS_MAX).collect();
         let rest = self.path[path.len()..].split_inclusive('/');
         let rest = rest.map(|it| if it.ends_with('/') { "*/" } else { "*" });
-        let class = crate::text::pattern::file_class(&(path + &String::from_iter(rest)));
+        // The name of a method would pass for a random one.
+        let is_plain = |it: u8| it.is_ascii_alphanumeric() || b"./_".contains(&it);
+        let class = match self.is_grpc && path == self.path && path.bytes().all(is_plain) {
+            true => format!("./{path}"),
+            false => crate::text::pattern::file_class(&(path + &String::from_iter(rest))),
+        };
         RequestPattern::Http {
             method: Some(self.method.clone()).filter(|it| NAMES[2..].contains(&it.as_str())),
             path: format!("{}{}", &class[1..], self.operation()),
@@ -222,6 +232,24 @@ mod tests {
             ["COPY:*", "PUT:/wal/*", "PUT:*?i", "message:*"].map(matches),
             [false; 4]
         );
+    }
+
+    #[test]
+    fn a_grpc_method_keeps_its_name_and_needs_no_package() {
+        let mut call = RequestLine::new("POST", "/kv.v1.Raft/AppendEntries");
+        call.is_grpc = true;
+        assert_eq!(call.class().argument(), "/kv.v1.Raft/AppendEntries");
+        let matches = |it| {
+            RequestPattern::parse("request", it)
+                .unwrap()
+                .unwrap()
+                .matches(&call)
+        };
+        assert_eq!(
+            ["AppendEntries", "Raft/*", "kv.v1.Raft/Append*"].map(matches),
+            [true; 3]
+        );
+        assert_eq!(["Append", "Store/*", "/Raft/*"].map(matches), [false; 3]);
     }
 
     proptest! {

@@ -1,9 +1,11 @@
 //! Carries the TCP connections of the links on which a fault waits for a request.
 //!
-//! The relay passes on bytes as they are, and only finds where requests and answers begin. It has
-//! one thread, in the hub's namespace. The [`Detour`] keeps it hidden from the nodes.
+//! The relay finds where requests and answers begin, and except in HTTP/2 it changes no byte. It
+//! has one thread, in the hub's namespace. The [`Detour`] keeps it hidden from the nodes.
 
 mod flow;
+mod http2;
+mod observed;
 mod scanner;
 mod strike;
 mod traffic;
@@ -31,7 +33,7 @@ use crate::faults::link::Link;
 use crate::topology::node::NodeId;
 use flow::Sockets;
 use traffic::Traffic;
-use tripwires::Tripwires;
+use tripwires::{Tap, Tripwires};
 
 /// A caller's kernel tries for about this long to connect.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(130);
@@ -168,28 +170,29 @@ async fn connect(
             .await?
             .map_err(io::Error::other)?,
     };
-    carry(
-        sockets,
-        Traffic::new(opening.link, opening.port),
-        &tripwires,
-    )
-    .await;
+    let tap = Tap {
+        wires: tripwires,
+        link: opening.link,
+        port: opening.port,
+    };
+    carry(sockets, tap).await;
     Ok(())
 }
 
 /// Carries one connection to its end.
-async fn carry(mut sockets: Sockets, mut traffic: Traffic, tripwires: &Tripwires) -> Option<()> {
+async fn carry(mut sockets: Sockets, tap: Tap) -> Option<()> {
+    let mut traffic = Traffic::new(tap);
     for socket in [&sockets.front, &sockets.back] {
         let _ = socket.set_nodelay(true);
     }
     loop {
-        while let Some(tripped) = traffic.advance(tripwires) {
+        while let Some(tripped) = traffic.advance() {
             if let Ok(order) = tripped.order.await {
                 sockets = traffic.strike(sockets, tripped.side, order).await?;
             }
             traffic.release(tripped.side);
         }
-        sockets = sockets.step(&mut traffic.up, &mut traffic.down).await?;
+        sockets = traffic.step(sockets).await?;
     }
 }
 

@@ -9,6 +9,8 @@ use tokio::net::TcpStream;
 
 /// No more is read until these are written, so a slow receiver slows its sender.
 const READ_BYTES_MAX: usize = 32 << 10;
+/// The most of one request that can outlive its sender.
+pub const HELD_BYTES_MAX: usize = 64 << 20;
 
 pub struct Sockets {
     /// To the caller.
@@ -105,15 +107,24 @@ impl Flow {
 }
 
 impl Sockets {
-    /// Waits until something has happened in one direction. `None` if the connection has ended.
-    pub async fn step(self, up: &mut Flow, down: &mut Flow) -> Option<Sockets> {
+    /// Waits until something has happened in one direction, or `elsewhere`. `None` if the
+    /// connection has ended.
+    pub async fn step(
+        self,
+        up: &mut Flow,
+        down: &mut Flow,
+        elsewhere: impl Future<Output = ()>,
+    ) -> Option<Sockets> {
+        if up.state == State::Done && down.state == State::Done {
+            return None;
+        }
         // A stream without pauses must not keep the thread to itself.
         tokio::task::coop::consume_budget().await;
         let is_intact = tokio::select! {
             biased;
             it = down.step(&self.back, &self.front), if down.state != State::Done => it,
             it = up.step(&self.front, &self.back), if up.state != State::Done => it,
-            else => return None,
+            () = elsewhere => true,
         };
         if is_intact {
             return Some(self);

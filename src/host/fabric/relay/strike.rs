@@ -1,7 +1,5 @@
 //! Carries out a fault on the request or the answer that a connection holds.
 
-use std::time::Duration;
-
 use futures_util::FutureExt;
 use hyper::StatusCode;
 use tokio::io::Interest;
@@ -9,19 +7,11 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::flow::{Sockets, close, reset};
+use super::flow::{HELD_BYTES_MAX, Sockets, close, reset};
+use super::observed::{self, Observed, WAIT_MAX, in_time};
 use super::traffic::Traffic;
-use crate::faults::evidence::Evidence;
 use crate::faults::request_fault::{Order, RequestFault};
 use crate::faults::trigger::Side;
-
-/// The most of one request that can outlive its sender.
-const HELD_BYTES_MAX: usize = 64 << 20;
-/// How long a fault waits for either end to send or to take something.
-const WAIT_MAX: Duration = Duration::from_secs(5);
-
-/// What was observed, or why nothing was.
-type Observed = Result<String, &'static str>;
 
 impl Traffic {
     /// Returns the sockets if the connection goes on.
@@ -32,27 +22,18 @@ impl Traffic {
         mut order: Order,
     ) -> Option<Sockets> {
         let began = Instant::now();
-        let report = |observed: Observed| {
-            let evidence = observed.map_or_else(Evidence::indeterminate, Evidence::installed);
-            let _ = order.evidence.send(evidence);
-        };
-        let held = if side == Side::Before { "request" } else { "answer" };
+        let report = |seen| observed::report(order.evidence, seen);
         match order.fault {
             RequestFault::Reset | RequestFault::Drop => {
                 if order.fault == RequestFault::Drop {
                     let _ = order.end.changed().await;
                 }
                 sockets.reset();
-                let ms = began.elapsed().as_millis();
-                report(Ok(format!(
-                    "the {held} was dropped, and the connection reset after {ms} ms"
-                )));
+                report(Ok(observed::dropped(side, "the connection", began)));
             }
             RequestFault::Error { status } => {
                 let sent = in_time(self.send_error(&sockets, side, status)).await;
-                report(
-                    sent.map(|()| format!("the {held} was dropped, and the sender got {status}")),
-                );
+                report(sent.map(|()| observed::replaced(side, &status.to_string())));
                 self.linger(sockets).await;
             }
             RequestFault::Cut => {
@@ -76,12 +57,9 @@ impl Traffic {
                 report(if is_whole && is_gone {
                     in_time(self.deliver(&sockets.back, began)).await
                 } else if order.fault == RequestFault::Orphan || is_gone && side == Side::Before {
-                    Err("the request was incomplete or too large, so it cannot outlive its sender")
+                    Err(observed::INCOMPLETE)
                 } else {
-                    Ok(format!(
-                        "the {held} was held for {} ms",
-                        began.elapsed().as_millis()
-                    ))
+                    Ok(observed::delayed(side, began))
                 });
                 return Some(sockets);
             }
@@ -94,7 +72,7 @@ impl Traffic {
             .flush(front)
             .await
             .then_some(())
-            .ok_or("the sender had already given up")
+            .ok_or(observed::GIVEN_UP)
     }
 
     async fn send_error(
@@ -183,7 +161,7 @@ impl Traffic {
     /// Delivers a request whose sender is gone, and waits for the answer. Many servers abandon a
     /// request when its connection closes.
     async fn deliver(&mut self, back: &TcpStream, began: Instant) -> Observed {
-        let ms = began.elapsed().as_millis();
+        let late = began.elapsed();
         self.up.release();
         self.up.flush(back).await;
         let mut status = self.next_of_answer(back).await?;
@@ -195,9 +173,7 @@ impl Traffic {
         }
         self.release(Side::After);
         let answer = status.map_or("an answer".to_owned(), |it| it.to_string());
-        Ok(format!(
-            "the request arrived {ms} ms late, when its sender had given up, and got {answer}"
-        ))
+        Ok(observed::delivered(late, &answer))
     }
 
     /// Holds one more piece from the callee. Returns the status if it completes a head.
@@ -210,12 +186,4 @@ impl Traffic {
         }
         Ok(self.scan_answer().map(|it| it.status))
     }
-}
-
-async fn in_time<T>(
-    work: impl Future<Output = Result<T, &'static str>>,
-) -> Result<T, &'static str> {
-    timeout(WAIT_MAX, work)
-        .await
-        .unwrap_or(Err("an end of the connection did not respond in time"))
 }

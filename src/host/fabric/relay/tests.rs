@@ -34,17 +34,37 @@ async fn pair() -> [TcpStream; 2] {
     [near, listener.accept().await.unwrap().0]
 }
 
-async fn armed(fault: RequestFault, event: &str, nth: u32) -> Bench {
+pub fn tap() -> Tap {
+    Tap {
+        wires: Arc::default(),
+        link: LINK,
+        port: 80,
+    }
+}
+
+/// The caller's and the callee's end of a connection through the relay.
+pub async fn relayed() -> ([TcpStream; 2], Arc<Tripwires>) {
     let [caller, front] = pair().await;
     let [callee, back] = pair().await;
-    let wires = Arc::<Tripwires>::default();
+    let tap = tap();
+    tokio::spawn(carry(Sockets { front, back }, tap.clone()));
+    ([caller, callee], tap.wires)
+}
+
+pub fn arm(
+    wires: &Tripwires,
+    fault: RequestFault,
+    event: &str,
+    nth: u32,
+) -> tokio::task::JoinHandle<Box<dyn Injected>> {
     let event = event.parse::<Event>().unwrap().request().unwrap().clone();
     let held = wires.arm(vec![LINK], event, nth);
-    let shared = Arc::clone(&wires);
-    tokio::spawn(
-        async move { carry(Sockets { front, back }, Traffic::new(LINK, 80), &shared).await },
-    );
-    let fault = tokio::spawn(async move { fault.strike(held.await).unwrap() });
+    tokio::spawn(async move { fault.strike(held.await).unwrap() })
+}
+
+async fn armed(fault: RequestFault, event: &str, nth: u32) -> Bench {
+    let ([caller, callee], wires) = relayed().await;
+    let fault = arm(&wires, fault, event, nth);
     Bench {
         caller,
         callee,
@@ -81,7 +101,7 @@ async fn rest(from: &mut TcpStream) -> String {
     String::from_utf8(bytes).unwrap() + end
 }
 
-async fn observed(fault: Box<dyn Injected>) -> String {
+pub async fn observed(fault: Box<dyn Injected>) -> String {
     match fault.heal().await {
         Evidence::Installed { observed } => observed,
         other => panic!("{other:?}"),
@@ -179,7 +199,9 @@ async fn other_protocols_are_named_and_a_reset_stays_one() {
     ] {
         let mut it = armed(RequestFault::Reset, "request:*", 1).await;
         passes(&mut it.caller, &mut it.callee, first.as_bytes(), &[]).await;
-        passes(&mut it.callee, &mut it.caller, b"H", &[]).await;
+        let settings = b"\0\0\0\x04\0\0\0\0\0";
+        let answer: &[u8] = if protocol == Protocol::Http2 { settings } else { b"H" };
+        passes(&mut it.callee, &mut it.caller, answer, &[]).await;
         assert_eq!(it.wires.counts()[0].protocol, protocol);
         flow::reset(it.callee);
         assert_eq!(rest(&mut it.caller).await, "!");

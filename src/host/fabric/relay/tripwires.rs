@@ -1,6 +1,7 @@
 //! Counts the requests on relayed links, and hands a trigger the one that it waits for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -20,6 +21,8 @@ pub struct Tripwires {
     wires: Mutex<Vec<Wire>>,
     /// By the sender.
     activities: Mutex<BTreeMap<NodeId, Activities<Class>>>,
+    /// The gRPC methods that have had several messages in one direction of a call.
+    streaming: Mutex<BTreeSet<RequestPattern>>,
 }
 
 struct Wire {
@@ -37,20 +40,70 @@ struct Class {
     protocol: Protocol,
 }
 
-/// An event in a connection.
-pub(super) struct Passing<'a> {
+/// Where one connection reports its events.
+#[derive(Clone)]
+pub(super) struct Tap {
+    pub wires: Arc<Tripwires>,
     pub link: Link,
+    /// The callee's port.
     pub port: u16,
-    pub protocol: Protocol,
-    pub side: Side,
+}
+
+/// An event in a connection.
+struct Passing<'a> {
+    link: Link,
+    port: u16,
+    protocol: Protocol,
+    side: Side,
     /// `None` for a message.
-    pub request: Option<&'a RequestLine>,
+    request: Option<&'a RequestLine>,
 }
 
 pub(super) struct Tripped {
     pub side: Side,
     /// Fails if the request is to go on unharmed.
     pub order: oneshot::Receiver<Order>,
+}
+
+impl Tap {
+    fn passing<'a>(
+        &self,
+        protocol: Protocol,
+        side: Side,
+        request: Option<&'a RequestLine>,
+    ) -> Passing<'a> {
+        Passing {
+            link: self.link,
+            port: self.port,
+            protocol,
+            side,
+            request,
+        }
+    }
+
+    /// Reports a request, or else a message.
+    pub fn pass(
+        &self,
+        protocol: Protocol,
+        side: Side,
+        request: Option<&RequestLine>,
+    ) -> Option<Tripped> {
+        self.wires.pass(&self.passing(protocol, side, request))
+    }
+
+    /// Whether a successful answer to this request would count for a trigger.
+    pub fn awaits_answer(&self, protocol: Protocol, request: &RequestLine) -> bool {
+        let passing = self.passing(protocol, Side::After, Some(request));
+        self.wires
+            .wires
+            .lock()
+            .iter()
+            .any(|it| it.matches(&passing))
+    }
+
+    pub fn note_streaming(&self, request: &RequestLine) {
+        self.wires.streaming.lock().insert(request.class());
+    }
 }
 
 impl Wire {
@@ -87,7 +140,7 @@ impl Tripwires {
     }
 
     /// Of several wires that are due, the oldest trips. The others take the next event.
-    pub(super) fn pass(&self, passing: &Passing<'_>) -> Option<Tripped> {
+    fn pass(&self, passing: &Passing<'_>) -> Option<Tripped> {
         self.count(passing);
         let mut wires = self.wires.lock();
         wires.retain(|it| !it.tripped.is_closed());
@@ -164,6 +217,7 @@ impl Tripwires {
                     event: Event::Request(class.event.clone()),
                     protocol: class.protocol,
                     count: *count,
+                    is_streaming: self.streaming.lock().contains(&class.event.pattern),
                 }));
             }
         }

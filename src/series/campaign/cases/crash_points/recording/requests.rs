@@ -57,7 +57,11 @@ impl Recording<'_> {
             ..self.point(class, fault, seen.event.clone())
         };
         let mut points = Vec::new();
-        for fault in &faults(event) {
+        // A request that is still being sent cannot outlive its sender.
+        for fault in faults(event)
+            .iter()
+            .filter(|it| **it != Orphan || !seen.is_streaming)
+        {
             let hit = Hit {
                 what: fault,
                 nodes: &[seen.from, seen.to],
