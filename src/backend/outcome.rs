@@ -20,7 +20,7 @@ use crate::runner::RunFacts;
 use crate::targets;
 use crate::text::secret::stored;
 use crate::verdict::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse};
-use crate::verdict::explanation::Context;
+use crate::verdict::explanation::{Context, clients_choose_nodes};
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
@@ -278,6 +278,7 @@ fn explain(dir: &RunDir, results: &mut Results) {
         faults: &results.faults,
         topology: results.setting.topology(),
         restarted_ns: results.restarted_ns,
+        clients_choose_nodes: !report.findings.is_empty() && clients_choose_nodes(&results.setting),
     };
     let history = dir
         .history_reader()

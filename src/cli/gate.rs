@@ -60,6 +60,7 @@ A gate file:
 Exits with 0 if all results were expected. Otherwise the worst unexpected result sets the exit code,
 as for `run`. Code 4 can also mean that an expected anomaly did not occur or the gate was stopped."
 )]
+#[command(mut_arg("until_fails", |arg| arg.conflicts_with("on")))]
 #[command(mut_arg("worker-image", |arg| arg.visible_alias("image")))]
 pub struct GateArgs {
     #[command(subcommand)]

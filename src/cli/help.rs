@@ -36,7 +36,7 @@ const COMMON: [(&str, &str); 12] = [
     ),
     (
         "gate",
-        "known time-limit list resume shard jobs results-dir json junit markdown",
+        "known time-limit until-fails list resume shard jobs results-dir json junit markdown",
     ),
     (
         "compare",

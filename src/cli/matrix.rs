@@ -49,6 +49,10 @@ pub struct MatrixOptions {
     #[arg(long, value_name = "TIME", value_parser = crate::text::duration::parse)]
     pub time_limit: Option<Duration>,
 
+    /// Stop at the first unexpected result
+    #[arg(long, conflicts_with = "unjudged")]
+    until_fails: bool,
+
     /// Also keep the runs that went as expected
     #[arg(long)]
     keep: bool,
@@ -172,6 +176,7 @@ impl MatrixOptions {
             records,
             until: self.time_limit.map(|limit| series.options.started + limit),
             keep: self.keep,
+            until_fails: self.until_fails,
         };
         let summary = gate.carry_out(&mut series, &mine)?;
         self.print(&summary, words)?;

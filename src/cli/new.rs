@@ -2,6 +2,7 @@
 
 mod driver;
 mod images;
+mod pytest;
 mod target;
 
 use std::fs;
@@ -35,6 +36,7 @@ Examples:
   faultbench new target mystore.toml --replicated
   faultbench new target --compose compose.yaml")]
     Target(target::TargetArgs),
+    Pytest(pytest::PytestArgs),
     /// Write the skeleton of a client program, for you to fill in with code that calls your store
     #[command(after_help = "\
 Examples:
@@ -66,6 +68,7 @@ enum Language {
 pub fn main(args: &NewArgs) -> CommandResult {
     match &args.starter {
         Starter::Target(args) => target::main(args),
+        Starter::Pytest(args) => pytest::main(args),
         Starter::Client { lang, dir } => client(*lang, dir),
         Starter::Driver(args) => driver::main(args),
     }

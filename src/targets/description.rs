@@ -146,6 +146,10 @@ pub struct Description {
     pub client_finds_primary: bool,
     #[serde(default)]
     pub clients: ClientPlacement,
+    /// The default for `--op-timeout`. It does not apply to test commands and test programs.
+    #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
+    pub op_timeout: Option<Duration>,
     /// The default time limit for a node to resume serving requests.
     #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
     #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use super::Options;
-use super::description::Description;
+use super::description::{Description, NodeList};
 use super::template::Template;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -29,10 +29,7 @@ impl Place<'_> {
     /// The value of a placeholder. `None` if the name is unknown.
     pub fn value(&self, name: &str) -> Option<String> {
         if let Some(list) = self.description.lists.get(name) {
-            let nodes = self.role().filter(|node| !self.removed.contains(node));
-            let entries = nodes.map(|node| Place { node, ..*self }.render(&list.each));
-            let separator = list.separator.as_deref().unwrap_or(",");
-            return Some(entries.collect::<Vec<_>>().join(separator));
+            return Some(self.list(list, self.node));
         }
         let option = || {
             let chosen = self.options.get(name)?;
@@ -43,6 +40,15 @@ impl Place<'_> {
         self.common(name)
             .or_else(option)
             .or_else(|| self.of_role(name))
+    }
+
+    /// Lists this node's role for the `reader`, which may have another role.
+    fn list(&self, list: &NodeList, reader: NodeId) -> String {
+        let is_left_out =
+            |node: &NodeId| self.removed.contains(node) || list.others && *node == reader;
+        let nodes = self.role().filter(|node| !is_left_out(node));
+        let entries = nodes.map(|node| Place { node, ..*self }.render(&list.each));
+        Vec::from_iter(entries).join(list.separator.as_deref().unwrap_or(","))
     }
 
     /// The nodes of this node's role.
@@ -64,7 +70,11 @@ impl Place<'_> {
         }
         let (role, part) = name.split_once('.')?;
         let node = NodeId(first_of(role)?);
-        Place { node, ..*self }.value(part)
+        let first = Place { node, ..*self };
+        match self.description.lists.get(part) {
+            Some(list) => Some(first.list(list, self.node)),
+            None => first.value(part),
+        }
     }
 
     /// The value of a placeholder that is common to all targets.

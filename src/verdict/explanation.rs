@@ -5,6 +5,8 @@
 mod fault;
 pub mod operations;
 
+use std::collections::BTreeMap;
+
 use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::check::spelling::Spelling;
@@ -15,6 +17,7 @@ use faultbench_checkers::{Op, dumps};
 use serde::{Deserialize, Serialize};
 
 use self::operations::Operation;
+use crate::plan::Setting;
 use crate::runner::faults::FaultRecord;
 use crate::topology::Topology;
 use crate::verdict::analysis::Analysis;
@@ -54,6 +57,14 @@ pub struct Context<'a> {
     pub topology: Topology,
     /// When the run's sequel first stopped a node. That is none of its faults.
     pub restarted_ns: Option<i64>,
+    /// A call's node in the history then means nothing, unless the clients report it.
+    pub clients_choose_nodes: bool,
+}
+
+/// Whether the clients of this run may call any node.
+pub(crate) fn clients_choose_nodes(setting: &Setting) -> bool {
+    setting.nodes > 1
+        && crate::targets::describe(&setting.target).is_ok_and(|it| it.program_chooses_node())
 }
 
 impl Context<'_> {
@@ -64,6 +75,7 @@ impl Context<'_> {
             faults: &[],
             topology: Topology::default(),
             restarted_ns: None,
+            clients_choose_nodes: false,
         }
     }
 
@@ -79,7 +91,17 @@ impl Context<'_> {
             .map(Spelling::of)
             .find(|it| *it == Spelling::Text);
         let history = history.map(|op| spelling.unwrap_or_default().op(op));
-        let found = operations::find(history, self.words, wanted);
+        // Clients evidently report their nodes once the events of one client name two.
+        let (mut are_known, mut own) = (!self.clients_choose_nodes, BTreeMap::new());
+        let history = history.inspect(|op| {
+            if let Some((client, node)) = op.process.client().zip(op.node.as_ref()) {
+                are_known = are_known || own.entry(client).or_insert_with(|| node.clone()) != node;
+            }
+        });
+        let mut found = operations::find(history, self.words, wanted);
+        for operation in found.iter_mut().filter(|_| !are_known) {
+            operation.node = None;
+        }
         findings
             .iter()
             .map(|finding| self.explain_one(finding, &found))

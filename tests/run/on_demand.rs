@@ -14,6 +14,7 @@ use crate::trials::{Outcome, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     a_program_that_dies_in_a_fault_fails_the_run_and_leaves_nothing,
     [slow]
+    the_binary_writes_the_pytest_fixture,
     a_program_starts_and_ends_faults,
     a_wait_outlasts_a_failover_that_has_begun,
     a_trigger_is_armed_and_fires,
@@ -39,6 +40,20 @@ fn script(lab: &Lab, options: &[&str], script: &str) -> Ended {
 }
 
 const PLAIN: &str = "--without=disk,clock,relay";
+
+fn the_binary_writes_the_pytest_fixture() -> Outcome {
+    let lab = real::lab(&["pytest"])?;
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
+    let test = "def test_it(cluster):\n    assert cluster.leader().name in cluster.nodes\n";
+    fs::write(lab.path("test_it.py"), test).unwrap();
+    let run = script(&lab, &[PLAIN], "pytest -p no:faultbench test_it.py");
+    expect(&run, 0, "passed its tests");
+    fs::remove_dir_all(lab.path("faultbench")).unwrap();
+    fs::write(lab.path("conftest.py"), "own").unwrap();
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "Add this line");
+    assert_eq!(fs::read(lab.path("conftest.py")).unwrap(), b"own");
+    Ok(())
+}
 
 fn a_program_starts_and_ends_faults() -> Outcome {
     let lab = Lab::new()?;

@@ -50,7 +50,8 @@ pub fn lines(campaign: &Campaign) -> Vec<(&'static str, String)> {
     let workloads = workloads
         .iter()
         .map(|(name, runs)| format!("{name} ({})", counted(*runs, "run")));
-    let events = [("elections", all.elections), ("restarts", all.restarts)];
+    let elections = (!all.is_leaderless).then_some(("elections", all.elections));
+    let events = elections.into_iter().chain([("restarts", all.restarts)]);
     let counts = all
         .log_counts
         .iter()
@@ -60,7 +61,7 @@ pub fn lines(campaign: &Campaign) -> Vec<(&'static str, String)> {
         ("operations", format!("{} succeeded", all.calls)),
         ("faults", listed(all.faults.clone())),
         ("single faults", single_faults(campaign)),
-        ("events", listed(events.into_iter().chain(counts))),
+        ("events", listed(events.chain(counts))),
     ];
     lines.push(("phases", phases(campaign, true)));
     lines.push(("not reached", phases(campaign, false)));

@@ -75,6 +75,8 @@ pub fn line(campaign: &Campaign) -> Option<String> {
     let others = [Strategy::CrashPoints, Strategy::Requests].into_iter();
     let others = others.filter(|it| !campaign.untested.strategies.contains(it));
     parts.extend(others.filter_map(|it| points(campaign, it)));
+    let hidden = Vec::from_iter(campaign.exercised.requests_hidden_by.iter().cloned());
+    parts.extend(listed(&hidden).map(|it| format!("single requests inside {it}")));
     let rows = campaign
         .tolerance
         .0

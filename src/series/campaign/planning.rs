@@ -381,15 +381,17 @@ fn check(space: &Space, single: &Combination) -> Result<(), RunError> {
     space.target.check_plan(&plan).map_err(RunError::Refused)
 }
 
-/// The timeout for a client program, unless that would shorten a workload's own.
+/// The timeout for a client program, unless the target file or a workload asks for another.
 fn op_timeout(target: &Description) -> Option<Duration> {
     let is_program = target.has_slow_calls();
     let mut workloads = target
         .workloads
         .iter()
         .flat_map(|it| target.workload_named(it));
-    (is_program && workloads.all(|it| it.op_timeout() <= PROGRAM_OP_TIMEOUT))
-        .then_some(PROGRAM_OP_TIMEOUT)
+    (is_program
+        && target.op_timeout.is_none()
+        && workloads.all(|it| it.op_timeout() <= PROGRAM_OP_TIMEOUT))
+    .then_some(PROGRAM_OP_TIMEOUT)
 }
 
 fn single_fault(text: &str, target: &Description) -> Result<SingleFault, RunError> {

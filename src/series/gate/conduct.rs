@@ -47,6 +47,8 @@ pub struct GateRun<'a> {
     pub until: Option<Instant>,
     /// Also keep the runs that went as expected.
     pub keep: bool,
+    /// Stop at the first run or case with an unexpected result.
+    pub until_fails: bool,
 }
 
 /// A gate in progress.
@@ -61,6 +63,7 @@ struct Conducted<'a, 'b> {
     kinds: HashMap<(String, String), usize>,
     /// Directories of runs with a new kind of violation, waiting to be shrunk.
     new: Vec<String>,
+    has_failed: bool,
 }
 
 impl GateRun<'_> {
@@ -79,6 +82,7 @@ impl GateRun<'_> {
             started: VecDeque::new(),
             kinds: HashMap::new(),
             new: Vec::new(),
+            has_failed: false,
         };
         let ending = series.run(&mut conducted)?;
         for case in finite.into_iter().filter(|_| !conducted.gate.keep) {
@@ -99,6 +103,8 @@ impl GateRun<'_> {
         }
         if ending == Ending::Finished {
             conducted.shrink_new();
+        }
+        if ending == Ending::Finished && !conducted.stops() {
             conducted.runs = Box::new(in_turns(endless));
             series.run(&mut conducted)?;
         }
@@ -172,14 +178,17 @@ impl Source for Conducted<'_, '_> {
             let is_new = *count == 1 && run.record.is_finding();
             self.new.extend(run.record.dir.clone().filter(|_| is_new));
         }
+        self.has_failed |= run.surprise.is_some();
         let again = ran.judged.is_none();
         (self.gate.watch)(GateEvent::Run { run: &run, again });
         if !is_finite(case) {
             self.shrink_new();
         } else if case.seeds.iter().last() == Some(run.record.seed) {
-            (self.gate.watch)(GateEvent::Case(&CaseOutcome::of(case, &self.gate.records)));
+            let outcome = CaseOutcome::of(case, &self.gate.records);
+            self.has_failed |= outcome.missing.is_some();
+            (self.gate.watch)(GateEvent::Case(&outcome));
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(if self.stops() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
 
     fn deadline(&self) -> Deadline {
@@ -188,6 +197,10 @@ impl Source for Conducted<'_, '_> {
 }
 
 impl Conducted<'_, '_> {
+    fn stops(&self) -> bool {
+        self.gate.until_fails && self.has_failed
+    }
+
     fn shrink_new(&mut self) {
         let Some(until) = self.gate.until else { return };
         for dir in self.new.drain(..) {

@@ -20,7 +20,7 @@ use crate::plan::Plan;
 use crate::series::journal::RunId;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
-use crate::verdict::explanation::{Context, Explanation};
+use crate::verdict::explanation::{Context, Explanation, clients_choose_nodes};
 use crate::verdict::results::Results;
 use crate::verdict::{Exit, Symptom};
 
@@ -268,6 +268,7 @@ pub(super) fn example(run: &Judged, is_wanted: &Wanted<'_>) -> Option<Explanatio
             faults: &results.faults,
             topology: results.setting.topology(),
             restarted_ns: results.restarted_ns,
+            clients_choose_nodes: clients_choose_nodes(&results.setting),
         }
         .explain(&report.findings, history.iter().cloned()),
     };

@@ -150,7 +150,8 @@ pub const OPTIONS: &[RunOption] = &[
         short: None,
         takes: Takes::One("TIME"),
         help: "How long a client waits for a response before it records the outcome as unknown \
-               [default: 1s, 10s for a health check, 60s for a test command]",
+               [default: the target's `op-timeout`, or else 1s, 10s for a health check, \
+               60s for a test command]",
         read: |spec, text| set(&mut spec.op_timeout, duration::parse(text)),
         write: |spec| one(spec.op_timeout.map(duration::exact)),
     },

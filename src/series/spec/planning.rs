@@ -106,7 +106,8 @@ impl RunSpec {
         })?;
         let custom = description.workload.get(workload);
         let suite = description.suite_named(workload);
-        let op_timeout = description.workload_named(workload)?.op_timeout();
+        let own = description.op_timeout.filter(|_| suite.is_none());
+        let op_timeout = own.unwrap_or(description.workload_named(workload)?.op_timeout());
         let mut rng = Seed(seed).stream("commands", 0);
         let pick = |count: usize| rng.random_range(0..count as u64) as usize;
         let mut setting = Setting {

@@ -189,3 +189,16 @@ fn recorded_options_keep_their_spelling_and_reproduce_the_plan() {
     let again = RunSpec::parse(&plan.setting.asked).unwrap();
     assert_eq!(again.outline(7).unwrap(), plan);
 }
+
+#[test]
+fn a_target_file_sets_the_timeout_unless_a_flag_does() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("slow.toml");
+    let text = "nodes = 1\nworkloads = 'set'\nclient = 'resp'\nop-timeout = '7s'\n\
+                process = [{ command = ['store'] }]";
+    std::fs::write(&file, text).unwrap();
+    for (flag, expected_ms) in [("--nodes=1", 7_000), ("--op-timeout=2s", 2_000)] {
+        let spec = RunSpec::parse(&["--target", file.to_str().unwrap(), flag]).unwrap();
+        assert_eq!(spec.outline(1).unwrap().setting.op_timeout_ms, expected_ms);
+    }
+}

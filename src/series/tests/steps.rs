@@ -99,6 +99,7 @@ fn merged_and_resumed(judged: Judged) -> [Exit; 2] {
         records: Reader::all(&folder).unwrap(),
         until: None,
         keep: false,
+        until_fails: false,
     };
     [
         Summary::of(&cases, &Reader::all(&merged).unwrap()).exit(),

@@ -187,6 +187,15 @@ impl Description {
             && !templates.any(of_others)
     }
 
+    /// Whether the client is a program that gets a list of nodes, and not its own node.
+    pub(crate) fn program_chooses_node(&self) -> bool {
+        let ClientKind::Command(argv) = &self.client else {
+            return false;
+        };
+        argv.iter().any(|it| self.lists_nodes(it))
+            && !argv.iter().any(|it| it.names(&["ip", "host", "node", "n"]))
+    }
+
     /// Whether programs of the user run as clients, outside the nodes.
     pub fn has_client_programs(&self) -> bool {
         matches!(self.client, ClientKind::Command(_)) || self.tests.is_some() || self.has_program

@@ -13,6 +13,9 @@ pub struct NodeList {
     pub each: Template,
     /// Defaults to a comma.
     pub separator: Option<String>,
+    /// Leaves out the node itself, as `{others}` does.
+    #[serde(default)]
+    pub others: bool,
 }
 
 impl Description {

@@ -39,6 +39,32 @@ fn the_failover_time_keeps_its_older_name() {
 }
 
 #[test]
+fn a_list_can_leave_out_the_node_itself() {
+    let text = "lists.rest = { each = '{node}', others = true }\n\
+                role.a = { nodes = 3, command = ['a'] }\nrole.b = { nodes = 2, command = ['b'] }";
+    let place = crate::targets::place::Place {
+        node: crate::topology::node::NodeId(1),
+        addresses: &[std::net::Ipv4Addr::LOCALHOST; 5],
+        removed: &[],
+        data: Path::new(""),
+        description: &parse(text).unwrap(),
+        options: &Default::default(),
+        run: "",
+    };
+    let lists = place.render(&Template::of("{rest} {a.rest} {b.rest}"));
+    assert_eq!(lists, "a-1,a-3 a-1,a-3 b-1,b-2");
+}
+
+#[test]
+fn a_program_that_gets_only_a_list_of_nodes_chooses_among_them() {
+    for (arguments, chooses) in [("{peers}", true), ("{ip} {peers}", false), ("", false)] {
+        let client = format!("client.command = ['client', '{arguments}']");
+        let description = parse(&SMALLEST.replace("client = \"resp\"", &client)).unwrap();
+        assert_eq!(description.program_chooses_node(), chooses, "{arguments}");
+    }
+}
+
+#[test]
 fn every_built_in_description_is_sound() {
     for kind in TARGETS {
         let description = describe(kind.name).unwrap();

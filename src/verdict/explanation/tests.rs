@@ -86,10 +86,39 @@ fn explained_among(
         faults: &[record],
         topology: Default::default(),
         restarted_ns: Some(end_s * SECOND + 1),
+        clients_choose_nodes: false,
     };
     context
         .explain(&[finding], history.map(Result::unwrap))
         .remove(0)
+}
+
+#[test]
+fn a_client_that_chooses_its_node_must_report_it() {
+    let context = Context {
+        words: &Words::default(),
+        statistics: &Collector::new().finish(),
+        faults: &[],
+        topology: Topology::default(),
+        restarted_ns: None,
+        clients_choose_nodes: true,
+    };
+    let reported = HISTORY.replace(r#""n3" :type :ok"#, r#""n2" :type :ok"#);
+    for (text, title) in [
+        (HISTORY.to_owned(), "Stale read"),
+        (reported, "Stale read on n2"),
+    ] {
+        let finding = Finding {
+            anomaly: "stale",
+            summary: "summary".into(),
+            ops: vec![1, 4],
+            time: None,
+            details: Json::Null,
+        };
+        let history = formats::open(Box::new(Cursor::new(text)), "", ReadOptions::default());
+        let explained = context.explain(&[finding], history.unwrap().map(Result::unwrap));
+        assert_eq!(explained[0].title, title);
+    }
 }
 
 #[test]

@@ -25,7 +25,13 @@ pub struct Exercised {
     pub faults: BTreeMap<&'static str, u64>,
     /// The changes of leader after a fault.
     pub elections: u64,
+    /// The target cannot say who leads, so no election is seen.
+    #[serde(skip)]
+    pub(crate) is_leaderless: bool,
     pub restarts: u64,
+    /// TLS and streaming calls on watched links, in which no fault can pick a request.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) requests_hidden_by: BTreeSet<String>,
     /// The lines that the target file counts.
     pub log_counts: BTreeMap<String, u64>,
     /// The number of distinct log messages after each run.
@@ -87,6 +93,9 @@ impl Exercised {
                 .or_default()
                 .add(results);
         }
+        self.is_leaderless = results.setting.leaderless;
+        self.requests_hidden_by
+            .extend(results.requests.iter().filter_map(|it| it.hidden_by()));
         self.elections += run.service.as_ref().map_or(0, |service| service.failovers);
         for fault in &results.faults {
             if fault.observed() {

@@ -135,3 +135,16 @@ fn a_refusal_is_no_crash_and_comes_before_the_table() {
         "{report}"
     );
 }
+
+#[test]
+fn the_report_claims_nothing_about_what_could_not_be_seen() {
+    let mut campaign = crashing(&[], &[]);
+    assert!(!page(&campaign).contains("elections ("));
+    campaign.exercised.is_leaderless = false;
+    campaign
+        .exercised
+        .requests_hidden_by
+        .insert("TLS".to_owned());
+    assert!(page(&campaign).contains("elections ("));
+    expect(&campaign, Exit::Valid, &["single requests inside TLS"]);
+}

@@ -16,6 +16,7 @@ struct Bench {
     ran: Vec<u64>,
     shrunk: Vec<u64>,
     until: Option<Instant>,
+    until_fails: bool,
 }
 
 impl Bench {
@@ -25,6 +26,7 @@ impl Bench {
             ran: Vec::new(),
             shrunk: Vec::new(),
             until: None,
+            until_fails: false,
         }
     }
 
@@ -70,6 +72,7 @@ impl Bench {
             records: Reader::all(&folder).unwrap(),
             until: self.until,
             keep: false,
+            until_fails: self.until_fails,
         };
         let summary = gate.carry_out(&mut series, &cases).unwrap();
         (self.ran, self.shrunk) = (ran, shrunk.into_inner());
@@ -99,6 +102,22 @@ fn runs_without_their_anomaly_are_kept() {
     assert_eq!(kept(bench.store.path()), [2]);
     let summary = bench.gate(&["wrong-total"], [WRONG; 3], false);
     assert_eq!(summary.exit(), Exit::Valid);
+}
+
+#[test]
+fn a_gate_can_stop_at_its_first_unexpected_result() {
+    let mut bench = Bench::new();
+    bench.until_fails = true;
+    assert_eq!(
+        bench.gate(&[], [VALID, WRONG, VALID], false).exit(),
+        Exit::Safety
+    );
+    assert_eq!(bench.ran, [1, 2]);
+    assert_eq!(
+        bench.gate(&["wrong-total"], [WRONG; 3], false).exit(),
+        Exit::Valid
+    );
+    assert_eq!(bench.ran, [1, 2, 3]);
 }
 
 #[test]
@@ -169,6 +188,7 @@ fn simulated(lines: &str, known: &str) -> Summary {
         records: Records::default(),
         until: None,
         keep: false,
+        until_fails: false,
     };
     let (mut series, _user) = series(store.path(), 1);
     gate.carry_out(&mut series, &cases).unwrap()
@@ -220,6 +240,7 @@ fn a_resume_makes_the_contrast_run_that_a_new_known_finding_needs() {
             records: Reader::all(&folder).unwrap(),
             until: None,
             keep: false,
+            until_fails: false,
         };
         gate.carry_out(&mut series, cases).unwrap().exit()
     };

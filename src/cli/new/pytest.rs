@@ -1,0 +1,46 @@
+//! `faultbench new pytest`: writes the wheel's Python package, for those who have only the binary.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cli::CommandResult;
+use crate::verdict::Exit;
+
+const PACKAGE: &[(&str, &str)] = &[
+    (
+        "__init__.py",
+        include_str!("../../python/faultbench/__init__.py"),
+    ),
+    (
+        "pytest_plugin.py",
+        include_str!("../../python/faultbench/pytest_plugin.py"),
+    ),
+];
+const CONFTEST: &str = "conftest.py";
+/// Unlike an entry in `pytest_plugins`, this also works where the wheel is installed.
+const IMPORT: &str = "from faultbench.pytest_plugin import cluster  # noqa: F401";
+
+/// Write the pytest fixture `cluster`, which otherwise comes with the wheel
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  faultbench new pytest
+  faultbench new pytest my-project")]
+pub struct PytestArgs {
+    /// The directory in which you run pytest
+    #[arg(default_value = ".")]
+    dir: PathBuf,
+}
+
+pub fn main(PytestArgs { dir }: &PytestArgs) -> CommandResult {
+    super::write(PACKAGE, &dir.join("faultbench"))?;
+    let conftest = dir.join(CONFTEST);
+    if conftest.symlink_metadata().is_ok() {
+        outln!("Add this line to {}:\n  {IMPORT}", conftest.display());
+    } else {
+        super::write(&[(CONFTEST, &format!("{IMPORT}\n"))], dir)?;
+    }
+    outln!("Start your tests with `faultbench run TARGET -- pytest`.");
+    Ok(Exit::Valid)
+}
