@@ -61,7 +61,7 @@ check_fuzz() {
 # The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.
 check_tests() {
     install_test_tools haproxy mariadb-server nats-server openssl postgresql python3-psycopg2 \
-        python3-redis zookeeper
+        python3-grpc-tools python3-grpcio python3-pkg-resources python3-redis zookeeper
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     # Another Python on PATH would lack Debian's packages.
@@ -69,6 +69,7 @@ check_tests() {
     PATH=$PWD/target/debian-python/bin:$PATH FAULTBENCH_KILLS=10 \
         cargo test --workspace --locked --features databases --test run -- --include-ignored |
         tee target/tests.log
+    grep -q '^test manual::grpc_campaigns .* ok' target/tests.log
     grep -q '^test manual::web_stack .* ok' target/tests.log
 }
 

@@ -29,6 +29,7 @@ const CAMPAIGNS: &str = include_str!("../../docs/guide/campaigns.md");
 const CI: &str = include_str!("../../docs/guide/ci.md");
 const DEBUGGING: &str = include_str!("../../docs/guide/debugging.md");
 const WHOLE_API: &str = include_str!("../../docs/guide/whole-api.md");
+const GRPC: &str = include_str!("../../docs/guide/grpc.md");
 const DURABILITY: &str = include_str!("../../docs/guide/durability.md");
 const APPLICATIONS: &str = include_str!("../../docs/guide/applications.md");
 const OWN_TESTS: &str = include_str!("../../docs/guide/own-tests.md");
@@ -40,12 +41,21 @@ const TROUBLESHOOTING: &str = include_str!("../../docs/guide/troubleshooting.md"
 const LESSONS: &str = include_str!("../../docs/examples/textbook-claims.md");
 
 /// The sections that have tests of their own, because they take long or need further programs.
-const SECTIONS: [&str; 6] = [WHY, BUG_REPORT, ENGINE, WEB_STACK, S3, PYTEST];
+const SECTIONS: [&str; 7] = [
+    WHY,
+    BUG_REPORT,
+    ENGINE,
+    WEB_STACK,
+    S3,
+    PYTEST,
+    REPEATED_CALL,
+];
 const WHY: &str = "Find the moment of the failure";
 const BUG_REPORT: &str = "Report the bug";
 const ENGINE: &str = "Test a storage engine";
 const WEB_STACK: &str = "A web stack";
 const S3: &str = "A store on S3";
+const REPEATED_CALL: &str = "Find a repeated call";
 const PYTEST: &str = "With pytest";
 
 pub const TESTS: &[Test] = tests![
@@ -57,6 +67,7 @@ pub const TESTS: &[Test] = tests![
     faults_on_demand,
     web_stack,
     a_store_on_s3,
+    grpc_calls => with_grpcio(&other_sections(GRPC)),
     readme => with_fixtures(README),
     [nightly]
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
@@ -67,6 +78,7 @@ pub const TESTS: &[Test] = tests![
     results => with_fixtures(RESULTS),
     campaigns => with_disks(CAMPAIGNS),
     whole_api => with_fixtures(WHOLE_API),
+    grpc_campaigns => with_grpcio(section(GRPC, REPEATED_CALL)),
     gates => with_fixtures(CI),
     logs => with_fixtures(&other_sections(DEBUGGING)),
     existing_hosts,
@@ -140,6 +152,20 @@ fn with_fixtures(page: &str) -> Outcome {
 
 fn with_disks(page: &str) -> Outcome {
     needs(&Lab::new()?, "fuse-device")?;
+    with_fixtures(page)
+}
+
+fn with_grpcio(page: &str) -> Outcome {
+    assert_eq!(
+        listing(GRPC, "toml"),
+        include_str!("../../fixtures/grpc/counter.toml")
+    );
+    let modules = Command::new("python3")
+        .args(["-c", "import grpc, grpc_tools"])
+        .output();
+    if !modules.is_ok_and(|it| it.status.success()) {
+        return skip("python3 lacks grpcio or grpcio-tools");
+    }
     with_fixtures(page)
 }
 

@@ -16,7 +16,7 @@ use crate::plan::script::Entry;
 use crate::series::JOBS_MAX;
 use crate::series::known::Known;
 use crate::series::spec::RunSpec;
-use crate::targets::description::Description;
+use crate::targets::description::{ClientKind, Description};
 use crate::text::names;
 
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
@@ -321,14 +321,16 @@ impl Selection {
         groups
     }
 
-    /// Whether to try faults on requests. Nodes that are all alike get them only on demand.
+    /// Whether to try faults on requests. Nodes that are all alike get them only on demand,
+    /// unless they speak gRPC, in which they probably call each other too.
     fn fit_requests(&self, space: &mut Space) -> Result<bool, RunError> {
         let is_asked = self.strategies.contains(&Strategy::Requests);
+        let is_grpc = matches!(space.target.client, ClientKind::Grpc(_));
         let id = space.classes.named(REQUEST.name);
         let obstacle = &mut space.classes[id].obstacle;
         if space.target.defines(REQUEST.name) {
             *obstacle = Some("the target file has its own fault named `request`".to_owned());
-        } else if space.target.role.is_empty() && !is_asked {
+        } else if space.target.role.is_empty() && !is_grpc && !is_asked {
             obstacle.get_or_insert_with(|| "pass --only requests".to_owned());
         }
         match obstacle {
