@@ -124,7 +124,7 @@ impl Workload for KeyValues {
             8 => keys(60).prop_map(|key| KeyValueCall::Read { key }),
             3 => scan(n),
             4 => (keys(10), or_empty).prop_map(|(key, value)| KeyValueCall::Write { key, value }),
-            2 => keys(30).prop_map(|key| KeyValueCall::Delete { key }),
+            4 => keys(30).prop_map(|key| KeyValueCall::Delete { key }),
             2 => keys(40).prop_map(move |key| KeyValueCall::PutIfAbsent { key, value }),
             2 => (keys(5), old)
                 .prop_map(move |(key, old)| KeyValueCall::Cas { key, old, new: value }),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use faultbench_checkers::history::sorting::sort_few;
-use faultbench_workloads::{Pace, Paces};
+use faultbench_workloads::{Pace, Paces, key_value};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
@@ -370,9 +370,12 @@ impl Space {
             .ok()
             .filter(|_| !is_custom);
         let rate = built_in.map_or(SINGLE_RATE_PER_S, |it| it.rate_per_s());
+        // At the lower rate, hardly any key would be deleted before the fault.
+        let keeps_rate = cell.workload == key_value::NAME;
+        let rate = if keeps_rate { rate } else { rate.min(SINGLE_RATE_PER_S) };
         let own = self.grammar_pace(cell.workload, cell.strategy, 1, length_ms);
         let mut chosen = RunSpec {
-            rate: Some(own.map_or(rate.min(SINGLE_RATE_PER_S), |it| it.rate_per_s)),
+            rate: Some(own.map_or(rate, |it| it.rate_per_s)),
             ..self.chosen(
                 cell.workload,
                 cell.setting.as_slice(),
