@@ -8,6 +8,7 @@ mod admin;
 mod built_in_client;
 pub mod compose;
 pub mod description;
+pub(crate) mod draft;
 mod drained;
 mod driver;
 #[cfg(feature = "run")]

@@ -1,9 +1,11 @@
-//! `faultbench new`: writes a target file, or the skeleton of a client program or a driver.
+//! `faultbench new`: writes a target file, a draft of a workload, or the skeleton of a client
+//! program or a driver.
 
 mod driver;
 mod images;
 mod pytest;
 mod target;
+mod workload;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
 use crate::text::file::replace;
 use crate::verdict::Exit;
 
-/// Write a target file, or the skeleton of a client program or a driver
+/// Write a target file, a draft of a workload, or the skeleton of a client program or a driver
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -37,6 +39,13 @@ Examples:
   faultbench new target --compose compose.yaml")]
     Target(target::TargetArgs),
     Pytest(pytest::PytestArgs),
+    /// Draft a grammar from OpenAPI, .proto files or a Redis-compatible server
+    #[command(after_help = "\
+Examples:
+  faultbench new workload openapi.yaml --target mystore.toml
+  faultbench new workload store.proto
+  faultbench new workload redis://localhost:6379 --target mystore.toml")]
+    Workload(workload::WorkloadArgs),
     /// Write the skeleton of a client program, for you to fill in with code that calls your store
     #[command(after_help = "\
 Examples:
@@ -69,6 +78,7 @@ pub fn main(args: &NewArgs) -> CommandResult {
     match &args.starter {
         Starter::Target(args) => target::main(args),
         Starter::Pytest(args) => pytest::main(args),
+        Starter::Workload(args) => workload::main(args),
         Starter::Client { lang, dir } => client(*lang, dir),
         Starter::Driver(args) => driver::main(args),
     }

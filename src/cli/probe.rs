@@ -23,7 +23,8 @@ const WORKLOAD_HELP: &str = "Probe only this workload [default: all that the tar
 ///
 /// Each workload that the target supports gets a fresh cluster, and a single client sends the
 /// operations in order. Run this first when you write your own target file. If the store lacks an
-/// operation, the output says what to change in that file.
+/// operation, the output says what to change in that file. Each rule of the file's grammar is tried
+/// too, and those that never succeed are listed with their errors.
 #[derive(Args)]
 #[command(mut_arg("workload", |arg| arg.help(WORKLOAD_HELP)))]
 #[command(after_help = "\

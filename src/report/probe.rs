@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use faultbench_checkers::history::sorting::sort_few;
+use faultbench_workloads::grammar::FailedRule;
 use serde_json::Value as Json;
 
 use super::layout::{Text, field, fields, fitted};
@@ -36,6 +37,7 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
         let (node, question) = (&call.node, clipped(&call.question, ANSWER_CHARS_MAX));
         let _ = writeln!(out, "  {DIM}{node}{DIM:#}  {question:<50}  {answer}");
     }
+    out.extend(probed.failed_rules.as_deref().map(failed_rules));
     let exit = verdict.exit();
     let mut rest = Text::default();
     if exit == Exit::Safety {
@@ -65,6 +67,22 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
         (exit != Exit::Valid).then(|| typed_path(&probed.dir)),
     );
     out + &fitted(&rest)
+}
+
+fn failed_rules(all: &[FailedRule]) -> String {
+    let mut out = match all {
+        [] => "  Each rule of the grammar has succeeded.\n".to_owned(),
+        _ => format!("  {DOUBT}These rules never succeeded{DOUBT:#}. Correct or remove them:\n"),
+    };
+    let shown = |text: &String| clipped(text, ANSWER_CHARS_MAX);
+    for it in all {
+        let _ = writeln!(out, "    {}: {}", it.rule, shown(&it.text));
+        if let Some(request) = &it.request {
+            let _ = writeln!(out, "      {DIM}request{DIM:#}  {}", shown(request));
+        }
+        let _ = writeln!(out, "      {DIM}error{DIM:#}    {}", shown(&it.error));
+    }
+    out
 }
 
 /// The type `info` already says that the outcome is unknown, so its error needs only the reason.

@@ -5,6 +5,7 @@ mod missing;
 use std::path::Path;
 
 use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::grammar::{FailedRule, Trial};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
@@ -26,6 +27,9 @@ pub struct Probed {
     pub dir: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<Missing>,
+    /// `None` unless the rules of a grammar were tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failed_rules: Option<Vec<FailedRule>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) warning: Option<String>,
     /// The sentence names what is missing, in place of a deadline or a busy machine.
@@ -46,8 +50,17 @@ pub struct Exchange {
 
 /// A plan with one call of each kind in the setting's workload.
 pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
-    let examples = setting.examples()?;
-    Plan::of_calls(setting, examples)
+    let mut calls = setting.examples()?;
+    calls.extend(trial(&setting)?.iter().flat_map(Trial::calls));
+    Plan::of_calls(setting, calls)
+}
+
+/// Only the grammar of a target file is tried rule by rule, because users cannot edit the others.
+fn trial(setting: &Setting) -> Result<Option<Trial>, PlanError> {
+    let generator = setting.grammar_generator()?;
+    Ok(generator
+        .filter(|_| !targets::is_built_in(&setting.target))
+        .map(Trial::of))
 }
 
 /// Reads the requests and responses up to the end of the load phase.
@@ -57,7 +70,13 @@ pub fn read(results: &Results) -> Result<Probed, String> {
     let spelling = results.setting.spelling();
     let history = run.read_history()?;
     let missing = missing(results, &history)?;
-    for op in history {
+    let trial = trial(&results.setting).map_err(|it| it.to_string())?;
+    let failed_rules = trial
+        .as_ref()
+        .filter(|_| !results.interrupted)
+        .and_then(|it| it.failed_rules(&history));
+    let is_example = |op: &Op| trial.as_ref().is_none_or(|it| it.group_of(op).is_none());
+    for op in history.into_iter().filter(is_example) {
         if op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == HEAL {
             break;
         }
@@ -83,6 +102,7 @@ pub fn read(results: &Results) -> Result<Probed, String> {
         calls,
         dir: results.dir.clone(),
         missing,
+        failed_rules,
         is_explained,
         warning: results.steps.as_ref().and_then(|it| it.stop_warning()),
     })

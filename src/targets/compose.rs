@@ -14,7 +14,7 @@ mod selection;
 mod service;
 mod variables;
 mod words;
-mod yaml;
+pub(super) mod yaml;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

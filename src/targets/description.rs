@@ -7,7 +7,7 @@ mod caveat;
 mod client;
 mod composed;
 pub mod container;
-mod custom;
+pub(crate) mod custom;
 mod expiry;
 mod grammar;
 pub mod grpc;

@@ -231,14 +231,11 @@ fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
         return declined(status);
     }
     let had_no_effect = status.is_client_error() && !IN_DOUBT.contains(&code);
-    let may_be_missing = match call.as_key_value() {
-        Some(KeyValueCall::Delete { .. } | KeyValueCall::Cas { .. }) => true,
-        // A wrong path must not look like an empty store.
-        Some(KeyValueCall::Scan { .. }) => false,
-        _ => call.is_read(),
-    };
     let document = serde_json::from_slice::<Json>(&answer.body);
-    let outcome = if is_in(&rules.missing, may_be_missing && code == 404) {
+    let outcome = if is_in(
+        &rules.missing,
+        json_calls::may_be_missing(call) && code == 404,
+    ) {
         json_calls::missing(call)
     } else if is_in(&rules.unavailable, had_no_effect) {
         return unavailable(status);

@@ -69,6 +69,16 @@ pub fn outcome(
             with_result(call, Some(&as_pairs(rows, pointers)?))
         }
         (Some(_), _) => with_result(call, result),
+        (None, Some(Json::Array(rows))) if pointers.row_value.is_some() => {
+            let values = rows
+                .iter()
+                .map(|it| it.pointer(pointers.row_value?).map(unquoted));
+            let expected = "a list of rows, each with a value at `row-value`";
+            with_result(
+                call,
+                Some(&values.collect::<Option<_>>().ok_or(NoResult { expected })?),
+            )
+        }
         (None, _) => with_result(call, result.map(unquoted).as_ref()),
     }
 }
@@ -85,6 +95,16 @@ fn as_pairs(rows: &[Json], pointers: Pointers<'_>) -> Result<Json, NoResult> {
         .map(pair)
         .collect::<Option<Json>>()
         .ok_or(NoResult { expected })
+}
+
+/// Whether "not found" means, for this call, that there is no such key.
+pub fn may_be_missing(call: &Call) -> bool {
+    match call.as_key_value() {
+        Some(KeyValueCall::Delete { .. } | KeyValueCall::Cas { .. }) => true,
+        // A wrong path must not look like an empty store.
+        Some(KeyValueCall::Scan { .. }) => false,
+        _ => call.is_read(),
+    }
 }
 
 /// The outcome of a response which says that there is no such key.

@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod commands;
+pub mod docs;
 mod key_value;
 pub mod lock;
 mod requests;

@@ -16,6 +16,7 @@ const STATES: &str = "--schedule=crash-states=150";
 pub const TESTS: &[Test] = tests![
     a_correct_store_passes_with_its_random_ids_and_orders,
     [slow]
+    a_probe_names_each_rule_that_never_succeeds,
     a_loss_in_a_restart_shows_again_in_a_check_of_the_history,
     a_rule_that_is_never_sent_is_named,
     a_reference_must_replace_a_program_of_the_target,
@@ -106,6 +107,18 @@ fn a_rule_that_is_never_sent_is_named() -> Outcome {
         0,
         "never succeeded: `DELETE`",
     );
+    Ok(())
+}
+
+fn a_probe_names_each_rule_that_never_succeeds() -> Outcome {
+    let probe = ["probe", "notes.toml", "--op-timeout=30s"];
+    expect(
+        &notes(str::to_owned)?.faultbench(&probe),
+        0,
+        "Each rule of the grammar has succeeded",
+    );
+    let lab = notes(|it| it.replace("\"/id\"", "\"/wrong\""))?;
+    expect(&lab.faultbench(&probe), 0, "check `remember`");
     Ok(())
 }
 

@@ -23,6 +23,8 @@ mod compare;
 mod containers;
 #[cfg(target_os = "linux")]
 mod disks;
+#[cfg(target_os = "linux")]
+mod drafts;
 mod engines;
 #[cfg(target_os = "linux")]
 mod extending;
@@ -34,6 +36,8 @@ mod faults;
 mod gate;
 #[cfg(target_os = "linux")]
 mod grammars;
+#[cfg(target_os = "linux")]
+mod grpc_client;
 #[cfg(target_os = "linux")]
 mod hosts;
 #[cfg(target_os = "linux")]
@@ -169,6 +173,8 @@ fn main() -> std::process::ExitCode {
         starts::TESTS,
         steps::TESTS,
         grammars::TESTS,
+        grpc_client::TESTS,
+        drafts::TESTS,
         html::TESTS,
     ];
     trials::run(3 * cores, &tests)

@@ -7,10 +7,12 @@ mod generator;
 mod load;
 mod rules;
 mod template;
+mod trial;
 mod written;
 
 pub use crate::call::grammar::{Dump, GrammarCall, Group, Operation, Remembered, Source, refusal};
 pub use generator::Generator;
+pub use trial::{FailedRule, Trial};
 pub use written::{Alternative, Grammar, GrammarError, Remember};
 
 #[cfg(test)]

@@ -373,8 +373,9 @@ impl Description {
         }
         for (name, workload) in &self.workload {
             let wrong = |problem: &str| format!("[workload.{name}]: {problem}");
-            // Files from before the workloads of libraries may use their names.
-            let is_taken = workload_named(name).is_some_and(|it| !(it.build)().needs_library());
+            // Files from before `key-value` and the workloads of libraries may use their names.
+            let is_taken = name != "key-value"
+                && workload_named(name).is_some_and(|it| !(it.build)().needs_library());
             check_name("workload", name, is_taken)?;
             workload.build().map_err(|problem| wrong(&problem))?;
             if workload.grammar.is_some() {
@@ -395,7 +396,7 @@ impl Description {
     }
 }
 
-fn check_name(table: &str, name: &str, is_taken: bool) -> Result<(), String> {
+pub fn check_name(table: &str, name: &str, is_taken: bool) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     if is_taken {
         Err(format!(

@@ -40,6 +40,10 @@ pub struct GrpcOp {
     pub pointer: Option<String>,
     /// The JSON pointer to a field that is false or empty if there is no such key.
     pub found: Option<String>,
+    /// The JSON pointer to the key within each row of a scan.
+    pub row_key: Option<String>,
+    /// The JSON pointer to the value within each row of a scan or a set.
+    pub row_value: Option<String>,
     /// The JSON pointer to an error in a successful response. A write's outcome is then unknown.
     pub error: Option<String>,
     /// The status codes that mean "there is no such key".

@@ -38,7 +38,7 @@ pub struct HttpOp {
     pub pointer: Option<String>,
     /// The JSON pointer to the key within each row of a scan.
     pub row_key: Option<String>,
-    /// The JSON pointer to the value within each row of a scan.
+    /// The JSON pointer to the value within each row of a scan or a set.
     pub row_value: Option<String>,
     /// The JSON pointer to an error in a successful response. A write's outcome is then unknown.
     pub error: Option<String>,

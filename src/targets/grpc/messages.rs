@@ -74,10 +74,8 @@ impl Type {
             .skip(1)
             .try_fold(self.clone(), |outer, step| match outer {
                 Type::Message(it) => field(&it, step, it.get_field_by_name(step)),
-                Type::List(item) if step == "*" || step.parse::<usize>().is_ok() => Ok(*item),
-                Type::List(_) => Err(format!(
-                    "a list comes before {step:?}; write /0/{step} or /*/{step}"
-                )),
+                Type::List(item) if step.parse::<usize>().is_ok() => Ok(*item),
+                Type::List(_) => Err(format!("a list comes before {step:?}; write /0/{step}")),
                 Type::Map(value) => Ok(*value),
                 Type::Special => Ok(Type::Special),
                 Type::Scalar(kind) => Err(format!("the type {kind:?} has no field {step:?}")),

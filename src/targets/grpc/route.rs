@@ -55,6 +55,14 @@ impl Route {
                 .at(pointer.as_deref().unwrap_or_default())
                 .map_err(|it| wrong(f, field, &it))?;
         }
+        let rows = op.pointer.as_deref().unwrap_or_default();
+        for (field, pointer) in [("row-key", &op.row_key), ("row-value", &op.row_value)] {
+            let found = pointer.as_ref().map(|pointer| match response.at(rows)? {
+                Type::List(row) => row.at(pointer),
+                _ => Err("`pointer` must lead to a list".to_owned()),
+            });
+            found.transpose().map_err(|it| wrong(f, field, &it))?;
+        }
         let op = op.clone();
         Ok(Route { method, op })
     }
@@ -80,12 +88,17 @@ impl Route {
         if let Some(error) = op.error.as_ref().and_then(|it| error_in(response, it)) {
             return in_doubt(call, excerpt(&error));
         }
-        let result = select(response, op.pointer.as_deref().unwrap_or_default());
+        // The pointer fits the response's type, so what it does not find is unset.
+        let result = response
+            .pointer(op.pointer.as_deref().unwrap_or_default())
+            .unwrap_or(&Json::Null);
         let pointers = Pointers {
             result: op.pointer.as_ref().map(|_| ""),
-            ..Pointers::default()
+            error: None,
+            row_key: op.row_key.as_deref(),
+            row_value: op.row_value.as_deref(),
         };
-        let outcome = json_calls::outcome(call, pointers, Some(&result));
+        let outcome = json_calls::outcome(call, pointers, Some(result));
         let is_missing = match &op.found {
             Some(found) => error_in(response, found).is_none(),
             // An unset string is empty, and no number is.
@@ -104,7 +117,7 @@ impl Route {
             declined(status)
         } else if is_in(
             &op.missing,
-            if call.is_read() { &[StatusCode::NotFound] } else { &[] },
+            if json_calls::may_be_missing(call) { &[StatusCode::NotFound] } else { &[] },
         ) {
             let outcome = json_calls::missing(call);
             outcome.unwrap_or_else(|it| Outcome::Malformed(it.problem(&status.to_string())))
@@ -114,9 +127,4 @@ impl Route {
             in_doubt(call, status)
         }
     }
-}
-
-/// The pointer fits the response's type, so what it does not find is unset.
-fn select(json: &Json, pointer: &str) -> Json {
-    json.pointer(pointer).cloned().unwrap_or_default()
 }

@@ -171,6 +171,6 @@ proptest! {
         let sent = messages::encode(&method, &body.to_string()).unwrap();
         prop_assert_eq!(sent[0].get(2..).unwrap_or_default(), &bytes[..]);
         let back = messages::decode(&method, sent.into_iter().map(Into::into).collect()).unwrap();
-        prop_assert_eq!([&back[0]["row_key"], &back[1]["tags"]["a"]], [&json!(key); 2]);
+        prop_assert!(back[0]["row_key"] == *key && back[1]["tags"]["a"] == *key);
     }
 }

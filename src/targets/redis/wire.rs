@@ -17,8 +17,8 @@ const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 const LINE_BYTES_MAX: u64 = 64 << 10;
 /// The size limit for bulk strings. The longest expected string is the output of `CLUSTER NODES`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
-/// The nesting limit for arrays.
-const DEPTH_MAX: usize = 8;
+/// The nesting limit for arrays. `COMMAND DOCS` has the deepest.
+const DEPTH_MAX: usize = 32;
 
 /// Errors that guarantee that the command had no effect.
 pub const REFUSALS: &[&str] = &[
@@ -93,14 +93,7 @@ impl Wire {
                 .dial(server)
                 .await
                 .map_err(|error| error.to_string())?;
-            let stream = BufStream::new(stream);
-            let prefix = location.access.prefix.clone();
-            let mut wire = Wire {
-                stream,
-                server,
-                prefix,
-                echoes: None,
-            };
+            let mut wire = Wire::over(server, stream, &location.access.prefix);
             if let Some(login) = &location.access.login {
                 wire.log_in(login).await?;
             }
@@ -109,7 +102,16 @@ impl Wire {
         connected(server, location.with_handshake(CONNECT_WITHIN), open).await
     }
 
-    async fn log_in(&mut self, login: &Login) -> Result<(), String> {
+    pub fn over(server: SocketAddr, stream: Stream, prefix: &str) -> Wire {
+        Wire {
+            stream: BufStream::new(stream),
+            server,
+            prefix: prefix.to_owned(),
+            echoes: None,
+        }
+    }
+
+    pub async fn log_in(&mut self, login: &Login) -> Result<(), String> {
         let reply = match &login.user {
             Some(user) => self.ask(&[&"AUTH", user, &login.password]).await,
             None => self.ask(&[&"AUTH", &login.password]).await,

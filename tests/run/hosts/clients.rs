@@ -1,6 +1,7 @@
 //! Clients use their own keys in each run, verify TLS certificates, and keep passwords secret.
 
 use super::site::{ETCD, NSENTER, RUN, Site};
+use crate::grpc_client::{self, STORE_DIR};
 use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
@@ -11,6 +12,7 @@ pub const TESTS: &[Test] = tests![
     nats,
     redis,
     https,
+    grpc,
     a_client_that_ignores_the_run_is_caught,
 ];
 
@@ -147,6 +149,18 @@ server.serve_forever()'"#;
         "",
         &["client = { http = 'https://{ip}:{port}/{run}/' }"],
     )
+}
+
+fn grpc() -> Outcome {
+    grpc_client::store()?;
+    let server = format!(
+        r#"python3 {STORE_DIR}/store.py 10.1.0.1:7000 "Basic $(printf root:$SECRET | base64)" tls reflection"#
+    );
+    let client = r#"[client.grpc]
+url = "https://{ip}:{port}"
+ops.read = { method = "Get", body = '{"key": "{run}/{key}"}', pointer = "/value" }
+ops.write = { method = "Put", body = '{"key": "{run}/{key}", "value": {value}}' }"#;
+    secured("python3", &server, "", &[client])
 }
 
 /// A client for the `set` workload. Its arguments are the server and the key.

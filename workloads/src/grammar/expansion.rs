@@ -24,8 +24,17 @@ pub(super) trait Choices {
     fn unique(&mut self) -> u64;
 }
 
+/// An alternative of a rule, by their positions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Choice {
+    pub rule: usize,
+    pub alternative: usize,
+}
+
 #[derive(Default)]
 pub(super) struct Expansion {
+    /// An alternative comes before those within it.
+    pub choices: Vec<Choice>,
     pub text: String,
     /// Of the alternatives that begin a request.
     pub names: Vec<Name>,
@@ -59,13 +68,16 @@ impl Expansion {
     ) -> Option<()> {
         let (rule, start) = (&rules.all[at], self.text.len());
         let alternative = match level < FREE_LEVELS_MAX {
-            true => &rule.alternatives[choices.alternative(at, rule)],
-            false => rule
-                .alternatives
-                .iter()
-                .filter(|it| it.weight > 0)
-                .min_by_key(|it| it.least)?,
+            true => choices.alternative(at, rule),
+            false => (0..rule.alternatives.len())
+                .filter(|it| rule.alternatives[*it].weight > 0)
+                .min_by_key(|it| rule.alternatives[*it].least)?,
         };
+        self.choices.push(Choice {
+            rule: at,
+            alternative,
+        });
+        let alternative = &rule.alternatives[alternative];
         if start == 0 || self.text.ends_with('\n') {
             self.names.extend(alternative.name);
         }

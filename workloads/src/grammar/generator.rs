@@ -21,7 +21,7 @@ pub(super) const GROUPS_MAX: u32 = 900_000;
 const LATER_GROUPS: u64 = 100_000;
 /// An operation is drawn again if it is empty, too large, or listed under `without`.
 const DRAWS_MAX: usize = 16;
-const EXAMPLE_GROUPS: u32 = 3;
+pub(super) const EXAMPLE_GROUPS: u32 = 3;
 const REPLICA_LAG_MS: u32 = 5000;
 const RATE_PER_S: u32 = 1000;
 const CLIENTS: usize = 8;
@@ -164,14 +164,14 @@ impl Generator {
         group: Group,
         random: &mut Random<'_>,
     ) -> Option<Operation> {
-        let has_clock = !self.grammar.clock_steps_ms.is_empty();
-        let mut drawn = (0..DRAWS_MAX).filter_map(|_| Expansion::of(&self.rules, rule, random));
-        let it = drawn.find(|it| {
-            !it.text.is_empty()
-                && (has_clock || !it.needs_clock)
-                && !it.names.iter().any(|name| self.without.contains(name))
-        })?;
-        Some(Operation {
+        (0..DRAWS_MAX).find_map(|_| self.allowed(Expansion::of(&self.rules, rule, random)?, group))
+    }
+
+    pub(super) fn allowed(&self, it: Expansion, group: Group) -> Option<Operation> {
+        let is_allowed = !it.text.is_empty()
+            && (!self.grammar.clock_steps_ms.is_empty() || !it.needs_clock)
+            && !it.names.iter().any(|name| self.without.contains(name));
+        is_allowed.then(|| Operation {
             group,
             name: it.names.first().unwrap_or(&"REQUEST"),
             text: it.text,
@@ -183,33 +183,33 @@ impl Generator {
 
     /// A new group's first operations, `count` more, and its dump, all ready to be sent.
     fn short_group(&self, group: Group, count: usize) -> Vec<Call> {
-        let seed = group.0.to_le_bytes().repeat(8);
         let remembered = self.remembered();
-        with_all_rules(
-            &mut TestRng::from_seed(RngAlgorithm::ChaCha, &seed),
-            |random| {
-                let rules = self
-                    .first
-                    .iter()
-                    .copied()
-                    .chain(std::iter::repeat_n(self.ops, count));
-                let drawn = rules.filter_map(|rule| self.operation(rule, group, random));
-                let sent = drawn
-                    .filter(|it| !it.needs_clock)
-                    .filter_map(|it| remembered.fill(&it));
-                let dump = GrammarCall::Dump(self.dump(group, &remembered));
-                // Nothing would give the store its time before this dump.
-                let dump = Some(dump).filter(|_| self.settle().is_zero() || group.0 < GROUPS_MAX);
-                sent.map(GrammarCall::Op)
-                    .chain(dump)
-                    .map(Call::from)
-                    .collect()
-            },
-        )
+        with_all_rules(&mut seeded_by(group), |random| {
+            let rules = self
+                .first
+                .iter()
+                .copied()
+                .chain(std::iter::repeat_n(self.ops, count));
+            let drawn = rules.filter_map(|rule| self.operation(rule, group, random));
+            let sent = drawn
+                .filter(|it| !it.needs_clock)
+                .filter_map(|it| remembered.fill(&it));
+            let dump = GrammarCall::Dump(self.dump(group, &remembered));
+            // Nothing would give the store its time before this dump.
+            let dump = Some(dump).filter(|_| self.settle().is_zero() || group.0 < GROUPS_MAX);
+            sent.map(GrammarCall::Op)
+                .chain(dump)
+                .map(Call::from)
+                .collect()
+        })
     }
 }
 
-fn with_all_rules<T>(rng: &mut TestRng, draw: impl FnOnce(&mut Random<'_>) -> T) -> T {
+pub(super) fn seeded_by(group: Group) -> TestRng {
+    TestRng::from_seed(RngAlgorithm::ChaCha, &group.0.to_le_bytes().repeat(8))
+}
+
+pub(super) fn with_all_rules<T>(rng: &mut TestRng, draw: impl FnOnce(&mut Random<'_>) -> T) -> T {
     draw(&mut Random {
         rng,
         of_run: &mut Swarm::default(),

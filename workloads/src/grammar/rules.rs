@@ -17,6 +17,8 @@ pub(super) struct Rules {
 
 #[derive(Default)]
 pub(super) struct Rule {
+    /// Where the grammar has it, such as `rules.key`.
+    pub field: String,
     pub alternatives: Vec<Parsed>,
     pub is_per_group: bool,
     pub needs_clock: bool,
@@ -25,6 +27,7 @@ pub(super) struct Rule {
 }
 
 pub(super) struct Parsed {
+    pub text: String,
     pub parts: Vec<Part>,
     pub weight: u32,
     /// The name of an operation that begins with it.
@@ -74,12 +77,14 @@ impl Rules {
         for name in grammar.remember.keys() {
             let parts = vec![Part::Remembered(name.clone())];
             let alternatives = vec![Parsed {
+                text: format!("{{{name}}}"),
                 parts,
                 weight: 1,
                 name: None,
                 least: None,
             }];
             rules.all.push(Rule {
+                field: format!("remember.{name}"),
                 alternatives,
                 ..Rule::default()
             });
@@ -117,6 +122,7 @@ impl Rules {
 
     fn parse(&self, keys: &[&str], alternatives: &[Alternative]) -> Result<Rule, GrammarError> {
         let (mut rule, names) = (Rule::default(), self.names());
+        rule.field = keys.join(".");
         for (entry, alternative) in alternatives.iter().enumerate() {
             let parts = template::parse(alternative.text(), &names)
                 .map_err(|problem| GrammarError::at(keys, Some(entry), problem))?;
@@ -125,6 +131,7 @@ impl Rules {
                 Alternative::Table { weight, name, .. } => (*weight, name.clone()),
             };
             rule.alternatives.push(Parsed {
+                text: alternative.text().to_owned(),
                 name: name.or_else(|| first_words(&parts)).map(|it| function(&it)),
                 weight: weight.unwrap_or(1).into(),
                 least: None,

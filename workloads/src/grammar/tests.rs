@@ -201,3 +201,38 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_trial_blames_only_the_alternatives_that_make_their_requests_fail() {
+    use faultbench_checkers::{Op, OpType, Process, Value};
+    let trial = Trial::of(
+        generator(json!({
+            "ops": [{ "text": "SET {group} {flag?}", "weight": 200 }, "{other}", "SKIP {inner}"],
+            "rules": { "flag": ["NX", "BAD"], "other": ["BAD {inner}"], "inner": ["a", "b"] },
+            "without": ["SKIP"],
+        }))
+        .unwrap(),
+    );
+    let history = trial.calls().filter(|it| !it.is_read()).flat_map(|call| {
+        let is_bad = call.value().as_name().unwrap().contains("BAD");
+        let responses = Value::List(vec![if is_bad { refusal("syntax") } else { Value::Nil }]);
+        [(OpType::Invoke, call.value()), (OpType::Ok, responses)].map(|(kind, value)| Op {
+            process: Process::Client(0),
+            f: call.f().into(),
+            key: call.key(),
+            kind,
+            value,
+            ..Op::default()
+        })
+    });
+    let failed = trial.failed_rules(&Vec::from_iter(history)).unwrap();
+    let failed = Vec::from_iter(failed.iter().map(|it| [&*it.rule, &*it.text, &*it.error]));
+    assert_eq!(
+        failed,
+        [
+            ["rules.flag", "BAD", "syntax"],
+            ["rules.other", "BAD {inner}", "syntax"]
+        ]
+    );
+    assert_eq!(trial.failed_rules(&[]), None);
+}

@@ -1,0 +1,161 @@
+//! Every draft is a valid grammar, whose requests are well formed and keep to their group.
+
+use std::path::PathBuf;
+
+use faultbench_workloads::grammar::{Generator, Grammar, Trial};
+use proptest::prelude::*;
+use serde_json::{Value as Json, json};
+
+use super::*;
+use crate::targets::grpc::{messages, schema::Schema};
+use crate::targets::http::parse_request;
+
+const PROTO: &str = r#"syntax = "proto3";
+service ClusterStore {
+  rpc CreateBucket(Bucket) returns (Reply);
+  rpc Put(stream Write) returns (Reply);
+  rpc Scan(Range) returns (stream Reply);
+  rpc ScanFrom(Start) returns (Reply);
+  rpc Shutdown(Bucket) returns (Reply);
+  rpc Clear(Reply) returns (Reply);
+}
+service AdminService { rpc Drop(Bucket) returns (Reply); }
+message Bucket { string name = 1; }
+message Write {
+  enum Mode { FAST = 0; SAFE = 1; }
+  bytes key = 1;
+  oneof group { bytes value = 2; double amount = 3; }
+  map<int32, string> tags = 4;
+  repeated Write then = 5;
+  optional Mode mode = 6;
+  uint32 ttl_ms = 7;
+  string callback_url = 8;
+}
+message Range { string start_key = 1; string end_key = 2; uint32 limit = 3; }
+message Start { string start = 1; }
+message Reply { int32 leader_id = 1; }"#;
+
+const OPENAPI: &str = "
+servers: [{ url: 'https://store.invalid/v1/' }]
+paths:
+  /shutdown/{node}: { post: {} }
+  /notes:
+    get: {}
+    post:
+      requestBody: &note { content: { application/json: { schema: { $ref: '#/Note' } } } }
+      responses: { 201: *note }
+  /notes/{noteId}: { get: {}, put: { requestBody: *note } }
+Note:
+  required: [text]
+  properties: { id: { type: integer, readOnly: true }, text: {}, parent: { $ref: '#/Note' } }
+";
+
+fn saved(name: &str, text: &str) -> (tempfile::TempDir, [PathBuf; 1]) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join(name);
+    std::fs::write(&path, text).unwrap();
+    (dir, [path])
+}
+
+/// Also returns requests in which each alternative occurs.
+fn grammar(draft: &Draft) -> (Grammar, Vec<String>) {
+    let file: toml::Table = draft.text("api").parse().unwrap();
+    let grammar = file["workload"]["api"]["grammar"]
+        .clone()
+        .try_into()
+        .unwrap();
+    let trial = Trial::of(Generator::of(&grammar, None).unwrap());
+    (
+        grammar,
+        trial
+            .calls()
+            .filter_map(|it| Some(it.value().as_name()?.to_owned()))
+            .collect(),
+    )
+}
+
+#[test]
+fn services_become_requests_that_fit_them() {
+    let (_dir, files) = saved("a.proto", PROTO);
+    let (draft, schema) = (of_proto(&files).unwrap(), Schema::read(&files).unwrap());
+    let (grammar, requests) = grammar(&draft);
+    assert_eq!(grammar.ops.len(), 3, "{}", draft.text("api"));
+    assert!(draft.text("api").contains("# 'ClusterStore/Shutdown"));
+    assert_eq!(
+        grammar.first[0].text(),
+        r#"ClusterStore/CreateBucket {"name": "{group}a"}"#
+    );
+    let scan =
+        r#"ClusterStore/Scan {"start_key": "{group}a", "end_key": "{group}z", "limit": 100}"#;
+    assert_eq!(grammar.dump, [scan]);
+    assert!(requests.iter().any(|it| it.contains("SAFE")));
+    for request in requests {
+        let (method, body) = request.split_once(' ').unwrap();
+        messages::encode(&schema.method(method).unwrap(), body).unwrap();
+        assert!(
+            body.contains("\"g00") && !body.contains("ttl_") && !body.contains("_url"),
+            "{body}"
+        );
+    }
+}
+
+#[test]
+fn an_id_from_the_server_is_remembered() {
+    let (_dir, [file]) = saved("a.yaml", OPENAPI);
+    let (grammar, requests) = grammar(&of_openapi(&file).unwrap());
+    assert_eq!(grammar.remember["id-from-create-notes"].pointer, "/body/id");
+    assert_eq!(grammar.dump[1], "GET /v1/notes/{id-from-create-notes}");
+    assert!(
+        requests
+            .iter()
+            .all(|it| it.starts_with("POST /v1/notes {") || it.contains("{id-"))
+    );
+    let (_dir, [file]) = saved("a.yaml", &OPENAPI.replace("#/Note", "note.yaml"));
+    assert!(of_openapi(&file).err().unwrap().contains("note.yaml"));
+}
+
+fn name() -> impl Strategy<Value = String> {
+    let parts = [
+        "key", "group", "ttl", "{a}", "{1..2}", "\\", "\"", "'''", "\n", "#", " ", "é", "7",
+    ];
+    prop::collection::vec(prop::sample::select(parts.to_vec()), 0..3).prop_map(|it| it.concat())
+}
+
+fn schema() -> impl Strategy<Value = Json> {
+    let leaf = prop_oneof![
+        any::<[i64; 2]>()
+            .prop_map(|[a, b]| json!({ "type": "integer", "minimum": a, "maximum": b })),
+        any::<i8>().prop_map(|it| json!({ "type": "string", "maxLength": it })),
+        (name(), name()).prop_map(|it| json!({ "enum": it })),
+        Just(json!({ "$ref": "#/Body" })),
+    ];
+    leaf.prop_recursive(3, 12, 3, |inner| {
+        let fields = prop::collection::btree_map(name(), inner.clone(), 0..4);
+        prop_oneof![
+            inner
+                .clone()
+                .prop_map(|it| json!({ "type": "array", "items": it })),
+            (inner.clone(), inner).prop_map(|it| json!({ "oneOf": it })),
+            (fields, name()).prop_map(|it| json!({ "properties": it.0, "required": [it.1] })),
+        ]
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+    #[test]
+    fn the_texts_of_a_description_stay_text(body in schema(), query in schema(), name in name()) {
+        let parameters = json!([
+            { "in": "body", "schema": { "$ref": "#/Body" } },
+            { "in": "query", "name": name, "schema": query },
+        ]);
+        let item = json!({ "get": {}, "put": { "parameters": parameters } });
+        let document = json!({ "paths": { format!("/{{k}}/{name}"): item }, "Body": body });
+        let (_dir, [file]) = saved("a.json", &document.to_string());
+        for request in grammar(&of_openapi(&file).unwrap()).1 {
+            let (_, path, body) = parse_request(&request).unwrap();
+            prop_assert!(path.starts_with("/g00") && !request.contains('\n'), "{}", request);
+            prop_assert!(body.is_empty() || body.parse::<Json>().is_ok(), "{}", request);
+        }
+    }
+}
