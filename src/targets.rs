@@ -227,9 +227,8 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     #[cfg(feature = "run")]
     if let Some(bug) = setting.bug.as_deref() {
         let bugs = kind.map_or(&[][..], TargetKind::bugs);
-        let known = bugs.iter().map(|kind| kind.name);
-        if !known.clone().any(|known| known == bug) {
-            let missing = names::missing("bug", bug, known);
+        if !bugs.iter().any(|kind| kind.name == bug) {
+            let missing = names::missing("bug", bug, bugs.iter().map(|kind| kind.name));
             return Err(format!("target {name}: {missing}"));
         }
     }

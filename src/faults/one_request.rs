@@ -64,6 +64,13 @@ pub const FAMILY: Family = Family {
             is_usual: true,
             strength: Strength::Only(|| Arc::new(RequestFault::Orphan)),
         },
+        // TCP makes no copies, so a store that never retries need not expect one.
+        Mode {
+            name: "duplicate",
+            about: "an HTTP/2 request arrives at once, and again when the fault ends",
+            is_usual: false,
+            strength: Strength::Only(|| Arc::new(RequestFault::Duplicate)),
+        },
     ],
     bearable: false,
     usual: &["all"],
@@ -89,6 +96,7 @@ pub const DECLARATION: Declaration = Declaration::new(
         ("cut", EFFECTS),
         ("late", EFFECTS),
         ("orphan", EFFECTS),
+        ("duplicate", EFFECTS),
     ],
 );
 
@@ -100,12 +108,18 @@ impl RequestFault {
     }
 
     fn needs_http(self) -> bool {
-        matches!(self, RequestFault::Error { .. } | RequestFault::Cut)
+        matches!(
+            self,
+            RequestFault::Error { .. } | RequestFault::Cut | RequestFault::Duplicate
+        )
     }
 
     /// What it waits for if the user names no event.
     pub fn usual_event(self) -> Event {
-        let is_delay = matches!(self, RequestFault::Late | RequestFault::Orphan);
+        let is_delay = matches!(
+            self,
+            RequestFault::Late | RequestFault::Orphan | RequestFault::Duplicate
+        );
         Event::Request(RequestEvent {
             side: if is_delay { Side::Before } else { Side::After },
             pattern: match self.needs_http() {
@@ -124,6 +138,9 @@ impl RequestFault {
             }
             (RequestFault::Cut, Side::Before) => Err("it needs a response; write `when after`"),
             (RequestFault::Orphan, Side::After) => Err("it delays a request; write `when before`"),
+            (RequestFault::Duplicate, Side::After) => {
+                Err("it copies a request; write `when before`")
+            }
             _ => Ok(()),
         }
     }
@@ -158,6 +175,7 @@ impl fmt::Display for RequestFault {
             RequestFault::Cut => "cut",
             RequestFault::Late => "late",
             RequestFault::Orphan => "orphan",
+            RequestFault::Duplicate => "duplicate",
         })
     }
 }

@@ -13,6 +13,7 @@ pub enum RequestFault {
     Cut,
     Late,
     Orphan,
+    Duplicate,
 }
 
 /// A request, or its answer, that waits for an order. Dropping this lets it go on.

@@ -84,6 +84,10 @@ impl StatusCode {
         let position = U32Deserializer::<Error>::new(number.checked_sub(1)?);
         Some(StatusCode::deserialize(position).unwrap_or(StatusCode::Unknown))
     }
+
+    pub fn number(self) -> u32 {
+        self as u32 + 1
+    }
 }
 
 impl fmt::Display for StatusCode {

@@ -24,9 +24,9 @@ pub enum Purpose {
 const CONTAINERS: &str =
     "bucket table collection namespace keyspace database db topic queue stream";
 const DANGEROUS: &str = "shutdown shut stop kill quit exit halt crash restart reboot reset wipe \
-    flushall admin debug config auth authenticate login password permission role member cluster peer \
-    join leave leader election vote heartbeat replicate replica shard gossip snapshot restore recover \
-    backup import export upgrade downgrade alarm maintenance";
+    flushall admin debug config auth authenticate login password permission role member cluster \
+    peer join leave leader election vote heartbeat replicate replica shard gossip snapshot \
+    restore recover backup import export upgrade downgrade alarm maintenance";
 const WAITING: &str = "watch subscribe observe listen lock unlock wait";
 const READING: &str = "get read range scan list fetch lookup find exist has contain describe count";
 const WRITING: &str =

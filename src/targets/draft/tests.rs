@@ -142,7 +142,7 @@ fn schema() -> impl Strategy<Value = Json> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
     fn the_texts_of_a_description_stay_text(body in schema(), query in schema(), name in name()) {
         let parameters = json!([

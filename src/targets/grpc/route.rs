@@ -13,8 +13,8 @@ use crate::targets::outcomes::{declined, in_doubt, unavailable};
 use crate::targets::responses::NoResponse;
 use crate::text::shell::excerpt;
 
-/// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A library
-/// or a proxy can give any other code to a call that took effect.
+/// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A
+/// library or a proxy can give any other code to a call that took effect.
 pub const REJECTED: [StatusCode; 9] = [
     StatusCode::InvalidArgument,
     StatusCode::NotFound,

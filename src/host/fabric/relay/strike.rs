@@ -36,6 +36,12 @@ impl Traffic {
                 report(sent.map(|()| observed::replaced(side, &status.to_string())));
                 self.linger(sockets).await;
             }
+            RequestFault::Duplicate => {
+                report(Err(
+                    "only HTTP/2 requests can be copied; use request:orphan",
+                ));
+                return Some(sockets);
+            }
             RequestFault::Cut => {
                 let has_length = self.answers.is_in_message();
                 report(in_time(self.send_half(&sockets)).await);

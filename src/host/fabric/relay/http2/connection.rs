@@ -141,7 +141,8 @@ impl Connection {
         let is_last = frame.flags & frame::END_STREAM != 0;
         let end = &mut self.ends[from];
         let part = match frame.kind {
-            frame::DATA | frame::HEADERS if frame.stream == 0 => return Err(Violation),
+            frame::DATA if frame.stream == 0 => return Err(Violation),
+            frame::HEADERS if frame.stream.is_multiple_of(2) => return Err(Violation),
             frame::PUSH_PROMISE => return Err(Violation),
             _ if frame.stream == 0 => return self.take_shared(from, frame),
             frame::DATA => {
@@ -278,7 +279,7 @@ impl Connection {
         };
         if stream.is_ready_to_open() && has_room {
             let last_id = &mut self.ends[Callee].last_id;
-            *last_id = id.max(last_id.saturating_add(1) | 1);
+            *last_id = id.max(last_id.saturating_add(1)) | 1;
             stream.id[Callee] = Some(*last_id);
             self.callers_ids.insert(*last_id, id);
         }

@@ -54,7 +54,7 @@ impl Frame {
 }
 
 /// Names and values are bytes, since gRPC's C library sends binary values as they are.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Fields(Vec<(Vec<u8>, Vec<u8>)>);
 
 impl Fields {

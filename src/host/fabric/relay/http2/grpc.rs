@@ -1,6 +1,7 @@
 //! What the relay knows of gRPC: its content type, its statuses, and where its messages begin.
 
 use super::frame::Fields;
+use crate::targets::description::grpc::StatusCode;
 
 pub const STATUS: &str = "grpc-status";
 pub const OK: u16 = 0;
@@ -16,20 +17,20 @@ pub fn is_call(request: &Fields) -> bool {
     rest.is_some_and(|it| it.is_empty() || it.starts_with(['+', ';']))
 }
 
-/// The status that gRPC's clients make of an HTTP error, and its name.
-pub fn status_for(http_status: u16) -> (u16, &'static str) {
+/// The status that gRPC's clients make of an HTTP error.
+pub fn status_for(http_status: u16) -> StatusCode {
     match http_status {
-        400 => (13, "INTERNAL"),
-        401 => (16, "UNAUTHENTICATED"),
-        403 => (7, "PERMISSION_DENIED"),
-        404 => (12, "UNIMPLEMENTED"),
-        429 | 502..=504 => (14, "UNAVAILABLE"),
-        _ => (2, "UNKNOWN"),
+        400 => StatusCode::Internal,
+        401 => StatusCode::Unauthenticated,
+        403 => StatusCode::PermissionDenied,
+        404 => StatusCode::Unimplemented,
+        429 | 502..=504 => StatusCode::Unavailable,
+        _ => StatusCode::Unknown,
     }
 }
 
 /// The trailers of a failed call. They include the answer's head unless the caller has got one.
-pub fn failure(status: u16, has_head: bool) -> Fields {
+pub fn failure(status: StatusCode, has_head: bool) -> Fields {
     let mut fields = Fields::default();
     if !has_head {
         fields = fields
@@ -37,7 +38,7 @@ pub fn failure(status: u16, has_head: bool) -> Fields {
             .with("content-type", CONTENT_TYPE);
     }
     fields
-        .with(STATUS, &status.to_string())
+        .with(STATUS, &status.number().to_string())
         .with("grpc-message", "injected by faultbench")
 }
 

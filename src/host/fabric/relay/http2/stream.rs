@@ -62,6 +62,7 @@ impl Default for Windows {
     }
 }
 
+#[derive(Clone)]
 pub enum Part {
     Headers { fields: Fields, is_last: bool },
     Data { bytes: Bytes, is_last: bool },

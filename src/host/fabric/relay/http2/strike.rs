@@ -13,7 +13,7 @@ use super::frame::Fields;
 use super::grpc;
 use super::stream::Part;
 use super::stream::Peer::{Callee, Caller};
-use super::watcher::{Hold, Watched};
+use super::watcher::{Hold, Status, Watched};
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::Side;
 
@@ -102,6 +102,7 @@ impl Held {
         let began = Instant::now();
         let seen = match fault {
             RequestFault::Late | RequestFault::Orphan => return self.delay(fault, side, end).await,
+            RequestFault::Duplicate => return self.duplicate(end).await,
             RequestFault::Reset | RequestFault::Drop => {
                 if side == Side::Before {
                     self.cancel();
@@ -126,10 +127,10 @@ impl Held {
     fn send_error(&self, status: u16) -> String {
         let (fields, name) = self.get(|it| {
             if it.request.is_grpc {
-                let (status, name) = grpc::status_for(status);
+                let status = grpc::status_for(status);
                 return (
                     grpc::failure(status, it.stream.from[Callee].has_begun),
-                    name.to_owned(),
+                    status.to_string(),
                 );
             }
             let name = status.to_string();
@@ -180,13 +181,8 @@ impl Held {
         end: &mut watch::Receiver<()>,
     ) -> Observed {
         let began = Instant::now();
-        let is_whole = |it: &Watched| it.stream.from[Caller].is_whole;
         if fault == RequestFault::Orphan {
-            tokio::select! {
-                biased;
-                () = self.until(is_whole) => {}
-                _ = end.changed() => return Err(observed::INCOMPLETE),
-            }
+            self.take_request(end).await?;
             // That is what gRPC makes of a broken connection, and what its users retry.
             if self.get(|it| it.request.is_grpc) {
                 self.send_error(SERVICE_UNAVAILABLE);
@@ -198,22 +194,54 @@ impl Held {
         if side == Side::After || !self.has_given_up() {
             return Ok(observed::delayed(side, began));
         }
-        if !self.get(is_whole) {
+        if !self.get(|it| it.stream.from[Caller].is_whole) {
             self.cancel();
             return Err(observed::INCOMPLETE);
         }
-        in_time(self.deliver(began.elapsed())).await
+        let late = began.elapsed();
+        Ok(observed::delivered(
+            late,
+            &in_time(self.deliver()).await?.to_string(),
+        ))
+    }
+
+    async fn take_request(&self, end: &mut watch::Receiver<()>) -> Result<(), &'static str> {
+        tokio::select! {
+            biased;
+            () = self.until(|it| it.stream.from[Caller].is_whole) => Ok(()),
+            _ = end.changed() => Err(observed::INCOMPLETE),
+        }
+    }
+
+    async fn duplicate(&self, end: &mut watch::Receiver<()>) -> Observed {
+        self.take_request(end).await?;
+        let watched = self.get(Watched::copy).ok_or(observed::INCOMPLETE)?;
+        // A caller's ids are odd, so this one is free.
+        let copy = Held {
+            connection: self.connection.clone(),
+            id: self.id - 1,
+        };
+        self.connection
+            .send_modify(|it| drop(it.streams.insert(copy.id, watched)));
+        self.release(Side::Before);
+        let began = Instant::now();
+        let _ = end.changed().await;
+        let (ms, status) = (began.elapsed().as_millis(), in_time(copy.deliver()).await);
+        copy.cancel();
+        copy.change(|it| it.holds -= 1);
+        Ok(format!(
+            "a copy of the request arrived {ms} ms later, and got {}",
+            status?
+        ))
     }
 
     /// Delivers a request whose sender is gone, and waits for the answer. Many servers abandon a
     /// request when its stream is reset.
-    async fn deliver(&self, late: Duration) -> Observed {
+    async fn deliver(&self) -> Result<Status, &'static str> {
         self.change(|it| it.stream.from[Caller].is_held = false);
         self.until(|it| it.status.is_some() || it.stream.is_closed(Callee))
             .await;
-        let status = self
-            .get(|it| it.status)
-            .ok_or("the receiver ended the stream without an answer")?;
-        Ok(observed::delivered(late, &status.to_string()))
+        self.get(|it| it.status)
+            .ok_or("the receiver ended the stream without an answer")
     }
 }

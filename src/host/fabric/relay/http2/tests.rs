@@ -251,6 +251,18 @@ async fn an_orphan_keeps_to_the_limit_on_streams() {
 }
 
 #[tokio::test]
+async fn a_copy_arrives_at_the_end_of_the_fault_without_a_second_answer() {
+    let it = Bench::new(GRPC, 1).await;
+    let armed = arm(&it.wires, RequestFault::Duplicate, "request:Put", 1);
+    it.succeeds("Put", LARGE_BYTES).await;
+    it.succeeds("Get", 1).await;
+    assert_eq!(it.puts(), 1);
+    assert!(observed(armed.await.unwrap()).await.ends_with("got OK"));
+    it.succeeds("Get", LARGE_BYTES).await;
+    assert_eq!(it.puts(), 2);
+}
+
+#[tokio::test]
 async fn a_streaming_call_gets_its_head_and_is_named() {
     let mut it = Bench::new(GRPC, 100).await;
     let _armed = arm(&it.wires, ERROR, "after request:Watch", 1);

@@ -8,6 +8,7 @@ use super::grpc::{self, Messages};
 use super::stream::Peer::{self, Callee, Caller};
 use super::stream::{ByPeer, Part, Stream};
 use crate::faults::trigger::{Protocol, RequestLine, Side};
+use crate::targets::description::grpc::StatusCode;
 
 /// Why a stream is held.
 pub enum Hold {
@@ -27,8 +28,10 @@ impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Status::Http(status) => write!(f, "{status}"),
-            Status::Grpc(grpc::OK) => f.write_str("OK"),
-            Status::Grpc(status) => write!(f, "the gRPC status {status}"),
+            Status::Grpc(status) => match StatusCode::numbered((*status).into()) {
+                Some(code) => write!(f, "{code}"),
+                None => f.write_str("OK"),
+            },
         }
     }
 }
@@ -60,6 +63,26 @@ impl Watched {
             messages: ByPeer::default(),
             is_streaming: false,
         }
+    }
+
+    /// A held copy of its held request, for whose answer no caller waits.
+    pub fn copy(&self) -> Option<Watched> {
+        let request = &self.stream.from[Caller];
+        let Part::Headers { fields, .. } = request.queue.front()? else {
+            return None;
+        };
+        let mut copy = Watched::new(self.stream.id[Caller]?, fields);
+        request
+            .queue
+            .iter()
+            .for_each(|it| copy.stream.receive(Caller, it.clone()));
+        copy.stream.from[Caller].is_held = true;
+        (
+            copy.stream.is_reset[Caller],
+            copy.stream.is_kept,
+            copy.holds,
+        ) = (true, true, 1);
+        Some(copy)
     }
 
     pub fn receive(&mut self, from: Peer, part: Part, tap: &Tap) -> Option<Hold> {
