@@ -61,7 +61,8 @@ check_fuzz() {
 # The end-to-end tests, including those of TLS, SQL and ZooKeeper, which .ci/run skips.
 check_tests() {
     install_test_tools haproxy mariadb-server nats-server openssl postgresql python3-psycopg2 \
-        python3-grpc-tools python3-grpcio python3-pkg-resources python3-redis zookeeper
+        python3-redis python3-venv zookeeper
+    use_python_packages
     kernel/build.sh --download
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     # Another Python on PATH would lack Debian's packages.

@@ -49,6 +49,14 @@ update_package_lists() {
     updated=yes
 }
 
+# Installs the Python packages that tests use, and lets any Python find them. Needs python3-venv.
+use_python_packages() {
+    test -x target/sdk/bin/pip || /usr/bin/python3 -m venv target/sdk
+    export PYTHONPATH=$PWD/target/sdk/packages
+    target/sdk/bin/pip install --quiet --disable-pip-version-check --upgrade --target "$PYTHONPATH" \
+        antithesis==0.4.0 grpcio-reflection==1.86.1 grpcio-tools==1.86.1
+}
+
 # Installs packages from conda-forge into target/$1. Fails if micromamba is missing.
 install_from_conda() {
     command -v micromamba >/dev/null || { echo "micromamba is needed to install $1" >&2 && return 1; }

@@ -66,6 +66,7 @@ fn partitioned(lab: &Lab, seconds: u32, option: &str) -> crate::lab::Ended {
     let schedule = format!("--schedule=partition:n3 at 1s for {seconds}s");
     lab.run(&[
         ETCD,
+        "--workload=register",
         option,
         &schedule,
         "--rate=100",
