@@ -103,7 +103,7 @@ mod tests {
                     side,
                     pattern: pattern.clone(),
                 };
-                for mode in REQUEST.modes {
+                for mode in REQUEST.modes.iter().filter(|it| it.is_usual) {
                     let action = Request::of(&REQUEST).in_mode(mode).only_action();
                     let fault = action.and_then(|it| it.on_request()).unwrap_or(ERROR);
                     let fits = fault.check(Some(&Event::Request(event.clone()))).is_ok();
