@@ -17,7 +17,7 @@ use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
 use crate::text::file::replace;
 use crate::verdict::Exit;
 
-/// Write a target file, a draft of a workload, or the skeleton of a client program or a driver
+/// Write a target file, a workload, a client program or a driver to start from
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -5,6 +5,9 @@ use tokio::sync::{oneshot, watch};
 use super::evidence::Evidence;
 use super::link::Link;
 
+/// The message of a gRPC status that a fault has made up.
+pub const INJECTED: &str = "injected by faultbench";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestFault {
     Error { status: u16 },

@@ -51,6 +51,14 @@ pub struct Exchange {
 /// A plan with one call of each kind in the setting's workload.
 pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
     let mut calls = setting.examples()?;
+    // A target file that cannot tell a refusal from a success would accuse a correct store.
+    if targets::describe(&setting.target).is_ok_and(|it| it.client.has_ops()) {
+        calls = calls
+            .iter()
+            .flat_map(|it| [Some(it.clone()), it.contrary()])
+            .flatten()
+            .collect();
+    }
     calls.extend(trial(&setting)?.iter().flat_map(Trial::calls));
     Plan::of_calls(setting, calls)
 }

@@ -11,7 +11,7 @@ use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderName};
 use serde_json::Value as Json;
 
-use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp};
+use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp, REQUESTS};
 use super::http::{Answer, Http, HttpError};
 use super::json_calls::{self, Pointers, argument};
 use super::location::ClientLocation;
@@ -21,8 +21,6 @@ use super::template::Template;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
 
-/// The entry of `ops` whose status codes apply to the requests of a grammar.
-pub const REQUESTS: &str = "requests";
 const FORM: &str = "application/x-www-form-urlencoded";
 
 pub struct HttpClient {

@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     reflection_describes_a_store_unless_it_has_none,
     the_serializable_reads_of_etcd_are_stale,
     [nightly]
+    a_probe_finds_mistakes_in_the_target_file,
     etcd_is_linearizable,
     keys_expire_in_time,
 ];
@@ -46,6 +47,29 @@ fn reflection_describes_a_store_unless_it_has_none() -> Outcome {
         255,
         "List your .proto files",
     );
+    Ok(())
+}
+
+fn a_probe_finds_mistakes_in_the_target_file() -> Outcome {
+    let lab = real::lab(&["etcd"])?;
+    fs::copy(ETCD.replace(".toml", ".proto"), lab.path("etcd.proto")).unwrap();
+    for (right, wrong, code, text) in [
+        ("", "", 0, "declined"),
+        ("ops.delete", "ops.delte", 254, "did you mean \"delete\""),
+        ("range_end", "range_edn", 254, "did you mean \"range_end\""),
+        ("pointer = \"/succeeded\",", "", 1, "the client first"),
+    ] {
+        fs::write(
+            lab.path("etcd.toml"),
+            fs::read_to_string(ETCD).unwrap().replace(right, wrong),
+        )
+        .unwrap();
+        expect(
+            &lab.faultbench(&["probe", "etcd.toml", "--op-timeout=30s"]),
+            code,
+            text,
+        );
+    }
     Ok(())
 }
 

@@ -245,6 +245,23 @@ impl Call {
         }
     }
 
+    /// For a conditional write, a call that the store must decline right after this one.
+    pub fn contrary(&self) -> Option<Call> {
+        let mut contrary = self.clone();
+        let new = match &mut contrary {
+            Call::Cas { new, .. } => new,
+            Call::KeyValue { call } => match &mut **call {
+                KeyValueCall::Cas { new, .. } | KeyValueCall::PutIfAbsent { value: new, .. } => {
+                    &mut new.0
+                }
+                _ => return None,
+            },
+            _ => return None,
+        };
+        *new = new.wrapping_add(100);
+        Some(contrary)
+    }
+
     pub fn as_key_value(&self) -> Option<&KeyValueCall> {
         match self {
             Call::KeyValue { call } => Some(call),

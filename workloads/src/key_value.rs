@@ -38,6 +38,8 @@ const GROUPS: u64 = 512;
 const GROUPS_PER_SCAN_MAX: u64 = 4;
 /// At the end, so many of the last groups are also read key by key, since scans are optional.
 const FINAL_GROUPS: u64 = 3;
+/// One call in so many writes more than 64 KiB, which chance alone would rarely do.
+const CALLS_PER_LARGE_VALUE: u64 = 4 * CALLS_PER_GROUP;
 
 #[derive(Debug, Clone)]
 pub struct KeyValues;
@@ -49,6 +51,16 @@ fn key(group: u64, ending: &str) -> String {
 /// The value that only call `n` writes.
 fn payload(n: u64) -> Payload {
     Payload(n as i64 + 1)
+}
+
+/// A value of call `n` whose length does not fit in 16 bits. About one number in 900 has one.
+fn large_payload(n: u64) -> Payload {
+    const FIRST: i64 = 1_000_000_000;
+    const NUMBERS_PER_CALL: i64 = 100_000;
+    let first = FIRST + (n / CALLS_PER_LARGE_VALUE) as i64 * NUMBERS_PER_CALL;
+    let mut all = (first..first + NUMBERS_PER_CALL).map(Payload);
+    all.find(|it| it.text().len() > 1 << 16)
+        .unwrap_or(payload(n))
 }
 
 /// The group of call `n` or an earlier one. The distance is about log-uniform.
@@ -108,6 +120,11 @@ impl Workload for KeyValues {
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let ending = ENDINGS[(n % CALLS_PER_GROUP / CALLS_PER_KEY) as usize];
         let current = key(n / CALLS_PER_GROUP % GROUPS, ending);
+        // It is the last call in a row on this key, so its value stays for a while.
+        if n % CALLS_PER_LARGE_VALUE == CALLS_PER_GROUP + CALLS_PER_KEY - 1 {
+            let (key, value) = (current, large_payload(n));
+            return Just(KeyValueCall::Write { key, value }.into()).boxed();
+        }
         let keys = |earlier_percent: u32| {
             let earlier = (earlier_group(n), select(&ENDINGS));
             prop_oneof![

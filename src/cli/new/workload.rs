@@ -44,7 +44,9 @@ pub fn main(args: &WorkloadArgs) -> CommandResult {
             append(target, name, &draft).map_err(|it| Failure::usage(format!("{file}: {it}")))?;
             outln!(
                 "added the workload {name} to {file}\n\
-                 Review each guess, and then run `faultbench probe {file} --workload {name}`."
+                 It needs a client such as this: {}\n\
+                 Review each guess, and then run `faultbench probe {file} --workload {name}`.",
+                draft.client
             );
             problem = problem.or_else(|| crate::targets::describe(&target.to_string_lossy()).err());
         }
@@ -59,6 +61,7 @@ fn drafted(sources: &[PathBuf]) -> Result<Draft, String> {
     let is_url = |it: &PathBuf| it.to_string_lossy().contains("://");
     let is_openapi = |it: &PathBuf| {
         it.extension()
+            .map(|it| it.to_ascii_lowercase())
             .is_some_and(|it| it == "json" || it == "yaml" || it == "yml")
     };
     match sources {

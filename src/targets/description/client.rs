@@ -226,6 +226,11 @@ impl Description {
         let known = calls.map(|call| call.f()).chain(custom.map(|op| op.f));
         let of_driver = [STOP, "reopen"].into_iter().filter(|_| self.is_library());
         let known = BTreeSet::from_iter(known.chain(of_driver));
+        if let ClientKind::Grpc(api) = &self.client
+            && self.workload.values().all(|it| it.grammar.is_some())
+        {
+            api.check_functions()?;
+        }
         let unknown = self
             .unsupported
             .iter()
@@ -237,7 +242,7 @@ impl Description {
 
 impl ClientKind {
     /// Whether the target file gives the request for each function.
-    pub(super) fn has_ops(&self) -> bool {
+    pub(crate) fn has_ops(&self) -> bool {
         matches!(self, ClientKind::Http(_) | ClientKind::Grpc(_))
     }
 

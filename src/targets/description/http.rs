@@ -6,6 +6,8 @@ use serde::Deserialize;
 
 use crate::targets::template::Template;
 
+/// The entry of `ops` whose status codes apply to the requests of a grammar.
+pub const REQUESTS: &str = "requests";
 /// The placeholders that are filled in for each call.
 pub const CALL_PLACEHOLDERS: [&str; 8] =
     ["key", "value", "old", "new", "from", "to", "ttl", "ttl-ms"];

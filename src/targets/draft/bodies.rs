@@ -10,11 +10,13 @@ use super::text::{Draft, Entry, MAIN_KEY};
 /// A source leaves out what is nested more deeply, or comes after so many values of one request.
 pub const LEVELS_MAX: usize = 8;
 pub const VALUES_MAX: usize = 2000;
+pub const TEXT_CHARS_MAX: i64 = 2000;
 
 /// The type of a JSON value.
 #[derive(Debug, Clone)]
 pub enum Shape {
     Text {
+        length_min: i64,
         length_max: i64,
     },
     Base64,
@@ -60,7 +62,10 @@ pub struct Writer<'a> {
 }
 
 impl Shape {
-    pub const TEXT: Shape = Shape::Text { length_max: 2000 };
+    pub const TEXT: Shape = Shape::Text {
+        length_min: 0,
+        length_max: TEXT_CHARS_MAX,
+    };
 
     /// A map with one of two keys, which fit both strings and numbers.
     pub fn map(value: Shape) -> Shape {
@@ -225,11 +230,16 @@ impl<'a> Writer<'a> {
             }
             (Purpose::RangeEnd, ..) => return self.one_of("range-end", &["{group}z", "{group}b"]),
             (Purpose::Unrepeatable, Form::Varied, _) => return "{group}-{unique}".to_owned(),
-            (.., Shape::Text { length_max }) => {
-                return self.one_of(
-                    "text",
-                    &["1", "{0..3}", &format!("{{letters:0..{length_max}}}")],
-                );
+            (
+                ..,
+                &Shape::Text {
+                    length_min,
+                    length_max,
+                },
+            ) => {
+                let digits = "1".repeat(length_min.max(1) as usize - 1);
+                let letters = format!("{{letters:{length_min}..{length_max}}}");
+                return self.one_of("text", &[format!("{digits}1"), digits + "{0..3}", letters]);
             }
             _ => return self.one_of("base64", &["MQ==", "Mg==", "{letters:2000}"]),
         };

@@ -12,7 +12,7 @@ pub const MAIN_KEY: &str = "{group}a";
 #[derive(Default)]
 pub struct Draft {
     /// An example of the client that can send the requests.
-    pub(super) client: String,
+    pub client: String,
     pub(super) first: Vec<Entry>,
     pub(super) ops: Vec<Entry>,
     pub(super) dump: Vec<Entry>,

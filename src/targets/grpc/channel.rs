@@ -10,6 +10,7 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE, TE};
 use hyper::{HeaderMap, Request};
 use percent_encoding::percent_decode;
 
+use crate::faults::request_fault::INJECTED;
 use crate::runner::client::operation;
 use crate::targets::ANSWER_BYTES_MAX;
 use crate::targets::description::grpc::StatusCode;
@@ -65,7 +66,13 @@ impl Channel {
         let _ = stream.send_data(framed(messages), true);
         let reply = reply(response).await?;
         self.open = Some(sender);
-        Ok(reply)
+        match reply {
+            // The store has not said that, so it is not bound by it.
+            Err(status) if status.message == INJECTED => {
+                Err(NoResponse::InDoubt(status.to_string()))
+            }
+            reply => Ok(reply),
+        }
     }
 
     fn request(&self, method: &str) -> Result<Request<()>, hyper::http::Error> {

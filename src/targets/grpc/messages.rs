@@ -10,6 +10,7 @@ use prost_reflect::{
 };
 use serde_json::Value as Json;
 
+use crate::targets::json_calls;
 use crate::targets::responses::{NoResponse, bytes_of, text};
 use crate::text::names;
 
@@ -120,11 +121,39 @@ fn field(
     })
 }
 
+fn parsed(body: &str) -> Result<Json, String> {
+    let body = if body.trim().is_empty() { "{}" } else { body };
+    serde_json::from_str(body).map_err(|it| format!("the body is not JSON: {it}"))
+}
+
+/// Fails if a request has a field that its message lacks.
+pub fn check_fields(method: &MethodDescriptor, body: &str) -> Result<(), String> {
+    Type::of_request(method).each_scalar(&mut parsed(body)?, |_, _| {})
+}
+
+/// Like [`json_calls::error_in`], but it also knows the values of an enum that mean success.
+pub fn error_in(method: &MethodDescriptor, response: &Json, pointer: &str) -> Option<String> {
+    let is_success = match (
+        Type::of_response(method).at(pointer),
+        response.pointer(pointer)?,
+    ) {
+        (Ok(Type::Scalar(Kind::Enum(all))), Json::String(name)) => {
+            let says_so = |name: &str| {
+                ["_OK", "_SUCCESS"]
+                    .iter()
+                    .any(|it| format!("_{}", name.to_uppercase()).ends_with(it))
+            };
+            let success = all.values().find(|it| says_so(it.name()));
+            success.unwrap_or_else(|| all.default_value()).name() == name
+        }
+        _ => false,
+    };
+    json_calls::error_in(response, pointer).filter(|_| !is_success)
+}
+
 /// If the client streams, the body is a list of messages.
 pub fn encode(method: &MethodDescriptor, body: &str) -> Result<Vec<Vec<u8>>, String> {
-    let body = if body.trim().is_empty() { "{}" } else { body };
-    let json = serde_json::from_str(body).map_err(|it| format!("the body is not JSON: {it}"))?;
-    let all = match json {
+    let all = match parsed(body)? {
         Json::Array(all) if method.is_client_streaming() => all,
         one => vec![one],
     };

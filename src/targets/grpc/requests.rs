@@ -7,7 +7,6 @@ use super::channel::{Channel, Status};
 use super::messages;
 use super::schema::{Schema, full_name};
 use crate::targets::description::grpc::{GrpcOp, StatusCode};
-use crate::targets::json_calls::error_in;
 use crate::targets::responses::{NoResponse, document, first_word, record};
 use crate::text::shell::excerpt;
 
@@ -42,7 +41,11 @@ async fn response(
         Ok(received) => messages::decode(&method, received)?,
         Err(status) => return refused(rules, &status),
     };
-    match rules.error.as_ref().and_then(|it| error_in(&body, it)) {
+    match rules
+        .error
+        .as_ref()
+        .and_then(|it| messages::error_in(&method, &body, it))
+    {
         Some(error) => Err(NoResponse::InDoubt(excerpt(&error))),
         // By itself, a message whose only field is `error` would look like a refusal.
         None => Ok(record([("body", document(&body))])),

@@ -1,13 +1,14 @@
 //! The request for one function of a workload, and the meaning of its response.
 
 use faultbench_workloads::{Call, Outcome};
-use prost_reflect::MethodDescriptor;
+use prost_reflect::{Kind, MethodDescriptor};
 use serde_json::Value as Json;
 
 use super::channel::{Channel, Status};
 use super::messages::{self, Type};
 use super::schema::{Schema, full_name};
 use crate::targets::description::grpc::{GrpcOp, StatusCode};
+use crate::targets::description::http::CALL_PLACEHOLDERS;
 use crate::targets::json_calls::{self, Pointers, argument, error_in};
 use crate::targets::outcomes::{declined, in_doubt, unavailable};
 use crate::targets::responses::NoResponse;
@@ -63,11 +64,34 @@ impl Route {
             });
             found.transpose().map_err(|it| wrong(f, field, &it))?;
         }
+        if let Some(Ok(Type::Scalar(Kind::Enum(_)))) = op.found.as_ref().map(|it| response.at(it)) {
+            return Err(wrong(
+                f,
+                "found",
+                "it leads to an enum; expected a flag, a count or a message",
+            ));
+        }
+        // An option can stand for any part of the body, so its check waits until that is filled in.
+        if let Some(body) = &op.body
+            && body
+                .placeholders()
+                .all(|it| CALL_PLACEHOLDERS.contains(&it))
+        {
+            let checked = messages::check_fields(&method, &body.render_json(|_| Some(0.into())));
+            checked.map_err(|it| wrong(f, "body", &it))?;
+        }
         let op = op.clone();
         Ok(Route { method, op })
     }
 
     pub async fn make(&self, channel: &mut Channel, call: &Call) -> Result<Outcome, NoResponse> {
+        let mut names = self.op.body.iter().flat_map(|it| it.placeholders());
+        if let Some(name) =
+            names.find(|it| CALL_PLACEHOLDERS.contains(it) && argument(call, it).is_none())
+        {
+            let problem = format!("this function has no {{{name}}}; remove it");
+            return Err(NoResponse::Invalid(wrong(call.f(), "body", &problem)));
+        }
         let body = self
             .op
             .body
@@ -85,13 +109,20 @@ impl Route {
 
     fn succeeded(&self, call: &Call, response: &Json) -> Outcome {
         let op = &self.op;
-        if let Some(error) = op.error.as_ref().and_then(|it| error_in(response, it)) {
+        if let Some(error) = op
+            .error
+            .as_ref()
+            .and_then(|it| messages::error_in(&self.method, response, it))
+        {
             return in_doubt(call, excerpt(&error));
         }
         // The pointer fits the response's type, so what it does not find is unset.
         let result = response
             .pointer(op.pointer.as_deref().unwrap_or_default())
             .unwrap_or(&Json::Null);
+        if *result == 0 && call.contrary().is_some() {
+            return declined("the store answered 0");
+        }
         let pointers = Pointers {
             result: op.pointer.as_ref().map(|_| ""),
             error: None,

@@ -51,7 +51,10 @@ impl Schema {
         while let Some(path) = files.get(next).cloned() {
             next += 1;
             let bytes = contents(&path)?;
-            if path.extension().is_none_or(|it| it != "proto") {
+            if path
+                .extension()
+                .is_none_or(|it| !it.eq_ignore_ascii_case("proto"))
+            {
                 let expected = "expected a name that ends in .proto, or a descriptor set";
                 let set = FileDescriptorSet::decode(&*bytes);
                 parsed.extend(set.map_err(|_| unreadable(&path, expected))?.file);

@@ -28,6 +28,8 @@ message Row {
   repeated Row rows = 4;
   map<string, google.protobuf.BytesValue> tags = 5;
   int64 number = 6;
+  enum Code { UNSET = 0; CODE_OK = 1; BUSY = 2; }
+  Code code = 7;
 }"#;
 const READ: Call = Call::Read { key: 7 };
 const WRITE: Call = Call::Write { key: 7, value: 2 };
@@ -112,6 +114,27 @@ async fn a_missing_key_is_told_from_a_value_and_from_a_wrong_pointer() {
         let outcome = made(op, "0", &READ).await;
         assert!(matches!(outcome, Outcome::ClientBroken(it) if it.contains("mean \"value\"")));
     }
+}
+
+#[tokio::test]
+async fn an_enum_or_a_count_can_say_whether_a_write_took_effect() {
+    for (code, is_ok) in [("CODE_OK", true), ("BUSY", false), ("UNSET", false)] {
+        let op = format!("error = '/code'\nbody = '{}'", json!({ "code": code }));
+        assert_eq!(
+            made(&op, "0", &WRITE).await == Outcome::Ok(None),
+            is_ok,
+            "{code}"
+        );
+    }
+    let cas = Call::Cas {
+        key: 0,
+        old: 1,
+        new: 2,
+    };
+    assert_eq!(
+        made("pointer = '/number'", "0", &cas).await,
+        declined("the store answered 0")
+    );
 }
 
 #[test]

@@ -139,10 +139,10 @@ impl Trial {
             false => GrammarCall::Op(it.operation.clone()),
         };
         self.groups.iter().flat_map(move |(group, tries)| {
-            tries
-                .iter()
-                .map(call)
-                .chain([GrammarCall::dump(*group)])
+            // Only two dumps can show that a read with a remembered value changes.
+            let halves = tries.chunks(tries.len().div_ceil(2));
+            halves
+                .flat_map(move |it| it.iter().map(call).chain([GrammarCall::dump(*group)]))
                 .map(Call::from)
         })
     }
@@ -257,8 +257,10 @@ fn failed_reads(history: &[Op]) -> impl Iterator<Item = FailedRule> {
             let read = read.as_name().unwrap_or_default();
             let request = Some(read.to_owned());
             let failure = refusal(response).map(|error| Failure { request, error });
+            let before_remembered = read.split_once('#').and_then(|it| it.0.rsplit_once('{'));
+            let start = before_remembered.map_or(read, |it| it.0);
             let known = reads
-                .entry(dumps::first_words(read))
+                .entry(dumps::first_words(start))
                 .or_insert_with(|| failure.clone());
             *known = known.take().and(failure);
         }

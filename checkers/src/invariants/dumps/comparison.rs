@@ -348,8 +348,9 @@ impl<'a> Comparison<'a> {
         let empty = empty
             .first()
             .map(|it| Reads::from_iter(it.reads.iter().filter_map(renamed)));
-        let first = empty.as_ref().or(group.dumps.first().map(|it| &it.reads));
-        first.is_some_and(|first| {
+        // The empty group lacks the reads that need a remembered value.
+        let mut firsts = empty.iter().chain(group.dumps.first().map(|it| &it.reads));
+        firsts.any(|first| {
             group
                 .dumps
                 .iter()

@@ -209,6 +209,20 @@ fn a_replica_may_catch_up_but_a_retry_forgives_no_other_node() {
 }
 
 #[test]
+fn a_read_with_a_remembered_value_can_show_a_change() {
+    for (second, why) in [(1, "no operation has changed"), (2, "no dump was compared")] {
+        let mut history = History::new(Json::Null, json!([]));
+        for value in [1, second] {
+            let dump = (OpType::Ok, json!({ READ: null, "GET {id#0}": value }));
+            history
+                .op(OpType::Ok, Json::Null)
+                .call("n1", DUMP, Json::Null, dump);
+        }
+        assert!(history.verdict().contains(why), "{}", history.verdict());
+    }
+}
+
+#[test]
 fn a_pass_needs_a_changed_dump_before_a_fault_and_a_reference() {
     let mut late = History::new(Json::Null, json!([]));
     late.event(

@@ -114,14 +114,19 @@ pub(super) fn stuck(key: &Key<'_>, furthest: &Furthest<Option<Version>>) -> Find
 
 impl<'a> Key<'a> {
     fn text(&self, value: ValueId) -> String {
-        words::abbreviated(&self.history.values.value(value).to_string())
+        match self.history.values.value(value).to_string().as_str() {
+            "0" => "0 (the empty string)".to_owned(),
+            other => words::abbreviated(other),
+        }
     }
 
     /// What a call says about the key, as a clause.
     fn claim(&self, call: &Call) -> String {
         let key = Value::str(self.name);
         let what = match call.seen(self.name) {
-            None if call.end == End::Declined => format!("key {key} present"),
+            None if call.end == End::Declined && call.written().is_some() => {
+                format!("key {key} present")
+            }
             None | Some(NIL) => format!("key {key} absent"),
             Some(value) => format!("{} in key {key}", self.text(value)),
         };
@@ -177,7 +182,8 @@ impl Case<'_> {
         }
         let mut earlier = key.known_before(self.wrong).map(|it| it.0);
         let delete = earlier.find(|it| {
-            matches!(it.action, Action::Delete) && it.completed.position > write.invoked.position
+            matches!((&it.action, it.end), (Action::Delete, End::Ok))
+                && it.completed.position > write.invoked.position
         });
         let (kind, gone, how) = match delete {
             Some(delete) => (DELETED_CAME_BACK, delete, "had deleted it"),
@@ -210,6 +216,15 @@ impl Case<'_> {
             );
             return Some(self.despite(MISSING, write, self.last, &what));
         };
+        let sees_it_later = |it: &&Call| {
+            it.invoked.position > self.wrong.completed.position
+                && it.seen(self.key.name) == Some(self.held)
+        };
+        // Then it has not expired.
+        if self.key.calls.iter().any(sees_it_later) {
+            let what = format!("it had the value {}", self.key.text(self.held));
+            return Some(self.despite(MISSING, write, self.last, &what));
+        }
         let limit = format!("it had to stay until {}", seconds(earliest_ns));
         let age_ns = now_ns.saturating_sub(write.invoked.ns);
         self.mistimed(EARLY, write, age_ns, &limit)

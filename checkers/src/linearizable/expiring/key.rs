@@ -76,6 +76,7 @@ impl<'a> Key<'a> {
         };
         Some(match call.action {
             Action::PutIfAbsent(_) if call.end == End::Declined => KeyOp::Read(found(None)),
+            Action::Delete if call.end == End::Declined => KeyOp::Read(Found::Absent),
             _ if !call.may_have_effect() => return None,
             Action::Read(_) | Action::Scan { .. } => {
                 KeyOp::Read(found(Some(call.seen(self.name)?)))

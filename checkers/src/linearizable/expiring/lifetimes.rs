@@ -15,6 +15,8 @@ const EARLY_NS: i64 = 1_000_000_000;
 const LATE_NS: i64 = 2_000_000_000;
 /// A slower call may have waited for an election, of which the history need show nothing else.
 const PROMPT_NS_MAX: i64 = 500_000_000;
+/// If other calls succeed this close together, a refusal between them is about its own request.
+const SERVING_GAP_NS_MAX: i64 = 250_000_000;
 
 /// What a fault, an outage or a change of the leader may do to lifetimes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,6 +116,27 @@ pub(super) struct Lifetimes {
     disturbances: Vec<Period>,
 }
 
+/// The calls during which the store may have been unable to expire keys.
+fn outages(calls: &Calls) -> impl Iterator<Item = Period> {
+    let succeeded = calls.all.iter().filter(|it| it.end == End::Ok);
+    let mut successes_ns = Vec::from_iter(succeeded.map(|it| it.completed.ns));
+    sort_by_number(&mut successes_ns, |ns| ns.abs_diff(i64::MIN));
+    calls.all.iter().filter_map(move |call| {
+        let (begin, end) = (call.invoked.ns, call.completed.ns);
+        let (before, after) = successes_ns.split_at(successes_ns.partition_point(|it| *it < end));
+        let gap_ns = before
+            .last()
+            .zip(after.first())
+            .map(|(last, next)| next.saturating_sub(*last));
+        let was_serving = match call.end {
+            End::Ok | End::Declined => true,
+            End::Unavailable => gap_ns.is_some_and(|it| it <= SERVING_GAP_NS_MAX),
+            End::Unknown => false,
+        };
+        (!was_serving || end.saturating_sub(begin) > PROMPT_NS_MAX).then_some((begin, end))
+    })
+}
+
 impl Lifetimes {
     pub fn new(events: &Events, calls: &Calls) -> Lifetimes {
         let windows = events.timeline.windows();
@@ -129,13 +152,8 @@ impl Lifetimes {
         let faults = windows
             .iter()
             .map(|it| (it.begin, it.end.unwrap_or(i64::MAX)));
-        let outages = calls.all.iter().filter_map(|call| {
-            let (begin, end) = (call.invoked.ns, call.completed.ns);
-            let is_served = matches!(call.end, End::Ok | End::Declined);
-            (!is_served || end.saturating_sub(begin) > PROMPT_NS_MAX).then_some((begin, end))
-        });
         let elections = events.leader_changes_ns.iter().map(|ns| (*ns, *ns));
-        let mut disturbances = Vec::from_iter(faults.chain(outages).chain(elections));
+        let mut disturbances = Vec::from_iter(faults.chain(outages(calls)).chain(elections));
         sort_by_number(&mut disturbances, |(begin, _)| begin.abs_diff(i64::MIN));
         disturbances.dedup_by(|(begin, end), (_, earlier_end)| {
             let overlaps = begin <= earlier_end;

@@ -123,6 +123,12 @@ fn a_key_that_is_gone_stays_gone() {
 }
 
 #[test]
+fn a_key_that_is_overlooked_is_missing() {
+    let history = History::expiring("on-time").call((1500, 1501), DECLINED, "delete", "nil");
+    history.read(1600, "1").is("Missing key");
+}
+
+#[test]
 fn a_write_ends_the_lifetime() {
     let history = History::expiring("on-time").ok(1500, "cas", "[1 2]");
     history.read(9000, "2").is(VALID);
@@ -148,6 +154,14 @@ fn a_disturbance_delays_expiry_only_as_declared() {
     }
     let elected = History::expiring("renewed").event(2000, "harness", "leader", "{}");
     elected.may_stay_until(4100);
+}
+
+#[test]
+fn a_refusal_is_no_disturbance_while_other_calls_succeed() {
+    let history =
+        History::expiring("renewed").call((2000, 2001), "fail :error :unavailable", "write", "2");
+    history.may_stay_until(4100);
+    history.read(1900, "1").read(2100, "1").may_stay_until(3100);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::Value as Json;
 
 use crate::targets::compose::yaml;
-use crate::targets::draft::bodies::{Field, LEVELS_MAX, Shape, VALUES_MAX};
+use crate::targets::draft::bodies::{Field, LEVELS_MAX, Shape, TEXT_CHARS_MAX, VALUES_MAX};
 use crate::targets::grpc::schema::contents;
 
 /// A valid text for each format that a short word would not fit.
@@ -45,7 +45,12 @@ impl Document {
     pub fn read(path: &Path) -> Result<Document, String> {
         let (bytes, file) = (contents(path)?, path.display());
         let text = String::from_utf8_lossy(&bytes);
-        let root = serde_json::from_str(&text).or_else(|_| yaml::parse(&text).map(json));
+        let root = serde_json::from_str(&text).or_else(|as_json| {
+            let is_json = text.trim_start().starts_with('{');
+            yaml::parse(&text)
+                .map(json)
+                .map_err(|it| if is_json { format!("not valid JSON: {as_json}") } else { it })
+        });
         let document = Document(root.map_err(|problem| format!("{file}: {problem}"))?);
         if entries(&document.0["paths"]).next().is_none() {
             return Err(format!("{file} has no `paths`; expected OpenAPI 2 or 3"));
@@ -205,12 +210,16 @@ impl<'a> Shapes<'a> {
                 None => Shape::Object(Vec::new()),
             },
             (_, "byte") => Shape::Base64,
-            _ => match (Shape::TEXT, number("maxLength")) {
-                (Shape::Text { length_max }, Some(own)) => Shape::Text {
-                    length_max: own.clamp(0, length_max),
-                },
-                (usual, _) => usual,
-            },
+            _ => {
+                let length_max = number("maxLength")
+                    .unwrap_or(i64::MAX)
+                    .clamp(0, TEXT_CHARS_MAX);
+                let length_min = number("minLength").unwrap_or(0).clamp(0, length_max);
+                Shape::Text {
+                    length_min,
+                    length_max,
+                }
+            }
         })
     }
 }

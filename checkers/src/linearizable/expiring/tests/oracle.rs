@@ -45,7 +45,8 @@ impl Call {
     }
 
     fn must_happen(&self) -> bool {
-        self.outcome == "ok" || (self.f, self.outcome) == (PUT_IF_ABSENT, DECLINED)
+        self.outcome == "ok"
+            || matches!((self.f, self.outcome), (PUT_IF_ABSENT | "delete", DECLINED))
     }
 }
 
@@ -130,6 +131,7 @@ impl Case {
     fn after(&self, call: &Call, held: Held) -> Option<Held> {
         match (call.f, call.outcome) {
             (PUT_IF_ABSENT, DECLINED) => (held.0 != 0).then_some(held),
+            ("delete", DECLINED) => (held.0 == 0).then_some(held),
             (_, DECLINED | "fail") => None,
             ("read" | "scan", _) => (held.0 == call.old).then_some(held),
             ("delete", _) => Some(lasting(0)),

@@ -1,6 +1,7 @@
 //! What the relay knows of gRPC: its content type, its statuses, and where its messages begin.
 
 use super::frame::Fields;
+use crate::faults::request_fault::INJECTED;
 use crate::targets::description::grpc::StatusCode;
 
 pub const STATUS: &str = "grpc-status";
@@ -39,7 +40,7 @@ pub fn failure(status: StatusCode, has_head: bool) -> Fields {
     }
     fields
         .with(STATUS, &status.number().to_string())
-        .with("grpc-message", "injected by faultbench")
+        .with("grpc-message", INJECTED)
 }
 
 /// Follows one direction of a call to see whether it has more than one message.
