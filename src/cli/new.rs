@@ -42,9 +42,9 @@ Examples:
     /// Draft a grammar from OpenAPI, .proto files or a Redis-compatible server
     #[command(after_help = "\
 Examples:
-  faultbench new workload openapi.yaml --target mystore.toml
+  faultbench new workload openapi.yaml --append-to mystore.toml
   faultbench new workload store.proto
-  faultbench new workload redis://localhost:6379 --target mystore.toml")]
+  faultbench new workload redis://localhost:6379 --append-to mystore.toml")]
     Workload(workload::WorkloadArgs),
     /// Write the skeleton of a client program, for you to fill in with code that calls your store
     #[command(after_help = "\

@@ -41,7 +41,7 @@ paths:
 ";
 
 fn draft(lab: &Lab, source: &str) -> crate::lab::Ended {
-    lab.faultbench(&["new", "workload", source, "--target=store.toml"])
+    lab.faultbench(&["new", "workload", source, "--append-to=store.toml"])
 }
 
 fn is_valid(lab: &Lab) -> Outcome {

@@ -25,7 +25,7 @@ pub struct WorkloadArgs {
 
     /// Add the draft to the end of this target file, instead of printing it
     #[arg(long, value_name = "FILE")]
-    target: Option<PathBuf>,
+    append_to: Option<PathBuf>,
 
     /// The name of the workload
     #[arg(long, default_value = "api")]
@@ -37,7 +37,7 @@ pub fn main(args: &WorkloadArgs) -> CommandResult {
     check_name("workload", name, workload_named(name).is_some()).map_err(Failure::usage)?;
     let draft = drafted(&args.source).map_err(Failure::usage)?;
     let mut problem = draft.lacks().map(str::to_owned);
-    match &args.target {
+    match &args.append_to {
         None => out!("{}", draft.text(name)),
         Some(target) => {
             let file = typed_path(target);

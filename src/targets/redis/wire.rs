@@ -356,7 +356,7 @@ mod tests {
         ] {
             assert_eq!(answered(bytes).await.0, expected, "{bytes:?}");
         }
-        let deep = "*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n:1\r\n";
+        let deep = ("*1\r\n".repeat(DEPTH_MAX + 1) + ":1\r\n").leak() as &str;
         assert!(answered(deep).await.0.is_err());
     }
 

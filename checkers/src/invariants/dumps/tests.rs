@@ -218,7 +218,7 @@ fn a_read_with_a_remembered_value_can_show_a_change() {
                 .op(OpType::Ok, Json::Null)
                 .call("n1", DUMP, Json::Null, dump);
         }
-        assert!(history.verdict().contains(why), "{}", history.verdict());
+        assert!(history.report().unknown.unwrap().contains(why), "{why}");
     }
 }
 
