@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/steps.sh
 
-checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm mutants kubernetes slurm)
+checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm mutants regressions kubernetes slurm)
 
 check_builds() {
     echo "the build without default features, which has no Linux-only code"
@@ -202,6 +202,12 @@ check_mutants() {
     use_release
     /usr/bin/python3 benches/mutants/run.py faultbench original
     /usr/bin/python3 benches/mutants/run.py faultbench open
+}
+
+# At least 18 of 20 bugs become regression cases that are red with the bug and green without it.
+check_regressions() {
+    use_release
+    /usr/bin/python3 benches/mutants/regressions.py faultbench
 }
 
 # The Kubernetes job matches the newest API schema.

@@ -25,6 +25,7 @@ mod lose_disk;
 pub mod loss;
 pub mod membership;
 mod memory;
+pub mod node_states;
 mod one_request;
 mod packets;
 mod partition;

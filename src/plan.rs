@@ -47,7 +47,6 @@ use crate::text::names::counted;
 use crate::topology::node::NodeId;
 use crate::topology::{Role, Topology};
 use burst::Burst;
-use draw::{draw_ops, paced};
 use images::{Ids, PlannedImage};
 pub use op::PlannedOp;
 use origin::Origin;
@@ -148,6 +147,9 @@ pub struct Setting {
     /// needs them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_restarts: bool,
+    /// The nodes get virtual disks if the machine has them, and the results have `changed_files`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_changed_files: bool,
     /// The run happens in a deterministic user-mode Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,
@@ -368,18 +370,7 @@ impl Plan {
     /// Validates the setting and generates its operations and faults.
     pub fn draw(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         let mut plan = Plan::outline(setting, timing)?;
-        let workload = plan.setting.workload()?;
-        let setting = &plan.setting;
-        plan.ops = match setting.generated(setting.ops())? {
-            Some(calls) => (0..)
-                .zip(calls)
-                .map(|(n, call)| paced(setting, n, call))
-                .collect(),
-            None => match setting.grammar_generator()? {
-                Some(generator) => draw::draw_groups(setting, &generator)?,
-                None => draw_ops(setting, &*workload),
-            },
-        };
+        plan.ops = plan.setting.draw_calls()?;
         Ok(plan)
     }
 
@@ -457,7 +448,7 @@ impl Plan {
             }
         }
         let makers = self.ops.iter().filter_map(|op| op.by);
-        let leader = self.setting.origin.as_ref().and_then(|from| from.leader);
+        let leader = self.first_leader();
         match makers.map(|by| by.node).chain(leader).find(is_missing) {
             None => Ok(()),
             Some(node) => Err(PlanError::NoSuchNode { node, nodes }),

@@ -6,6 +6,7 @@
 pub(crate) mod after_crash;
 mod after_load;
 mod answers;
+mod changed_files;
 pub mod checks;
 pub mod client;
 pub mod demands;
@@ -19,6 +20,7 @@ mod final_reads;
 mod final_updates;
 pub(crate) mod groups;
 mod health;
+mod leadership;
 mod load;
 pub mod overload;
 mod queue;
@@ -41,6 +43,7 @@ mod waits;
 mod watch;
 mod worker;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -94,6 +97,7 @@ pub struct RunContext {
     /// If set, `plan` is only the [opening](Plan::opening), and the load comes from here.
     pub feed: Mutex<Option<Box<dyn Feed>>>,
     answers: Answers,
+    leadership: leadership::Leadership,
     reactions: Reactions,
     updates: Updates,
     /// Present if the workload has a grammar.
@@ -132,6 +136,7 @@ impl RunContext {
             groups: generator.map(|it| groups::Groups::new(it, has_replicas)),
             topology: plan.setting.topology(),
             answers: Answers::new(plan.setting.topology()),
+            leadership: Default::default(),
             reactions: Reactions::default(),
             updates: Updates::default(),
             injections: Mutex::default(),
@@ -261,6 +266,7 @@ pub struct RunFacts {
     pub(crate) malformed_ns: Option<i64>,
     /// The nodes' file operations until the end of the load, if a trigger watches files.
     pub file_operations: Vec<FileCount>,
+    pub(crate) changed_files: Option<BTreeMap<String, i64>>,
     pub requests: Vec<RequestCount>,
     /// Each node's recovery time after healing, or the reason it failed to recover.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
@@ -336,6 +342,7 @@ fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> 
     let nodes = context.topology.nodes();
     facts.unprobed = nodes.filter(|it| !context.system.is_probed(*it)).collect();
     facts.disks = disks::facts(context);
+    facts.changed_files = context.changed_files();
     facts.malformed = context.answers.malformed();
     facts.malformed_ns = context
         .answers
@@ -377,9 +384,14 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         Some(testbed) => testbed.leader().await,
         None => None,
     };
+    // A fault may be due before the first poll. The plan has been given the actual leader.
+    if let Some(leader) = context.plan.first_leader().filter(|_| !is_fed) {
+        context.leadership.note(leader, true);
+    }
     let _watches = watch::begin(context);
     let restarts = disks::watch(context);
     context.system.load_begins();
+    context.note_serving(context.topology.nodes());
     context.updates.load_begins(&*context.workload);
     enter(context, Phase::Load);
     let mut periodic = checks::during_load(context);

@@ -2,6 +2,8 @@
 //! Gates, campaigns and shrinking are sources.
 
 #[cfg(can_run)]
+pub(crate) mod again;
+#[cfg(can_run)]
 pub(crate) mod build;
 #[cfg(can_run)]
 pub mod campaign;

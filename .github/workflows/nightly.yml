@@ -22,6 +22,7 @@ jobs:
           - engine containers
           - arm
           - mutants
+          - regressions
           - campaigns
           - zoo
     runs-on: ubuntu-24.04

@@ -372,7 +372,7 @@ async fn bring_up(
     for node in Vec::from_iter(faults.iter().flat_map(|fault| fault.stopped.clone())) {
         nodes.restarts()?.until_serves(node).await?;
     }
-    if plan.setting.origin.is_some()
+    if (plan.setting.origin.is_some() || plan.first_leader().is_some())
         && let Some(leader) = (nodes as &dyn Testbed).leader().await
     {
         plan = plan.led_by(leader);

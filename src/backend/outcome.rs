@@ -112,6 +112,7 @@ impl FinishedRun {
             differences: Vec::new(),
             faults: self.facts.faults,
             file_operations: self.facts.file_operations,
+            changed_files: self.facts.changed_files,
             requests: self.facts.requests,
             disk_reactions: self.facts.disks.kinds_of_reaction(),
             file_classes: self.facts.disks.kept,

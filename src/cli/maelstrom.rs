@@ -186,6 +186,7 @@ impl TestOptions {
             disk_model: Default::default(),
             sequel: false,
             skips_restarts: false,
+            lists_changed_files: false,
             bursts: Vec::new(),
             virtual_time: None,
             asked: Vec::new(),

@@ -50,7 +50,7 @@ pub struct MatrixOptions {
     pub time_limit: Option<Duration>,
 
     /// Stop at the first unexpected result
-    #[arg(long, conflicts_with = "unjudged")]
+    #[arg(long, visible_alias = "fail-fast", conflicts_with = "unjudged")]
     until_fails: bool,
 
     /// Also keep the runs that went as expected

@@ -14,8 +14,8 @@ use crate::plan::Plan;
 use crate::plan::manifest::{COPIES, LeftOut, Manifest, Omission};
 use crate::plan::portable::dir_of;
 use crate::report::progress;
-use crate::series::Job;
 use crate::series::journal::RunId;
+use crate::series::{Job, again};
 use crate::text::clip::escaped;
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -25,6 +25,7 @@ use crate::verdict::run_dir::RunDir;
 ///
 /// Process scheduling is not part of the plan, so results can differ between runs. Use --runs to
 /// see how often a result reproduces. A run in virtual or simulated time repeats exactly.
+/// A fault that hit the leader hits the leader again, whichever node that is.
 ///
 /// A run from another place uses its copies of the target's files, and executes their commands.
 /// --target, --binary and --image try another build. --with supplies a secret that was left out.
@@ -103,7 +104,12 @@ pub fn main(args: ReplayArgs) -> CommandResult {
             "the replay needs files that were left out",
         ));
     }
-    let expected = Results::read(&home.results()).map(|it| it.verdict.exit());
+    let results = Results::read(&home.results());
+    let plan = match &results {
+        Ok(results) if run.is_some() => again::aimed(plan, results),
+        _ => plan,
+    };
+    let expected = results.map(|it| it.verdict.exit());
     let plan = backend
         .rebuilt(plan)
         .map_err(|error| Failure::usage(error.to_string()))?;

@@ -14,6 +14,7 @@ use crate::report::layout::fitted;
 use crate::report::shrinking::Searching;
 use crate::report::{html, shrunk};
 use crate::series::shrink::of_run::{self, ShrinkError, Shrunk};
+use crate::series::shrink::search::Goal;
 use crate::series::{Keep, Series};
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -22,10 +23,10 @@ use crate::verdict::symptom::Named;
 
 /// Find the smallest plan that reproduces a run's violation or liveness failure
 ///
-/// Reruns the target with fewer operations, faults and nodes, and with shorter and milder faults.
-/// Timing varies between runs, so each candidate plan is repeated to test whether it fails
-/// reliably. Finally, faultbench measures how often the smallest plan fails. Ctrl-C stops the
-/// search and keeps the smallest plan found so far.
+/// If the failure is rare, first looks for a similar plan that fails more often. Then reruns the
+/// target with fewer operations, faults and nodes, and with shorter and milder faults, as long as
+/// the plan fails reliably. Finally, faultbench measures how often the smallest plan fails. Ctrl-C
+/// stops the search and keeps the smallest plan found so far.
 ///
 /// The plan is written to smallest.json in the run's directory.
 #[derive(Args)]
@@ -37,8 +38,8 @@ Examples:
   faultbench run --workload set --bug ack-before-commit --nemesis partition:leader --shrink
 
 Exit codes:
-  0    a smaller plan was found
-  2    the anomaly did not reproduce reliably, or time ran out first
+  0    a failing plan was found
+  2    the anomaly did not show again, or time ran out first
   254  the run does not exist or has no violation
   255  the harness failed")]
 pub struct ShrinkArgs {
@@ -183,6 +184,15 @@ impl Shrinking {
 
     /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
     pub fn find(&self, run: &Path, within: Duration) -> Result<Shrunk, ShrinkError> {
+        self.find_for(Goal::Example, run, within)
+    }
+
+    pub(super) fn find_for(
+        &self,
+        goal: Goal,
+        run: &Path,
+        within: Duration,
+    ) -> Result<Shrunk, ShrinkError> {
         let missing = |error| {
             let run = run.display();
             ShrinkError::Unfit(format!(
@@ -194,7 +204,7 @@ impl Shrinking {
         let searching = Searching::begin(self.quiet);
         let shrunk = of_run::shrink_symptom(
             &run,
-            self.symptom,
+            (self.symptom, goal),
             within,
             &self.options,
             self.jobs,

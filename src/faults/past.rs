@@ -1,9 +1,11 @@
 //! Chooses victims by what has happened to them in this run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::statistics::AFTERMATH_NS;
 use parking_lot::Mutex;
 
+use super::node_states::{NodeStates, Renaming};
 use super::selector::{NodeSelector, Part, leader};
 use super::testbed::Testbed;
 use crate::topology::Topology;
@@ -18,6 +20,9 @@ pub struct Past {
     recovered: Vec<NodeId>,
     /// By role.
     first_leaders: BTreeMap<Option<String>, NodeId>,
+    /// When each node last came back, and whether that was with a restart.
+    returns: BTreeMap<NodeId, (i64, bool)>,
+    pub(crate) names: Renaming,
 }
 
 /// Asks for the leader, if the selector is the first to need a [`Part`] of its role.
@@ -50,6 +55,10 @@ fn nodes_of(part: Part, leader: Option<NodeId>, group: &Topology) -> Vec<NodeId>
     nodes
 }
 
+fn times(all: &[NodeId], node: &NodeId) -> usize {
+    all.iter().filter(|it| *it == node).count()
+}
+
 impl Past {
     pub fn note_begin(&mut self, nodes: &[NodeId]) {
         self.hit.extend(nodes);
@@ -57,6 +66,34 @@ impl Past {
 
     pub fn note_end(&mut self, nodes: &[NodeId]) {
         self.recovered.extend(nodes);
+    }
+
+    pub(crate) fn note_return(&mut self, nodes: &[NodeId], at_ns: i64, is_restart: bool) {
+        self.returns
+            .extend(nodes.iter().map(|it| (*it, (at_ns, is_restart))));
+    }
+
+    pub(crate) fn states(&self, leader: Option<NodeId>, at_ns: i64) -> NodeStates {
+        let mut states = NodeStates {
+            leader,
+            ..NodeStates::default()
+        };
+        for node in BTreeSet::from_iter(&self.hit) {
+            match self
+                .returns
+                .get(node)
+                .filter(|it| at_ns - it.0 < AFTERMATH_NS)
+            {
+                None if self.is_in(node) => {}
+                Some((_, true)) if self.is_in(node) => states.restarted.push(*node),
+                _ => states.behind.push(*node),
+            }
+        }
+        states
+    }
+
+    fn is_in(&self, node: &NodeId) -> bool {
+        times(&self.hit, node) == times(&self.recovered, node)
     }
 
     /// Replaces a selector that depends on the past by a node. `same` is the node at which the
@@ -67,8 +104,7 @@ impl Past {
         same: Option<NodeId>,
         topology: &Topology,
     ) -> Result<NodeSelector, String> {
-        let times = |all: &[NodeId], node: &NodeId| all.iter().filter(|it| *it == node).count();
-        let is_in = |node: &NodeId| times(&self.hit, node) == times(&self.recovered, node);
+        let is_in = |node: &NodeId| self.is_in(node);
         let group = match selector.within() {
             Some(_) => selector.group(topology),
             None => selector.group(topology).exposed(),
@@ -115,6 +151,21 @@ mod tests {
         let five = Topology::of(5);
         let names = parts.map(|part| five.names(&nodes_of(part, Some(NodeId(3)), &five)));
         assert_eq!(names, ["n4", "n1 n5", "n2 n3"]);
+    }
+
+    #[test]
+    fn a_node_is_behind_or_just_restarted_for_a_while() {
+        let (mut past, [down, healed, restarted]) = (Past::default(), [0, 1, 2].map(NodeId));
+        past.note_begin(&[down, healed, restarted]);
+        past.note_end(&[healed, restarted]);
+        past.note_return(&[healed], 0, false);
+        past.note_return(&[restarted], 0, true);
+        let [soon, later] = [1, AFTERMATH_NS].map(|ns| past.states(None, ns));
+        assert_eq!(
+            (soon.behind, soon.restarted),
+            (vec![down, healed], vec![restarted])
+        );
+        assert_eq!((later.behind, later.restarted), (vec![down], vec![]));
     }
 
     #[test]

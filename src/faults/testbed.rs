@@ -352,6 +352,15 @@ pub trait Events: Sync {
 
     /// The file operations so far. Empty without virtual disks.
     fn file_counts(&self) -> Vec<FileCount>;
+
+    /// From now until the node's next start, its files count for [`Self::changed_files`].
+    fn note_serving(&self, _node: NodeId) {}
+
+    /// When each class of files was first created, renamed, truncated or removed. `None` without
+    /// virtual disks.
+    fn changed_files(&self) -> Option<std::collections::BTreeMap<String, std::time::Instant>> {
+        None
+    }
 }
 
 /// How a node is started.

@@ -38,6 +38,9 @@ pub struct Trigger {
     /// The trigger is armed while the cluster starts, and not during the load.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_start_up: bool,
+    /// A regression case does not need it to fire, since it did not always do so with the bug.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub optional: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -216,6 +219,7 @@ impl Trigger {
             hold_ms: 0,
             for_ms,
             at_start_up: false,
+            optional: false,
         }
     }
 

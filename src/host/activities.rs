@@ -8,7 +8,7 @@ use crate::text::names::Name;
 
 /// The most classes that are counted in one activity. A store that names its files after keys has
 /// any number of them.
-const CLASSES_MAX: usize = 256;
+pub const CLASSES_MAX: usize = 256;
 
 pub struct Activities<Class> {
     current: Name,

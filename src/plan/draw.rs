@@ -11,7 +11,23 @@ use crate::seed::Seed;
 /// A workload may have nothing but reads.
 const REDRAWS_MAX: u32 = 8;
 
-pub(super) fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
+impl Setting {
+    pub(super) fn draw_calls(&self) -> Result<Vec<PlannedOp>, PlanError> {
+        let workload = self.workload()?;
+        if let Some(calls) = self.generated(self.ops())? {
+            return Ok((0..)
+                .zip(calls)
+                .map(|(n, call)| paced(self, n, call))
+                .collect());
+        }
+        match self.grammar_generator()? {
+            Some(generator) => draw_groups(self, &generator),
+            None => Ok(draw_ops(self, &*workload)),
+        }
+    }
+}
+
+fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
     let seed = Seed(setting.seed);
     let draw = |n: u64| {
         let call = |stream: &str| {
@@ -35,10 +51,7 @@ pub(super) fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<Planne
 }
 
 /// Assigns each call to the client of its group.
-pub(super) fn draw_groups(
-    setting: &Setting,
-    generator: &Generator,
-) -> Result<Vec<PlannedOp>, PlanError> {
+fn draw_groups(setting: &Setting, generator: &Generator) -> Result<Vec<PlannedOp>, PlanError> {
     let loads = generator.load(setting.ops(), setting.concurrency);
     let tree = loads.new_tree(&mut Seed(setting.seed).runner("grammar", 0));
     let load = tree
@@ -58,7 +71,7 @@ pub(super) fn draw_groups(
 }
 
 /// Schedules the `n`th call of the load at the configured rate.
-pub(super) fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
+fn paced(setting: &Setting, n: u64, call: Call) -> PlannedOp {
     PlannedOp {
         at_us: setting.due_us(n),
         by: None,

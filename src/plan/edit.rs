@@ -1,6 +1,8 @@
 //! Edits that each change one aspect of a plan. The result is a plan that no seed made, and is
 //! identified by its [hash](Plan::hash).
 
+pub(crate) mod vary;
+
 use faultbench_workloads::Call;
 use faultbench_workloads::grammar::GrammarCall;
 
@@ -117,19 +119,29 @@ pub fn with_steps(plan: &Plan, kept: &[StepAt]) -> Plan {
 /// Removes a node and renumbers the remaining nodes. Returns `None` if the node is the leader or
 /// has a client. Also returns `None` if a fault or the cluster would be left with no nodes.
 pub fn without_node(plan: &Plan, node: NodeId) -> Option<Plan> {
-    // A smaller cluster could fail to start for another reason.
-    if plan.faults.iter().any(PlannedFault::is_at_start_up) {
+    // A smaller cluster could fail to start, or fail a test program, for another reason.
+    if plan.setting.program.is_some() || plan.faults.iter().any(PlannedFault::is_at_start_up) {
         return None;
     }
+    let minority = plan.setting.topology().minority();
     // The target file fixes the size of each role.
     let mut plan = Some(plan).filter(|it| it.setting.roles.is_empty())?.clone();
     plan.setting.nodes = plan.setting.nodes.checked_sub(1).filter(|left| *left > 0)?;
+    let smaller = plan.setting.topology();
+    let victims = |it: &PlannedFault| it.fault.nodes().len() + it.fault.on.by_role(&smaller);
     let name = |other: NodeId| {
         let is_left = other != node;
         is_left.then(|| NodeId::numbered(other.number() - usize::from(other > node)))
     };
     for planned in &mut plan.faults {
+        let was_on_a_minority = victims(planned) <= minority;
         *planned = planned.renamed(&name)?;
+        // A store may rightly depend on the data of the other nodes.
+        let effects = planned.fault.effects();
+        let can_lose = effects.restarts() || effects.can_harm_data();
+        if can_lose && was_on_a_minority && victims(planned) > smaller.minority() {
+            return None;
+        }
         planned.kind = None;
     }
     for by in plan.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
@@ -236,11 +248,16 @@ fn at_times(plan: &Plan, moved_us: impl Fn(u64) -> u64) -> Plan {
         fault.start_ms = moved_us(fault.start_ms * 1000) / 1000;
         fault.end_ms = moved_us(fault.end_ms * 1000) / 1000;
     }
+    for burst in &mut plan.setting.bursts {
+        burst.at_ms = moved_us(burst.at_ms * 1000) / 1000;
+    }
     ending_with_its_last_event(plan)
 }
 
 /// Lowers the time limit so that the plan ends with its last call or fault.
 fn ending_with_its_last_event(mut plan: Plan) -> Plan {
+    let has_calls = |at_ms: u64| plan.ops.iter().any(|it| it.at_us == at_ms * 1000);
+    plan.setting.bursts.retain(|it| has_calls(it.at_ms));
     let last_op_ms = plan.ops.iter().map(|op| op.at_us / 1000 + 1).max();
     let last_fault_ms = plan.faults.iter().map(|fault| fault.end_ms).max();
     let end_ms = last_op_ms.into_iter().chain(last_fault_ms).max();

@@ -40,7 +40,7 @@ impl Plan {
     /// The virtual devices that the faults and their triggers need, or that the plan keeps.
     pub fn needs(&self) -> Needs {
         let mut needs = Needs::of(self.faults.iter().map(|planned| &planned.fault));
-        needs.disks |= self.watches_files();
+        needs.disks |= self.watches_files() || self.setting.lists_changed_files;
         needs.clocks |= self.holds_clock();
         needs.reads = self.file_events().any(|it| it.operation == Operation::Read);
         if let Some(program) = &self.setting.program {
@@ -54,6 +54,15 @@ impl Plan {
             needs.refusals |= kept.refusals;
         }
         needs
+    }
+
+    /// Lets its run list the files that the nodes change.
+    pub(crate) fn with_changed_files(mut self) -> Plan {
+        if !self.needs().disks {
+            self.setting.disk_model = super::DiskModel::LATEST;
+        }
+        self.setting.lists_changed_files = true;
+        self
     }
 
     /// Whether the wall clocks stand still, and advance only in steps.
@@ -128,11 +137,7 @@ impl Plan {
                 .collect();
         }
         // Such a plan renames its nodes once it knows who leads.
-        let follows_leader = self
-            .setting
-            .origin
-            .as_ref()
-            .is_some_and(|it| it.leader.is_some());
+        let follows_leader = self.first_leader().is_some();
         let leading = Vec::from_iter(topology.leading().nodes().filter(|_| follows_leader));
         let names =
             |node: NodeId| if leading.contains(&node) { leading.clone() } else { vec![node] };

@@ -50,6 +50,7 @@ impl Asking<'_> {
             ));
         }
         let planned = PlannedFault {
+            before: Default::default(),
             id: self.id,
             start_ms: 0,
             end_ms: entry.lasts.min(longest).as_millis() as u64,

@@ -40,14 +40,23 @@ pub fn swapped((one, other): (NodeId, NodeId), node: NodeId) -> NodeId {
 }
 
 impl Plan {
+    /// The node that the plan takes for the leader when its load begins.
+    pub(crate) fn first_leader(&self) -> Option<NodeId> {
+        let known = self.faults.iter().filter(|it| it.before.leader.is_some());
+        let of_origin = self.setting.origin.as_ref().and_then(|it| it.leader);
+        of_origin.or_else(|| known.min_by_key(|it| it.start_ms)?.before.leader)
+    }
+
     /// Makes `leader` and the original leader trade places in all operations and faults.
     #[must_use]
     pub fn led_by(mut self, leader: NodeId) -> Plan {
-        let origin = self.setting.origin.as_mut();
-        let Some(led) = origin.and_then(|origin| origin.leader.as_mut()) else {
+        let Some(before) = self.first_leader() else {
             return self;
         };
-        let before = std::mem::replace(led, leader);
+        self.setting
+            .origin
+            .iter_mut()
+            .for_each(|it| it.leader = Some(leader));
         let swapped = |node| swapped((before, leader), node);
         for by in self.ops.iter_mut().filter_map(|op| op.by.as_mut()) {
             by.node = swapped(by.node);

@@ -8,11 +8,12 @@ use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
 pub use crate::compat::schedule::*;
-use crate::faults::Fault;
 use crate::faults::in_place::{InPlace, Members};
+use crate::faults::node_states::NodeStates;
 use crate::faults::request::Request;
 use crate::faults::selector::NodeSelector;
 use crate::faults::trigger::{Event, Trigger};
+use crate::faults::{Fault, effects};
 use crate::seed::Seed;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -32,6 +33,10 @@ pub struct PlannedFault {
     /// The event that the fault waits for between `start_ms` and `end_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<Trigger>,
+    /// In the run that this plan repeats. The fault goes to the nodes that are now what its own
+    /// were then.
+    #[serde(default, skip_serializing_if = "NodeStates::is_empty")]
+    pub before: NodeStates,
 }
 
 impl PlannedFault {
@@ -53,6 +58,7 @@ impl PlannedFault {
     pub fn renamed(&self, name: &dyn Fn(NodeId) -> Option<NodeId>) -> Option<PlannedFault> {
         let mut renamed = self.clone();
         renamed.fault.on = self.fault.on.renamed(name)?;
+        renamed.before = self.before.renamed(name);
         if let Some(trigger) = &mut renamed.when {
             trigger.of = trigger
                 .of
@@ -88,6 +94,28 @@ impl PlannedFault {
     /// Of a fault on demand: whether it was given no duration.
     pub(crate) fn lasts_until_ended(&self) -> bool {
         self.when.as_ref().map_or(self.end_ms, |it| it.for_ms) >= FOR_MS_MAX
+    }
+
+    pub(crate) fn lasts_ms(&self) -> u64 {
+        let span_ms = self.end_ms.saturating_sub(self.start_ms);
+        self.when.as_ref().map_or(span_ms, |it| it.for_ms)
+    }
+
+    /// A trigger may fire at the last moment.
+    pub(crate) fn latest_end_ms(&self) -> u64 {
+        let more_ms = self.when.as_ref().map_or(0, |it| it.hold_ms + it.for_ms);
+        self.end_ms.saturating_add(more_ms)
+    }
+
+    /// Whether it can go to other nodes once the load has begun. The others do lasting harm, or
+    /// need nodes that were prepared for them.
+    pub(crate) fn can_move(&self) -> bool {
+        let does = self.fault.effects();
+        let is_prepared = |it: &Trigger| it.at_start_up || it.event.request().is_some();
+        does.members == effects::Members::Unchanged
+            && !does.can_destroy_node()
+            && !does.is_after_the_run()
+            && !self.when.as_ref().is_some_and(is_prepared)
     }
 
     pub fn is_at_start_up(&self) -> bool {
@@ -240,6 +268,7 @@ impl<'a, Source: FnMut(&InPlace) -> Option<Fault>> Timeline<'a, Source> {
         self.count += 1;
         self.next_ms = end_ms + spread(self.rhythm.calm, &mut self.rng);
         Some(PlannedFault {
+            before: Default::default(),
             id: 0,
             start_ms,
             end_ms,

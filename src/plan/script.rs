@@ -99,6 +99,7 @@ impl Script {
                 in_place.put(fault.clone(), end_ms);
             }
             faults.push(PlannedFault {
+                before: Default::default(),
                 id,
                 start_ms,
                 end_ms,

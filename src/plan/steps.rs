@@ -96,7 +96,7 @@ impl Plan {
         let (setting, us) = (&self.setting, |ms: u64| ms.saturating_mul(1000));
         let begin = Step::Begin {
             clients: setting.concurrency,
-            leader: setting.origin.as_ref().and_then(|origin| origin.leader),
+            leader: self.first_leader(),
         };
         // The sort is stable, so steps with the same time stay in the order in which they are
         // added.

@@ -35,6 +35,7 @@ pub(crate) fn setting() -> Setting {
         disk_model: Default::default(),
         sequel: false,
         skips_restarts: false,
+        lists_changed_files: false,
         bursts: Vec::new(),
         virtual_time: None,
         concurrency: 10,

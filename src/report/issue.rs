@@ -25,7 +25,7 @@ use crate::verdict::run_dir::{RunDir, cannot_write};
 use crate::verdict::unanswered::Unanswered;
 use crate::verdict::{Exit, sentence};
 use repeats::Repeats;
-pub(crate) use repeats::{note_replay, note_smallest};
+pub(crate) use repeats::{note_case, note_replay, note_smallest};
 
 /// The most lines of a list or a block. The run's directory has the rest.
 const LINES_MAX: usize = 14;
@@ -150,7 +150,7 @@ impl Issue<'_> {
             format!(
                 "At {} s: {}{until}.",
                 at(it.begin_ns),
-                text(&format!("{}{when}", it.what))
+                text(&format!("{}{when}", it.in_words(&setting.topology())))
             )
         });
         let mut out = "## Steps\n\n".to_owned();

@@ -13,7 +13,9 @@ use crate::report::markup::row;
 use crate::report::next_steps::gate_add;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
+use crate::series::shrink::reliable::Variation;
 use crate::series::shrink::reruns::Reproduction;
+use crate::text::names::joined;
 use crate::text::shell::typed_path;
 
 /// The result for the terminal.
@@ -56,15 +58,24 @@ fn sizes(shrunk: &Shrunk) -> String {
             counted(faults, "fault")
         )
     };
+    let has_grown = shrunk.calls > shrunk.calls_before || shrunk.faults > shrunk.faults_before;
     let before = size(shrunk.calls_before, shrunk.faults_before);
     let mut text = format!(
-        "Shrunk from {before} to {}.",
+        "{} from {before} to {}.",
+        if has_grown { "Changed" } else { "Shrunk" },
         size(shrunk.calls, shrunk.faults)
     );
+    text.extend(varied(&shrunk.variations).map(|it| format!(" {it}")));
     if shrunk.calls > CALLS_MAX && shrunk.example.requests.is_none() {
         text += &format!(" The table shows the finding and the first {CALLS_MAX} operations.");
     }
     text
+}
+
+/// A sentence on how a plan was made to fail more often, if it was.
+pub(crate) fn varied(variations: &[Variation]) -> Option<String> {
+    let ways = joined(&Vec::from_iter(variations.iter().map(|it| it.in_words())))?;
+    Some(format!("The failure was made more frequent by {ways}."))
 }
 
 /// Labelled details of the plan and the search.

@@ -9,6 +9,7 @@
 
 mod record;
 mod until;
+mod victims;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use super::sdk::Inbox;
 use super::steps::{ProblemKind, RunStep, StepOutcome, StepRecord};
 use super::stop::stop_pair;
 use super::timetable::Timetable;
+use super::watch::LEADER_PAUSE_MIN;
 use crate::faults::effects::Links;
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::past::{Past, find_first_leader};
@@ -47,6 +49,11 @@ pub(super) async fn carry_out(
 ) -> Vec<FaultRecord> {
     let mut running = JoinSet::new();
     let past = Arc::<Mutex<Past>>::default();
+    let every = context
+        .testbed
+        .as_ref()
+        .and_then(|it| it.leaders()?.polled_every());
+    let has_slow_polls = every > Some(LEADER_PAUSE_MIN);
     for n in 0..context.plan.faults.len() {
         let context = Arc::clone(context);
         let past = Arc::clone(&past);
@@ -57,9 +64,16 @@ pub(super) async fn carry_out(
             let times =
                 Duration::from_millis(planned.start_ms)..Duration::from_millis(planned.end_ms);
             let until = async |time| stop.sleep_until(table.instant(time, stop).await).await;
+            // The fault's record says who led, which an earlier fault may have changed.
+            if n > 0 && has_slow_polls && until(times.start.saturating_sub(LEADER_PAUSE_MIN)).await
+            {
+                context.leadership.ask_soon();
+            }
             if planned.is_at_start_up() || !until(times.start).await {
                 return None;
-            } else if !table.halts_within(&times) {
+            }
+            let planned = &victims::aimed(&context, planned, &past).await;
+            if !table.halts_within(&times) {
                 let end = Until::Time(table.latest(times.end));
                 return run_fault(&context, planned, end, &past).await;
             }
@@ -230,6 +244,7 @@ async fn keep_until(
     record.discarded = injected.discarded();
     record.lost_nothing = injected.lost_nothing();
     let away = away(planned, record);
+    record.before = victims::note_begin(context, planned, record, began, past);
     past.lock().note_begin(&away);
     // A node carries on with its activity when one request fails.
     if let Ok(events) = testbed.events()
@@ -252,6 +267,7 @@ async fn keep_until(
         () = end.reached(&context.stop) => {}
         () = until_quiet(context) => {}
     }
+    record.note_length(planned, context.time_ns(Instant::now()) - begin);
     settle_sides(record, planned, &selected, &**testbed);
     let mut silenced = record.stopped.clone();
     let keep_to_it = testbed.clients_keep_to_their_node();
@@ -268,7 +284,11 @@ async fn keep_until(
     let doubt = testbed.take_doubt();
     let ended = hooks(Moment::End).await;
     let outcome = conclude(record, began.and(ended.clone()).err().or(doubt), ended);
-    record.end_ns = Some(note(context, record, "end"));
+    let end_ns = note(context, record, "end");
+    record.end_ns = Some(end_ns);
+    past.lock()
+        .note_return(&away, end_ns, planned.fault.effects().restarts());
+    context.leadership.ask_soon();
     outcome
 }
 

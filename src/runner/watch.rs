@@ -12,6 +12,8 @@ use super::RunContext;
 use crate::faults::testbed::{Leaders, Testbed};
 use crate::topology::node::NodeId;
 
+/// Polls for the leader that are further apart than this are brought forward around a fault.
+pub(super) const LEADER_PAUSE_MIN: Duration = Duration::from_millis(250);
 const CLOCKS_EVERY: Duration = Duration::from_millis(100);
 /// The smallest change in a clock's offset that gets recorded.
 const CLOCK_CHANGE_NS: u64 = 1_000_000;
@@ -41,9 +43,10 @@ pub fn begin(context: &Arc<RunContext>) -> JoinSet<()> {
 }
 
 async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, every: Duration) {
-    let mut led = false;
+    let (mut led, mut wishes) = (false, context.leadership.wishes());
     while let Some(leaders) = testbed.leaders() {
         let leads = leaders.leads(node).await;
+        context.leadership.note(node, leads);
         if leads != led {
             let value = Value::Map(vec![
                 (
@@ -55,7 +58,10 @@ async fn leadership(context: &RunContext, testbed: &dyn Testbed, node: NodeId, e
             context.record_event(LEADER, value);
             led = leads;
         }
-        tokio::time::sleep(every).await;
+        tokio::time::sleep(every.min(LEADER_PAUSE_MIN)).await;
+        if every > LEADER_PAUSE_MIN {
+            let _ = tokio::time::timeout(every - LEADER_PAUSE_MIN, wishes.changed()).await;
+        }
     }
 }
 

@@ -154,6 +154,7 @@ impl Worker {
         self.failing = Failing::after(self.failing, &served).filter(|_| !retire);
         let refused = matches!(outcome, Outcome::Fail(Failure::Unavailable(_)));
         let node = self.client.contacted().unwrap_or(self.caller.node);
+        self.context.note_serving(served.is_ok().then_some(node));
         let caller = Caller {
             node,
             ..self.caller

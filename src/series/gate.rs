@@ -15,11 +15,15 @@ pub mod class;
 pub mod conduct;
 pub mod engine;
 pub mod expect;
+#[cfg(can_run)]
+mod extension;
 pub mod file;
 pub mod findings;
 pub mod journal;
 pub mod junit;
 pub mod markdown;
+#[cfg(can_run)]
+pub(crate) mod measured;
 pub mod merge;
 pub mod records;
 #[cfg(can_run)]

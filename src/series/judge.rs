@@ -2,6 +2,7 @@
 //! the table, the findings and the runs that are still needed. The order of the runs does not
 //! matter, and no message is read. `docs/reference/verdicts.md` has the rules.
 
+mod conditions;
 mod excuses;
 mod findings;
 mod minimum;
@@ -14,6 +15,8 @@ mod run;
 mod table;
 
 use crate::verdict::Exit;
+pub use conditions::Conditions;
+pub(crate) use conditions::ON_LEADER;
 pub(crate) use findings::Finding;
 pub use minimum::Minimum;
 pub(crate) use policy::{Class, EarlierFinding, Guard, Policy};

@@ -1,6 +1,7 @@
 //! The journal record of one run. It does not say whether the result was expected, because
 //! expectations may change before a gate is resumed.
 
+mod conditions;
 mod facts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Cause, Exit, Symptom};
+pub(crate) use conditions::states_before;
 use facts::is_suspect;
 #[cfg(can_run)]
 pub(crate) use facts::record_of;
@@ -101,6 +103,9 @@ pub struct Retried {
     pub reasons: Vec<String>,
     /// The arguments of the last try. Empty if only its plan can repeat it.
     pub args: Vec<String>,
+    /// The last try had a saved plan that was made longer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) extended: bool,
 }
 
 /// Digests of stores and of saved plans, by their files.
@@ -324,7 +329,8 @@ impl Record {
     pub(crate) fn retries(&self) -> usize {
         let retried = self.retried.as_ref();
         retried.map_or(0, |it| {
-            it.reasons.len().saturating_sub(it.args.is_empty().into())
+            let is_follow_up = it.args.is_empty() && !it.extended;
+            it.reasons.len().saturating_sub(is_follow_up.into())
         })
     }
 

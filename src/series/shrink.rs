@@ -20,8 +20,13 @@ pub(crate) mod of_grammar;
 #[cfg(can_run)]
 pub mod of_run;
 pub mod recorded;
+pub mod reliable;
 #[cfg(can_run)]
 pub mod reruns;
+#[cfg(can_run)]
+pub mod search;
+#[cfg(can_run)]
+pub(crate) mod trials;
 
 use std::collections::HashSet;
 
@@ -67,16 +72,21 @@ pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
             break start;
         }
     };
+    Some(minimized(start, trial))
+}
+
+/// Shrinks a plan that is known to fail.
+fn minimized(start: &Plan, trial: &mut dyn Trial) -> Smallest {
     let mut search = Search {
         best: start.clone(),
         rejected: HashSet::new(),
         trial,
     };
     let ended = search.minimize();
-    Some(Smallest {
+    Smallest {
         plan: search.best,
         is_least: ended.is_some(),
-    })
+    }
 }
 
 /// Search state. Each step returns `None` once the trial stops the search.

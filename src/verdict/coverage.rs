@@ -4,7 +4,7 @@
 //! - Clients must have read enough values after an update, and after each kind of fault.
 //! - Clients must have called nodes on both sides of a partition.
 //! - The store must have served requests during at least one fault that left a majority of nodes
-//!   connected, if there were such faults.
+//!   connected, if there were such faults that were not brief.
 
 use faultbench_checkers::expiring;
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
@@ -251,7 +251,8 @@ impl<'a> Kind<'a> {
             cut_off.dedup();
             let away = |it: &Topology| it.votes_of(&cut_off).max(it.votes_of(&record.stopped));
             let groups = self.nodes.groups();
-            groups.iter().any(|it| away(it) > 0)
+            !record.brief
+                && groups.iter().any(|it| away(it) > 0)
                 && groups.iter().all(|it| away(it) <= it.minority())
         });
         left.map(|fault| &fault.scope.availability)

@@ -96,6 +96,10 @@ pub struct Results {
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub file_operations: Vec<FileCount>,
+    /// When each class of files was first created, renamed, truncated or removed by a node that was
+    /// serving, on the history's clock. Absent unless the plan asks for it and has virtual disks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) changed_files: Option<BTreeMap<String, i64>>,
     /// The requests on the links on which a fault waited for one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<RequestCount>,

@@ -57,6 +57,8 @@ fn fault(evidence: Evidence) -> FaultRecord {
         stopped: Vec::new(),
         when: None,
         discarded: Vec::new(),
+        before: Default::default(),
+        brief: false,
         lost_nothing: false,
         maintenance: false,
         nodes: Vec::new(),

@@ -1,5 +1,6 @@
 //! Watches the file operations, requests and logs of a cluster's nodes for triggers.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
@@ -96,6 +97,21 @@ impl Events for Cluster {
         self.fabric
             .requests()
             .inspect(|it| it.end_activity(nodes, activity, Instant::now() + recovery));
+    }
+
+    fn note_serving(&self, node: NodeId) {
+        self.disks.tripwires(node).inspect(|it| it.note_serving());
+    }
+
+    fn changed_files(&self) -> Option<BTreeMap<String, Instant>> {
+        let mut all = BTreeMap::new();
+        for node in self.topology.nodes() {
+            for (files, at) in self.disks.tripwires(node)?.changed_files() {
+                let first = all.entry(files).or_insert(at);
+                *first = at.min(*first);
+            }
+        }
+        Some(all)
     }
 
     fn file_counts(&self) -> Vec<FileCount> {

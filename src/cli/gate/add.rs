@@ -12,21 +12,26 @@ use crate::cli::store_dir::StoreDir;
 use crate::cli::{CommandResult, Failure};
 use crate::plan::Plan;
 use crate::plan::manifest::COPIES;
-use crate::report::layout::{field, fields};
-use crate::series::Series;
-use crate::series::gate::regression::{Added, Addition, MISSED_MAX, Rate, with_needed_faults};
+use crate::report::layout::{counted, field, fields};
+use crate::report::shrinking::Searching;
+use crate::report::{issue, shrunk};
+use crate::series::gate::measured::{Choosing, Measured};
+use crate::series::gate::regression::{Added, Addition, MISSED_MAX};
 use crate::series::shrink::of_run::{self, ShrinkError};
+use crate::series::shrink::reliable::Variation;
+use crate::series::shrink::reruns::Reruns;
+use crate::series::shrink::search::Goal;
 use crate::text::secret::{self, stored};
 use crate::text::shell::typed_path;
-use crate::verdict::Exit;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::{Exit, Symptom};
 
 /// Keep a failed run as a regression test of the store
 ///
-/// Shrinks the run if that was not done, and measures how often its plan fails. Saves the plan in
+/// Looks for a small plan that fails reliably, and measures how often it does. Saves the plan in
 /// plans/ beside the gate file, and adds a case that fails until the bug is fixed. The case has
-/// enough runs to miss a returning bug in under 1 % of builds. Use it before you fix the bug.
+/// enough seeds to miss a returning bug in under 5 % of gates. Use it before you fix the bug.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -53,7 +58,7 @@ pub struct AddArgs {
     #[arg(long)]
     name: Option<String>,
 
-    /// Time limit for shrinking, for measuring the shrunk plan and, if it passes, the whole one
+    /// Time limit for each search and each measurement
     #[arg(long, default_value = "2m", value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Duration,
 
@@ -113,62 +118,49 @@ pub fn main(args: &AddArgs) -> CommandResult {
     // The link `latest` may move meanwhile.
     let run = RunDir::open(&run.path().canonicalize().map_err(Failure::usage)?);
     check_tests_own_files(&run)?;
-    let mut series = args.prepare(&run, position)?;
-    let mut runs = 0;
-    let files = [run.smallest_of(position), run.plan()];
-    for file in files.iter().filter(|it| it.exists()) {
-        let mut plan = with_needed_faults(&Plan::load(file).map_err(Failure::usage)?, &results);
-        crate::targets::secrets::hide(&mut plan.setting);
-        let given = plan.setting.given_text();
-        // Each of the gate's seeds must give other timing.
-        plan.setting.virtual_time.iter_mut().for_each(|it| {
-            plan.setting.seed = it.kernel_seed.take().unwrap_or(plan.setting.seed);
-        });
-        if !args.quiet {
-            errln!("measuring how often {} fails", typed_path(file));
-        }
-        let mut repeated = None;
-        let rate = Rate::measure_with(
-            &mut series,
-            &plan,
-            symptom,
-            results.flaw(),
-            Instant::now() + args.time_limit,
-            |it| repeated = Some(it.clone()),
-        );
-        // The next search removes whatever is left.
-        let _ = std::fs::remove_dir_all(run.scratch());
-        let rate = rate?;
-        runs += rate.runs;
-        if let Some(repeated) = repeated.filter(|_| rate.shown > 0) {
-            let added = addition
-                .after(&plan, &results, &repeated)
-                .write(plan, symptom.clone(), rate)
-                .map_err(Failure::harness)?;
-            stored::keep(&args.store, &added.plan, &given).map_err(Failure::harness)?;
-            crate::cli::print_either(&added, args.json, text);
-            for variable in secret::names_in(&given).map(secret::variable) {
-                errln!("the plan leaves out a secret; in CI and on other machines, set {variable}");
-            }
-            return Ok(Exit::Valid);
-        }
-    }
-    let message = match runs {
-        0 => "interrupted; nothing was added".to_owned(),
-        _ => format!(
-            "`{symptom}` did not show again in {runs} runs, so nothing was added. If the bug is \
-             fixed, undo the fix for this command; if it is rare, leave it to a nightly campaign"
-        ),
+    let (measured, variations) = args.choose(&run, &results, position)?;
+    let given = measured.plan.setting.given_text();
+    let addition = addition.after(&results, &measured);
+    let added = addition.write(measured.plan, symptom.clone(), measured.rate);
+    let added = Added {
+        variations,
+        ..added.map_err(Failure::harness)?
     };
-    Err(Failure {
+    stored::keep(&args.store, &added.plan, &given).map_err(Failure::harness)?;
+    if position == 0 {
+        issue::note_case(&run, added.rate);
+    }
+    crate::cli::print_either(&added, args.json, text);
+    for variable in secret::names_in(&given).map(secret::variable) {
+        errln!("the plan leaves out a secret; in CI and on other machines, set {variable}");
+    }
+    Ok(Exit::Valid)
+}
+
+fn not_added(message: String) -> Failure {
+    Failure {
         exit: Exit::Unknown,
         message,
-    })
+    }
+}
+
+fn not_shown(symptom: &Symptom, runs: usize) -> Failure {
+    not_added(format!(
+        "`{symptom}` did not show again in {}, so nothing was added. If the bug is fixed, undo \
+         the fix for this command; if it is rare, leave it to a nightly campaign",
+        counted(runs, "run")
+    ))
 }
 
 impl AddArgs {
-    /// Shrinks the run if it has no smallest plan. Returns the series for measuring.
-    fn prepare(&self, run: &RunDir, symptom: usize) -> Result<Series, Failure> {
+    /// Shrinks the run if it has no smallest plan. Returns the plan for the case, with the
+    /// variations that have led to it.
+    fn choose(
+        &self,
+        run: &RunDir,
+        failed: &Results,
+        position: usize,
+    ) -> Result<(Measured, Vec<Variation>), Failure> {
         let options = Options {
             fabric: self.fabric.map(FabricArg::choice),
             ..Options::default()
@@ -182,20 +174,46 @@ impl AddArgs {
         let mut series = of_run::series(run, &plan, &options, self.jobs)?;
         series.options.forks = None;
         let shrinking = Shrinking {
-            symptom,
+            symptom: position,
             options: series.options.clone(),
             jobs: self.jobs,
             json: self.json,
             quiet: self.quiet,
         };
-        if !run.smallest_of(symptom).exists() {
-            match shrinking.find(run.path(), self.time_limit) {
-                Ok(_) => {}
+        let (file, mut variations) = (run.smallest_of(position), Vec::new());
+        if !file.exists() {
+            match shrinking.find_for(Goal::RegressionCase, run.path(), self.time_limit) {
+                Ok(shrunk) => variations = shrunk.variations,
                 Err(error @ ShrinkError::Broken(_)) => return Err(error.into()),
+                Err(ShrinkError::Rare { symptom, runs }) => return Err(not_shown(&symptom, runs)),
                 Err(error) => errln!("not shrunk: {error}"),
             }
         }
-        Ok(series)
+        let shrunk = file
+            .exists()
+            .then(|| Plan::load(&file))
+            .transpose()
+            .map_err(Failure::usage)?;
+        if !self.quiet {
+            errln!("measuring how often the case fails");
+        }
+        let (symptom, watch) = (&failed.symptoms[position], Searching::begin(self.quiet));
+        let mut choosing = Choosing {
+            failed,
+            symptom,
+            reruns: Reruns::of(symptom, Some(failed), series, &watch, Instant::now()),
+            within: self.time_limit,
+        };
+        let best = choosing.best(shrunk, &plan);
+        // The next search removes whatever is left.
+        let _ = std::fs::remove_dir_all(run.scratch());
+        let best = best?.ok_or_else(|| not_added("interrupted; nothing was added".to_owned()))?;
+        if best.rate.shown == 0 {
+            return Err(not_shown(symptom, choosing.reruns.runs));
+        }
+        variations.retain(|it| !best.variations.contains(it));
+        variations.extend(&best.variations);
+        Ok((best, variations))
     }
 }
 
@@ -214,11 +232,13 @@ fn text(added: &Added) -> String {
         "fails in",
         &format!("{} of {} runs", rate.shown, rate.runs),
     );
+    fields(&mut out, "needs", added.needs.in_words());
+    fields(&mut out, "note", shrunk::varied(&added.variations));
     let wanted = 100.0 * MISSED_MAX;
     let missed = match added.missed < MISSED_MAX {
-        true => format!("which miss a returning bug in under {wanted} % of builds"),
+        true => format!("which miss a returning bug in under {wanted} % of gates"),
         false => format!(
-            "which CANNOT promise {wanted} %: they may miss the bug in {:.0} % of builds",
+            "which CANNOT promise {wanted} %: they may miss the bug in {:.0} % of gates",
             (100.0 * added.missed).ceil()
         ),
     };

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::faults::trigger::{FileCount, FileEvent, Operation, Side};
-use crate::host::activities::Activities;
+use crate::host::activities::{Activities, CLASSES_MAX};
 use crate::text::names::Name;
 use crate::text::pattern::{file_class, matches_path};
 
@@ -37,6 +37,23 @@ struct State {
     wires: BTreeMap<u64, Wire>,
     armed: u64,
     activities: Activities<(Operation, String)>,
+    is_serving: bool,
+    changed_files: BTreeMap<String, Instant>,
+}
+
+impl State {
+    fn count(&mut self, operation: Operation, class: String) {
+        let is_of_data = matches!(
+            operation,
+            Operation::Write | Operation::Sync | Operation::Read
+        );
+        if self.is_serving && !is_of_data && self.changed_files.len() < CLASSES_MAX {
+            self.changed_files
+                .entry(class.clone())
+                .or_insert_with(Instant::now);
+        }
+        self.activities.count((operation, class));
+    }
 }
 
 struct Wire {
@@ -91,7 +108,7 @@ impl Tripwires {
         let mut state = self.0.lock();
         if let Some(path) = paths.first().filter(|_| state.is_running) {
             if side == Side::After {
-                state.activities.count((operation, file_class(path)));
+                state.count(operation, file_class(path));
             }
             for wire in state.wires.values_mut() {
                 let event = &wire.event;
@@ -119,7 +136,18 @@ impl Tripwires {
     }
 
     pub fn start(&self) {
-        self.0.lock().is_running = true;
+        let mut state = self.0.lock();
+        state.is_serving = false;
+        state.is_running = true;
+    }
+
+    pub fn note_serving(&self) {
+        self.0.lock().is_serving = true;
+    }
+
+    /// When the node first created, renamed, truncated or removed such files while it served.
+    pub fn changed_files(&self) -> BTreeMap<String, Instant> {
+        self.0.lock().changed_files.clone()
     }
 
     /// Holds no more operations until the node [starts](Self::start) again. Returns whether one is

@@ -83,6 +83,7 @@ impl OldFault {
             .only_action()
             .expect("the family has a single action");
         PlannedFault {
+            before: Default::default(),
             when: None,
             id: self.id,
             start_ms: self.start_ms,

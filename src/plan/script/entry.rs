@@ -315,6 +315,7 @@ impl Clauses {
             hold_ms: self.hold.map_or(0, millis),
             for_ms: millis(lasts),
             at_start_up: self.at_start_up,
+            optional: false,
         }))
     }
 }

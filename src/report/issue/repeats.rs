@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::backend;
+use crate::series::gate::regression::Rate;
 use crate::series::shrink::of_run::Shrunk;
 use crate::text::file::replace;
 use crate::text::names::counted;
@@ -21,6 +22,8 @@ const FILE: &str = "repeats.json";
 #[serde(default)]
 pub(super) struct Repeats {
     replays: Count,
+    /// The runs of the regression case that was made of it.
+    case: Count,
     pub smallest: Option<Smallest>,
 }
 
@@ -57,23 +60,26 @@ impl Repeats {
     }
 
     pub fn in_words(&self, results: &Results) -> String {
-        let Count { shown, runs } = self.replays;
-        let mut text = match runs {
-            0 if backend::of(&results.setting).repeats() => "This run is deterministic.".to_owned(),
-            0 => "It was seen once, and not replayed yet. `--runs 10` counts how often it repeats."
-                .to_owned(),
-            _ => format!(
-                "The failure showed in {shown} of {}.",
-                counted(runs, "replay")
-            ),
-        };
-        if let Some(Count { shown, runs }) = self.smallest.as_ref().map(|it| &it.count) {
-            text += &format!(
-                " The smallest plan showed it in {shown} of {}.",
-                counted(*runs, "run")
-            );
+        let smallest = self
+            .smallest
+            .as_ref()
+            .map(|it| it.count)
+            .unwrap_or_default();
+        let counts = [
+            ("The failure showed", self.replays, "replay"),
+            ("The smallest plan showed it", smallest, "run"),
+            ("Its regression case showed it", self.case, "run"),
+        ];
+        let measured = counts.into_iter().filter(|it| it.1.runs > 0);
+        let mut all = Vec::from_iter(measured.map(|(what, it, unit)| {
+            format!("{what} in {} of {}.", it.shown, counted(it.runs, unit))
+        }));
+        if self.replays.runs == 0 && backend::of(&results.setting).repeats() {
+            all.insert(0, "This run is deterministic.".to_owned());
+        } else if all.is_empty() {
+            return "It was seen once, and not replayed yet. `--runs 10` counts how often it repeats.".to_owned();
         }
-        text
+        all.join(" ")
     }
 }
 
@@ -119,6 +125,11 @@ pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
             }
         });
     }
+}
+
+pub(crate) fn note_case(run: &RunDir, rate: Rate) {
+    let [shown, runs] = [rate.shown, rate.runs].map(|it| it as usize);
+    update(run, |repeats, _| repeats.case = Count { shown, runs });
 }
 
 pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {

@@ -5,11 +5,15 @@ use serde::{Deserialize, Serialize};
 use crate::faults::effects::Effects;
 use crate::faults::evidence::Evidence;
 use crate::faults::loss::Discarded;
+use crate::faults::node_states::NodeStates;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::steps::{ProblemKind, StepOutcome};
 use crate::text::names::Name;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
+
+/// A shorter fault tests the recovery, and not a failover.
+const FAILOVER_MS_MIN: u64 = 300;
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -31,6 +35,11 @@ pub struct FaultRecord {
     /// The nodes that the fault was aimed at.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
+    #[serde(default, skip_serializing_if = "NodeStates::is_empty")]
+    pub(crate) before: NodeStates,
+    /// Whether it was planned to end before any store could be expected to fail over.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) brief: bool,
     /// Nodes that were cut off from a majority. A partition lists only those that it cut off by
     /// itself, if there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -72,6 +81,8 @@ impl FaultRecord {
             begin_ns: None,
             end_ns: None,
             nodes: Vec::new(),
+            before: NodeStates::default(),
+            brief: false,
             minority_side: Vec::new(),
             stopped: Vec::new(),
             discarded: Vec::new(),
@@ -79,6 +90,31 @@ impl FaultRecord {
             when: planned.when.as_ref().map(|when| when.in_words(topology)),
             maintenance: false,
             evidence: Evidence::Skipped { reason },
+        }
+    }
+
+    /// For a fault that was in place for this long, not counting its injection and its healing.
+    pub(super) fn note_length(&mut self, planned: &PlannedFault, lasted_ns: i64) {
+        // A fault that is fed to a run does not know its end, and a burst holds up the clock.
+        let lasted_ms = lasted_ns.unsigned_abs() / 1_000_000;
+        self.brief = planned.lasts_ms().max(lasted_ms / 2) < FAILOVER_MS_MIN;
+    }
+
+    /// What was injected, with what its victims were, as in `kill the leader, n1`.
+    pub(crate) fn in_words(&self, topology: &Topology) -> String {
+        let is_on_some = self.nodes.len() < topology.size() && !self.effects().is_after_the_run();
+        let victims = self.nodes.iter().filter(|_| is_on_some);
+        let known = victims
+            .filter_map(|it| Some((topology.name(*it), self.before.in_words(*it, topology)?)));
+        match (&Vec::from_iter(known)[..], self.what.split_once(' ')) {
+            ([], _) => self.what.clone(),
+            ([(name, was)], Some((fault, rest))) if rest == name => {
+                format!("{fault} {was}, {name}")
+            }
+            (all, _) => {
+                let all = Vec::from_iter(all.iter().map(|(name, was)| format!("{name} was {was}")));
+                format!("{} ({})", self.what, all.join("; "))
+            }
         }
     }
 

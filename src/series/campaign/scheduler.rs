@@ -31,7 +31,7 @@ use crate::seed::Seed;
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Need, Removal};
 use crate::series::record::{Record, record_of};
-use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source, contrast};
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source, again, contrast};
 use learning::Seen;
 use picking::Single;
 use pruning::Pruning;
@@ -84,6 +84,8 @@ struct Attempt {
     plan: Option<Plan>,
     /// The faults to leave out of either plan.
     without: Vec<Removal>,
+    /// The faults of the run that it repeats.
+    like: Vec<crate::series::judge::Fault>,
     contrast: Option<Contrast>,
 }
 
@@ -298,6 +300,7 @@ impl Search<'_> {
             is_repeat: false,
             is_exclusive: false,
             without: Vec::new(),
+            like: Vec::new(),
             contrast: None,
             part_of: None,
             plan: None,
@@ -380,11 +383,10 @@ impl Source for Search<'_> {
         let plan = attempt.plan.take();
         let spec = attempt.case.spec.clone();
         let without = std::mem::take(&mut attempt.without);
+        let like = std::mem::take(&mut attempt.like);
         let job = Job::drawn(attempt.case.run_id(attempt.seed), move |seed| {
-            Ok(contrast::without(
-                plan.map_or_else(|| spec.plan(seed), Ok)?,
-                &without,
-            ))
+            let plan = plan.map_or_else(|| spec.plan(seed), Ok)?;
+            Ok(contrast::without(again::aimed_like(plan, &like), &without))
         });
         self.running.push(attempt);
         Some(job)

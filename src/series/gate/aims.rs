@@ -61,7 +61,8 @@ impl Recorded {
 impl Aiming {
     /// `None` unless a trigger waits for a file operation or a request. Only these are recorded.
     pub fn of(plan: &Plan, results: &Results) -> Option<Aiming> {
-        let is_recorded = |it: &Trigger| matches!(it.event, Event::File(_) | Event::Request(_));
+        let is_recorded =
+            |it: &Trigger| !it.optional && matches!(it.event, Event::File(_) | Event::Request(_));
         let mut aimed = plan
             .faults
             .iter()

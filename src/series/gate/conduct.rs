@@ -5,7 +5,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use super::expect::Expectation;
 use super::file::Case;
+use super::measured::watching_files;
 pub use super::summary::GateEvent;
 use super::summary::{CaseOutcome, RunOutcome, Summary};
 use super::{class, tries};
@@ -30,8 +32,17 @@ impl Case {
     }
 
     pub fn job(&self, seed: u64) -> Job {
-        let spec = self.spec.clone();
-        Job::drawn(self.run_id(seed), move |seed| Ok(spec.plan(seed)?))
+        let (spec, expectation) = (self.spec.clone(), self.expectation.clone());
+        Job::drawn(self.run_id(seed), move |seed| {
+            Ok(expectation.prepared(spec.plan(seed)?))
+        })
+    }
+}
+
+impl Expectation {
+    /// Lets the plan's run show whether it has had what the case needs.
+    pub(super) fn prepared(&self, plan: Plan) -> Plan {
+        if self.needs.files.is_some() { watching_files(plan) } else { plan }
     }
 }
 
@@ -129,9 +140,14 @@ fn in_turns(cases: Vec<&Case>) -> impl Iterator<Item = (&Case, u64)> {
 
 impl Source for Conducted<'_, '_> {
     fn next(&mut self) -> Option<Job> {
-        let (case, seed) = self.runs.next()?;
+        let (case, seed) = loop {
+            let (case, seed) = self.runs.next()?;
+            self.later_runs = self.later_runs.saturating_sub(1);
+            if !self.has_ended(case) || self.gate.records.get(case, seed).is_some() {
+                break (case, seed);
+            }
+        };
         self.started.push_back(case);
-        self.later_runs = self.later_runs.saturating_sub(1);
         let later_runs = self.later_runs;
         Some(tries::followed_up(
             (self.gate.job)(case, seed),
@@ -183,7 +199,7 @@ impl Source for Conducted<'_, '_> {
         (self.gate.watch)(GateEvent::Run { run: &run, again });
         if !is_finite(case) {
             self.shrink_new();
-        } else if case.seeds.iter().last() == Some(run.record.seed) {
+        } else if self.was_last(case, run.record.seed) {
             let outcome = CaseOutcome::of(case, &self.gate.records);
             self.has_failed |= outcome.missing.is_some();
             (self.gate.watch)(GateEvent::Case(&outcome));
@@ -197,6 +213,23 @@ impl Source for Conducted<'_, '_> {
 }
 
 impl Conducted<'_, '_> {
+    /// Whether it is a regression case whose remaining seeds are left out.
+    fn has_ended(&self, case: &Case) -> bool {
+        let ends = |it: &&Record| case.expectation.ends_with(it);
+        case.expectation.regression
+            && is_finite(case)
+            && self.gate.records.of(case).iter().any(ends)
+    }
+
+    fn was_last(&self, case: &Case, seed: u64) -> bool {
+        let mut later = case.seeds.iter().skip_while(|it| *it != seed).skip(1);
+        if !self.has_ended(case) {
+            return later.next().is_none();
+        }
+        self.started.iter().all(|it| it.name != case.name)
+            && later.all(|it| self.gate.records.get(case, it).is_none())
+    }
+
     fn stops(&self) -> bool {
         self.gate.until_fails && self.has_failed
     }

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::faults::trigger::Event;
 pub use crate::series::judge::Minimum;
-use crate::series::judge::{Gap, Guard, Judgement, Policy, Purpose, Sighting, Standing, judge};
+use crate::series::judge::{
+    Conditions, Gap, Guard, Judgement, Policy, Purpose, Sighting, Standing, judge,
+};
 use crate::series::known::Known;
 use crate::series::record::Record;
 use crate::targets::version::parts;
@@ -34,6 +36,8 @@ pub struct Expectation {
     /// The symptom that the plan failed with, if the case says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) guards: Option<Named>,
+    #[serde(default, skip_serializing_if = "Conditions::is_empty")]
+    pub(crate) needs: Conditions,
     #[serde(flatten)]
     pub(crate) surroundings: Surroundings,
     #[serde(default, skip_serializing_if = "Known::is_empty")]
@@ -68,6 +72,15 @@ impl Surprise {
             problem: problem.into(),
             kind: kind.into(),
         }
+    }
+
+    fn of_unmet(missing: &Conditions) -> Surprise {
+        let problem = format!(
+            "the bug needs {}, which this run lacked; change the plan or the store's settings to \
+             bring that back, or take it out of the case's `needs` if it is gone for good",
+            missing.in_words().unwrap_or_default()
+        );
+        Surprise::new(Exit::Coverage, "needs", problem)
     }
 
     /// A run that failed for another reason than a violation.
@@ -119,6 +132,7 @@ impl Expectation {
             },
             minimum: self.minimum,
             guard: self.regression.then_some(guard),
+            conditions: self.needs.clone(),
             retries_max: RETRIES_MAX,
             ..Policy::default()
         };
@@ -133,6 +147,11 @@ impl Expectation {
             .sightings
             .iter()
             .any(|it| it.standing == Standing::Expected)
+    }
+
+    /// Whether the case needs no more seeds after this run.
+    pub(super) fn ends_with(&self, run: &Record) -> bool {
+        self.regression && matches!(self.judge(run).exit(), Exit::Safety | Exit::Liveness)
     }
 
     /// Whether this version of the target should no longer show the anomalies.
@@ -196,6 +215,7 @@ impl Expectation {
                                event can take its place; change it in the plan, or remove the case";
                 Surprise::new(exit, "trigger", problem)
             }
+            Some(Gap::Unmet(missing)) => Surprise::of_unmet(missing),
             _ => Surprise::of_problem(exit, run, run.problem()),
         })
     }
@@ -270,6 +290,7 @@ mod tests {
             fixed_in: None,
             regression: false,
             guards: None,
+            needs: Conditions::default(),
             surroundings: Surroundings::default(),
             known: Known::default(),
             minimum: Minimum {

@@ -27,6 +27,7 @@ use super::resources::Resources;
 use super::seeds::{RUNS_MAX, SeedList, Seeds};
 use crate::faults::trigger::Event;
 use crate::plan::portable::DIR;
+use crate::series::judge::Conditions;
 use crate::series::known::Known;
 use crate::series::record::Builds;
 use crate::series::spec::{Given, RunSpec};
@@ -143,6 +144,8 @@ struct RawCase {
     regression: bool,
     /// The symptom that a regression case is for. Known findings excuse only its other symptoms.
     guards: Option<String>,
+    #[serde(default)]
+    needs: Conditions,
     /// The events that came far more often than the one that a regression case waits for. If only
     /// these are left, the plan no longer reaches the code that had the bug.
     #[serde(default)]
@@ -257,11 +260,11 @@ pub fn parse(text: &str) -> Result<Gate, GateFileError> {
     }
 }
 
-/// `seeds` is the number of seeds, or `None` if the case is open-ended.
 fn events(texts: &[String]) -> Result<Vec<Event>, String> {
     texts.iter().map(|it| it.parse()).collect()
 }
 
+/// `seeds` is the number of seeds, or `None` if the case is open-ended.
 fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String> {
     let expected = match &raw.expect {
         Expect::Nothing => &[][..],
@@ -314,6 +317,7 @@ fn expectation(raw: &RawCase, seeds: Option<u64>) -> Result<Expectation, String>
             .clone()
             .map(|it| Named::parse(&[it]))
             .transpose()?,
+        needs: raw.needs.clone(),
         surroundings: Surroundings {
             routine: events(&raw.routine)?,
             rare: events(&raw.rare)?,

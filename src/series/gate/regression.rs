@@ -1,7 +1,6 @@
 //! Turns a failing plan into a gate's case, with enough repeats to notice if the bug returns.
 
 use std::fs;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -11,23 +10,24 @@ use toml::Value;
 use super::aims::Aiming;
 use super::expect::Surroundings;
 use super::file::{self, GateFileError};
+use super::measured::Measured;
 use super::seeds::Seeds;
 use crate::backend::{self, RunError};
-use crate::faults::crash_states::Flaw;
 use crate::faults::trigger::Event;
+use crate::plan::Plan;
 use crate::plan::portable::{DIR, dir_of};
-use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, edit};
-use crate::series::record::record_of;
-use crate::series::{Ending, Job, Keep, Series};
+use crate::series::judge::Conditions;
+use crate::series::shrink::reliable::Variation;
+use crate::series::{Ending, Series};
 use crate::verdict::Symptom;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::Named;
 
-/// The share of builds in which a case may miss its bug.
-pub const MISSED_MAX: f64 = 0.01;
+/// The share of gates in which a case may miss its bug.
+pub const MISSED_MAX: f64 = 0.05;
+/// So many seeds share the events at which a trigger is aimed again.
+pub(super) const REPEATS_MIN: usize = 3;
 pub const REPEATS_MAX: usize = 30;
-const MEASURED_RUNS: u64 = 20;
 /// The probability that a plan fails less often than [`Rate::least`].
 const DOUBT: f64 = 0.05;
 /// The directory for plans, beside the gate file.
@@ -43,46 +43,16 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// Runs the plan with the seeds that a gate would use. A run in virtual time repeats only as
-    /// long as the store's code stays the same, so its own seed alone would prove too much.
+    /// Runs the plan with the seeds that a gate would use.
     pub fn measure(
         series: &mut Series,
         plan: &Plan,
         symptom: &Symptom,
         until: Instant,
     ) -> Result<Rate, RunError> {
-        Rate::measure_with(series, plan, symptom, None, until, |_| ())
-    }
-
-    /// Also passes each run that has shown the symptom to `look`.
-    pub(crate) fn measure_with(
-        series: &mut Series,
-        plan: &Plan,
-        symptom: &Symptom,
-        flaw: Option<&Flaw>,
-        until: Instant,
-        mut look: impl FnMut(&Results),
-    ) -> Result<Rate, RunError> {
-        let seeds = (1..=MEASURED_RUNS).take_while(|seed| *seed == 1 || Instant::now() < until);
-        let jobs = seeds.map(|seed| {
-            let mut plan = plan.clone();
-            plan.setting.seed = seed;
-            Job::from(plan)
-        });
-        let mut rate = Rate::default();
-        let ending = series.each(jobs, Keep::Failures(0), |judged| {
-            rate.runs += 1;
-            let symptoms = &judged.results.symptoms;
-            if symptoms
-                .iter()
-                .any(|it| judged.results.repeats(it, symptom, flaw))
-            {
-                rate.shown += 1;
-                look(&judged.results);
-            }
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(if ending == Ending::Interrupted { Rate::default() } else { rate })
+        let mut measured = Measured::of(plan.clone());
+        let ending = measured.measure(series, (symptom, None), until, &|_| true)?;
+        Ok(if ending == Ending::Interrupted { Rate::default() } else { measured.rate })
     }
 
     /// The lower confidence limit of Clopper and Pearson, rounded down to thousandths.
@@ -110,7 +80,7 @@ impl Rate {
 
     /// `None` if no number up to `REPEATS_MAX` is enough.
     pub fn repeats(self) -> Option<usize> {
-        (1..=REPEATS_MAX).find(|it| self.missed(*it) < MISSED_MAX)
+        (REPEATS_MIN..=REPEATS_MAX).find(|it| self.missed(*it) < MISSED_MAX)
     }
 }
 
@@ -120,6 +90,7 @@ pub struct Addition {
     text: String,
     name: String,
     surroundings: Surroundings,
+    needs: Conditions,
 }
 
 /// What `gate add` has done.
@@ -132,6 +103,8 @@ pub struct Added {
     pub rate: Rate,
     pub repeats: usize,
     pub missed: f64,
+    pub needs: Conditions,
+    pub variations: Vec<Variation>,
     /// The paths that another machine must have too.
     pub absolute: Vec<PathBuf>,
 }
@@ -185,14 +158,18 @@ impl Addition {
             text,
             name,
             surroundings: Surroundings::default(),
+            needs: Conditions::default(),
         })
     }
 
-    /// Notes what later builds need for aiming the plan's trigger again.
-    pub(crate) fn after(mut self, plan: &Plan, failed: &Results, repeated: &Results) -> Addition {
-        if let Some(aiming) = Aiming::of(plan, failed) {
+    /// Notes what the runs of later builds must have, and what helps to aim the trigger again.
+    pub(crate) fn after(mut self, failed: &Results, measured: &Measured) -> Addition {
+        if let Some(repeated) = &measured.example
+            && let Some(aiming) = Aiming::of(&measured.plan, repeated)
+        {
             self.surroundings = aiming.surroundings(failed, repeated);
         }
+        self.needs = measured.needs();
         self
     }
 
@@ -220,10 +197,11 @@ impl Addition {
         let guards = guards.map(|_| format!("guards = {}\n", Value::from(symptom.to_string())));
         let case = format!(
             "[[case]]\nname = \"{name}\"\nabout = {}\nplan = \"{DIR}/{PLANS}/{name}.json\"\n\
-             seeds = \"{}\"\nregression = true\n{}{}{}",
+             seeds = \"{}\"\nregression = true\n{}{}{}{}",
             Value::from(about),
             Seeds::These(seeds),
             guards.unwrap_or_default(),
+            needed(&self.needs),
             listed("routine", &self.surroundings.routine),
             listed("rare", &self.surroundings.rare),
         );
@@ -244,9 +222,18 @@ impl Addition {
             rate,
             repeats,
             missed: rate.missed(repeats),
+            needs: self.needs,
+            variations: Vec::new(),
             absolute,
         })
     }
+}
+
+fn needed(conditions: &Conditions) -> String {
+    let all = toml::Table::try_from(conditions).unwrap_or_default();
+    all.iter()
+        .map(|(key, value)| format!("needs.{key} = {value}\n"))
+        .collect()
 }
 
 /// The line of a case with these events, if there are any.
@@ -259,28 +246,6 @@ fn listed(key: &str, events: &[Event]) -> String {
 fn append(file: &Path, text: &str) -> std::io::Result<()> {
     let before = if file.exists() { fs::read_to_string(file)? } else { String::new() };
     crate::text::file::replace(file, before + text)
-}
-
-/// Keeps the faults that the failed run has had. Each run of the case must then have them too.
-pub(crate) fn with_needed_faults(plan: &Plan, failed: &Results) -> Plan {
-    let mut faults = plan.faults.clone();
-    let was_restarted = failed.restarted_ns.is_some();
-    // A recording whose states were not tried has still ended with a kill of all nodes.
-    let has_killed = |it: &PlannedFault| {
-        was_restarted && plan.records_a_cluster() && it.fault.action.crash_states().is_some()
-    };
-    faults.retain(|it| has_killed(it) || record_of(it, failed).is_some_and(|it| it.was_injected()));
-    let mut needed = if faults == plan.faults {
-        plan.clone()
-    } else {
-        edit::with_faults(plan, &faults)
-    };
-    needed.setting.sequel |= plan.setting.sequel && was_restarted;
-    needed.setting.mixed &= !faults
-        .iter()
-        .flat_map(|it| record_of(it, failed))
-        .all(|it| it.observed());
-    needed
 }
 
 /// The Git repository around the plans, or else the working directory, or else the gate's.
@@ -304,7 +269,7 @@ mod tests {
         );
         assert_eq!(
             [20, 10, 4].map(|it| of(it).repeats()),
-            [Some(3), Some(13), None]
+            [Some(3), Some(9), None]
         );
     }
 

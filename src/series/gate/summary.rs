@@ -43,6 +43,9 @@ pub struct CaseOutcome {
     pub missing: Option<Surprise>,
     /// The case is inconclusive, because some runs are unfinished or belong to another shard.
     pub cut_short: bool,
+    /// The case needs changes of files, which some run could not see.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) files_unwatched: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -87,11 +90,19 @@ impl CaseOutcome {
         // A case without a fixed number of seeds needs at least one run. If the case is split
         // across shards, that run may be in another shard.
         let least = usize::from(!case.is_part);
-        let planned = case.seeds.count().unwrap_or(records.len().max(least));
+        let has_ended = records.iter().any(|it| case.expectation.ends_with(it));
+        let seeds = case.seeds.count().filter(|_| !has_ended);
+        let planned = seeds.unwrap_or(records.len().max(least));
         let cut_short = records.len() < planned || case.is_part;
         let missing = case.expectation.missing(&records).filter(|_| !cut_short);
         let runs = records.iter().map(|record| RunOutcome::of(case, record));
+        let mut facts = records
+            .iter()
+            .filter(|it| it.ok_ops > 0)
+            .flat_map(|it| &it.facts);
         CaseOutcome {
+            files_unwatched: case.expectation.needs.files.is_some()
+                && facts.any(|it| it.conditions.files.is_none()),
             name: case.name.clone(),
             spec: case.spec.clone(),
             expected: case.expectation.text(),
@@ -119,10 +130,16 @@ impl CaseOutcome {
                 }),
             );
         }
+        remarks.dedup();
         let is_empty =
             |it: &RunOutcome| it.exit() != it.record.exit() && it.record.follow_ups.is_empty();
         remarks.extend(self.runs.iter().any(is_empty).then(|| {
             "the store was live; the plan has too few operations to check more".to_owned()
+        }));
+        remarks.extend(self.files_unwatched.then(|| {
+            "the files in its `needs` were not checked, because the nodes had no virtual disks; \
+             see `faultbench doctor`"
+                .to_owned()
         }));
         let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
         let aims = follow_ups

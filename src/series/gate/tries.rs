@@ -5,14 +5,16 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::aims::Aiming;
+use super::extension::Shortfall;
 use crate::backend;
 use crate::plan::Plan;
+
 use crate::series::gate::file::Case;
-use crate::series::judge::{Contrast, Need, Standing};
+use crate::series::judge::{Contrast, Gap, Lack, Need, Standing};
 use crate::series::record::{Record, Retried};
 use crate::series::source::Tries;
 use crate::series::spec::RunSpec;
-use crate::series::{Job, Ran, contrast};
+use crate::series::{Job, Ran, again, contrast};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 
@@ -146,12 +148,14 @@ impl<'a> Seed<'a> {
     fn meet(&mut self, need: Need) -> Option<()> {
         match need {
             Need::Contrast { run, contrast, .. } => {
-                let plan = contrast::without(self.plan_of(run)?, &contrast.without);
+                let facts = self.ran.record.facts.clone().unwrap_or_default();
+                let plan = again::aimed_like(self.plan_of(run)?, &facts.faults);
+                let plan = contrast::without(plan, &contrast.without);
                 self.follow_with(plan, Some(contrast), |_| ())
             }
             Need::Aims { .. } => self.aim(),
             Need::Retry { .. } if self.has_missed_a_failover() == Some(true) => None,
-            Need::Retry { .. } => self.retry(),
+            Need::Retry { lack, .. } => self.retry(lack),
             Need::Replay { .. } => None,
         }
     }
@@ -165,24 +169,49 @@ impl<'a> Seed<'a> {
             {
                 Plan::load(&RunDir::open(Path::new(record.dir.as_ref()?)).plan()).ok()
             }
-            None => self.spec.plan(record.seed).ok(),
+            None => self.drawn(),
             Some(follow_up) => self.plans.get(follow_up).cloned(),
         }
     }
 
-    /// Each try is twice as long as the last.
-    fn retry(&mut self) -> Option<()> {
+    fn drawn(&self) -> Option<Plan> {
+        let plan = self.spec.plan(self.ran.record.seed).ok()?;
+        Some(self.case.expectation.prepared(plan))
+    }
+
+    /// Each try is twice as long as the last. A saved plan grows only in a regression case.
+    fn retry(&mut self, lack: Lack) -> Option<()> {
         let setting = &self.case.spec.outline(self.ran.record.seed).ok()?.setting;
         let record = &self.ran.record;
-        self.spec = match self.case.spec.file {
-            Some(_) if backend::of(setting).repeats() => return None,
-            Some(_) => self.case.spec.clone(),
-            None => self.case.spec.extended(setting, 2 << record.retries()),
+        let gaps = self.case.expectation.judge(record).gaps.into_iter();
+        let missing = gaps.filter_map(|it| if let Gap::Unmet(it) = it { Some(it) } else { None });
+        let missing = missing.last().unwrap_or_default();
+        let reason = match missing.in_words().filter(|_| !record.is_finding()) {
+            Some(words) => format!("{}: it lacked {words}", Exit::Coverage.word()),
+            None => record.reason_to_retry(),
         };
-        let reason = record.reason_to_retry();
+        let is_saved = self.case.spec.file.is_some();
+        if !is_saved {
+            self.spec = self.case.spec.extended(setting, 2 << record.retries());
+        }
         // The longer plan may exceed a limit.
-        let later = (self.tries.run)(Ok(self.plan_of(0)?));
-        self.replace_by(later, reason, self.spec.args());
+        let drawn = self.drawn()?;
+        let shortfall = Shortfall {
+            missing,
+            lack,
+            tries_before: record.retries(),
+        };
+        let may_grow =
+            is_saved && (self.case.expectation.regression || !shortfall.missing.is_empty());
+        let longer = may_grow.then(|| shortfall.made_up_for(&drawn, &self.spec));
+        let plan = longer.flatten().unwrap_or(drawn.clone());
+        if is_saved && plan == drawn && backend::of(setting).repeats() {
+            return None;
+        }
+        let extended = plan != drawn;
+        let args = if extended { Vec::new() } else { self.spec.args() };
+        let later = (self.tries.run)(Ok(plan));
+        self.replace_by(later, reason, args, extended);
         Some(())
     }
 
@@ -250,7 +279,7 @@ impl<'a> Seed<'a> {
             let mut earlier = std::mem::take(&mut known.follow_ups);
             earlier.push(known);
             earlier.retain(Record::is_finding);
-            self.replace_by(other, reason.to_owned(), Vec::new());
+            self.replace_by(other, reason.to_owned(), Vec::new(), false);
             self.ran.record.follow_ups = earlier;
             return None;
         }
@@ -260,7 +289,7 @@ impl<'a> Seed<'a> {
         Some(seen)
     }
 
-    fn replace_by(&mut self, later: Ran, reason: String, args: Vec<String>) {
+    fn replace_by(&mut self, later: Ran, reason: String, args: Vec<String>, extended: bool) {
         let mut earlier = std::mem::replace(&mut self.ran, later);
         let mut reasons = earlier
             .record
@@ -268,7 +297,11 @@ impl<'a> Seed<'a> {
             .take()
             .map_or(Vec::new(), |it| it.reasons);
         reasons.push(reason);
-        self.ran.record.retried = Some(Retried { reasons, args });
+        self.ran.record.retried = Some(Retried {
+            reasons,
+            args,
+            extended,
+        });
         self.ran.record.seconds += earlier.record.seconds;
         self.plans.clear();
         self.met.clear();

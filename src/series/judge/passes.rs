@@ -165,6 +165,7 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
             demand_faults(runs, at, policy, judgement);
         }
         if is_decided(at) || is_aimed || policy.is_passed_by(run) {
+            demand_conditions(runs, at, policy, judgement);
             decided += 1;
             continue;
         }
@@ -201,6 +202,26 @@ fn demand_verdicts(runs: &[Run], policy: &Policy<'_>, judgement: &mut Judgement)
     }
     if !policy.is_search || undecided.len() >= decided {
         judgement.gaps.extend(undecided);
+    }
+}
+
+/// A pass says nothing of a bug unless the run has had what the bug needs.
+fn demand_conditions(runs: &[Run], at: usize, policy: &Policy<'_>, judgement: &mut Judgement) {
+    let missing = |it: &Run| policy.conditions.missing_in(&it.facts.conditions);
+    let aims = runs
+        .iter()
+        .filter(|it| it.purpose == Purpose::Aim && policy.is_passed_by(it));
+    let is_met = [&runs[at]]
+        .into_iter()
+        .chain(aims)
+        .any(|it| missing(it).is_empty());
+    if !is_met && judgement.standing_of(at) != Some(Standing::Counts) {
+        judgement.gaps.push(Gap::Unmet(missing(&runs[at])));
+        let may_retry = runs[at].tries_before < policy.retries_max;
+        let lack = Lack::Fault;
+        judgement
+            .needs
+            .extend(may_retry.then_some(Need::Retry { run: at, lack }));
     }
 }
 

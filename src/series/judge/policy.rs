@@ -1,5 +1,6 @@
 //! What runs are held to. The default excuses nothing, and needs a verdict of every run.
 
+use super::conditions::Conditions;
 use super::minimum::Minimum;
 use super::run::{Failure, Fault, Lack, Purpose, Run};
 use crate::faults::crash_states::Flaw;
@@ -20,6 +21,8 @@ pub(crate) struct Policy<'a> {
     pub minimum: Minimum,
     /// Set for a regression case.
     pub guard: Option<Guard>,
+    /// What must happen in a run that passes.
+    pub conditions: Conditions,
     pub earlier: Vec<EarlierFinding>,
     /// How often a run with bad luck is tried again.
     pub retries_max: usize,

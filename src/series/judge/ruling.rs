@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::conditions::Conditions;
 use super::minimum::Shortfall;
 use super::run::{Contrast, Failure, Fault, Lack, Removal};
 use crate::verdict::Exit;
@@ -63,6 +64,8 @@ pub(crate) enum Gap {
     NeverInjected(&'static str),
     /// No run of a regression case had its faults.
     Unaimed,
+    /// The run of a regression case has lacked these.
+    Unmet(Conditions),
     /// The user has named the promise of this class.
     Untested(usize),
     /// No run under a fault has a verdict.

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::conditions::Conditions;
 use super::minimum::Minimum;
 use crate::faults::crash_states::Flaw;
 use crate::faults::effects::Milder;
+use crate::faults::node_states::NodeStates;
 use crate::verdict::{Exit, Symptom};
 
 #[derive(Debug, Clone)]
@@ -74,6 +76,8 @@ pub(crate) struct Facts {
     /// The main one first.
     pub failures: Vec<Failure>,
     pub lack: Option<Lack>,
+    #[serde(skip_serializing_if = "Conditions::is_empty")]
+    pub conditions: Conditions,
     /// Its search of crash states has left out some that were asked for.
     pub ended_early: bool,
     /// The reason for that is the time limit of its gate or campaign.
@@ -102,6 +106,9 @@ pub(crate) struct Fault {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aimed: Option<String>,
     pub reach: Reach,
+    /// A rerun aims the fault by this.
+    #[serde(skip_serializing_if = "NodeStates::is_empty")]
+    pub before: NodeStates,
     /// How often it put acknowledged writes at risk. Each crash state counts once.
     pub tests: u64,
     /// The position of its class in the policy.

@@ -3,7 +3,7 @@
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite::HUNG;
 
-use super::Record;
+use super::{Record, states_before};
 use crate::faults::KILL;
 use crate::faults::crash_states::Flaw;
 use crate::faults::lookup;
@@ -11,7 +11,7 @@ use crate::faults::trigger::START_UP;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::disks::Reaction;
 use crate::runner::faults::FaultRecord;
-use crate::series::judge::{Facts, Failure, Fault, Lack, Minimum, Purpose, Reach, Run};
+use crate::series::judge::{Conditions, Facts, Failure, Fault, Lack, Minimum, Purpose, Reach, Run};
 use crate::series::known::names_of;
 use crate::series::unplanned::Unplanned;
 use crate::verdict::results::Results;
@@ -158,7 +158,11 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
         names: names_of(planned),
         // Only a disk reports whether its node has exited. Any other node may well have.
         milder: if effects.is_disk_fault() { Vec::new() } else { effects.includes.to_vec() },
-        aimed: planned.when.as_ref().map(|_| planned.in_words(&topology())),
+        aimed: planned
+            .when
+            .as_ref()
+            .filter(|it| !it.optional)
+            .map(|_| planned.in_words(&topology())),
         ..Fault::default()
     };
     if !fault.includes(&fault.word) {
@@ -166,6 +170,7 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
     }
     match results.and_then(|it| Some((it, record_of(planned, it)?))) {
         Some((results, record)) if record.was_injected() => {
+            fault.before = states_before(planned, results);
             fault.reach = if record.observed() { Reach::Observed } else { Reach::Injected };
             if !results.symptoms.is_empty() && results.was_only_a_kill(record) {
                 fault.word = KILL.name.to_owned();
@@ -304,6 +309,9 @@ impl Record {
         Facts {
             failures,
             lack,
+            conditions: results
+                .map(|it| Conditions::of_run(it, i64::MAX))
+                .unwrap_or_default(),
             // Older results say that of every search.
             ended_early: states
                 .is_some_and(|it| it.ended_early && (it.failed > 0 || !it.warnings.is_empty())),

@@ -2,44 +2,30 @@
 
 use std::fs::{self, File};
 use std::io::BufReader;
-use std::rc::Rc;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::report::{Report, Validity};
 use serde::Serialize;
 
-use super::ahead::Ahead;
 use super::label::Violation;
-use super::of_grammar::{self, Summary};
+use super::of_grammar::Summary;
 use super::recorded::Recorded;
-use super::reruns::{Reproduction, Reruns, StopReason, Watch};
-use super::smallest;
+use super::reliable::Variation;
+use super::reruns::{Reproduction, Reruns, Watch};
+use super::search::{Goal, search};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::host::claim::Claim;
 use crate::plan::origin::AssignedClient;
 use crate::plan::{Plan, edit};
-use crate::series::Series;
+use crate::series::{Series, again};
 use crate::text::names::counted;
 use crate::verdict::Symptom;
 use crate::verdict::analysis::{Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
-
-/// The number of runs used to measure the reproduction rate.
-const MEASURED_RUNS: usize = 20;
-/// The same for one call and the trigger that waits for it, in which little depends on timing.
-const MEASURED_RUNS_OF_HIT: usize = 9;
-/// The same for the operations of one key group, which wait for each other and for the faults.
-const MEASURED_RUNS_OF_GROUP: usize = 5;
-/// The number of runs that confirm the result on a backend that repeats.
-const CONFIRMING_RUNS: usize = 2;
-/// The minimum reproduction rate. If a plan's rate is lower, the next larger plan is tried.
-const SHARE_MIN: f64 = 0.8;
-/// The percentage of the time limit that is reserved for measuring the reproduction rate.
-const MEASURING_PERCENT: u32 = 15;
 
 /// Several runs can share a core, because a run with a small plan is mostly idle.
 const RUNS_PER_CORE: usize = 2;
@@ -67,6 +53,9 @@ pub struct Shrunk {
     pub calls: usize,
     pub faults: usize,
     pub reproduction: Reproduction,
+    /// How the plan was changed to fail more often.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub variations: Vec<Variation>,
     /// Whether the search established that no call, fault or node can be removed.
     pub is_least: bool,
     pub runs: usize,
@@ -86,7 +75,7 @@ pub enum ShrinkError {
     /// The run does not exist or has no violation.
     #[error("{0}")]
     Unfit(String),
-    #[error("could not reproduce `{symptom}` reliably in {}", counted(*.runs, "run"))]
+    #[error("could not reproduce `{symptom}` in {}", counted(*.runs, "run"))]
     Rare { symptom: Symptom, runs: usize },
     #[error(
         "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --time-limit",
@@ -107,13 +96,13 @@ pub fn shrink(
     jobs: Option<usize>,
     watch: &dyn Watch,
 ) -> Result<Shrunk, ShrinkError> {
-    shrink_symptom(run, 0, within, options, jobs, watch)
+    shrink_symptom(run, (0, Goal::Example), within, options, jobs, watch)
 }
 
 /// The same for the symptom at this position in the run's results.
 pub(crate) fn shrink_symptom(
     run: &RunDir,
-    position: usize,
+    (position, goal): (usize, Goal),
     within: Duration,
     options: &Options,
     jobs: Option<usize>,
@@ -132,7 +121,14 @@ pub(crate) fn shrink_symptom(
     crate::targets::secrets::hide(&mut plan.setting);
     let series = series(run, &plan, options, jobs)?;
     let failed = Failed::read(run, &plan, position, within)?;
-    let found = search(&failed, &plan, started + within, series, watch)?;
+    let reruns = Reruns::of(
+        &failed.symptom,
+        failed.results.as_ref(),
+        series,
+        watch,
+        started + within,
+    );
+    let found = search(&failed, &plan, reruns, goal)?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
@@ -161,6 +157,7 @@ pub(crate) fn shrink_symptom(
         plan,
         example: found.example,
         reproduction: found.reproduction,
+        variations: found.variations,
         is_least: found.is_least,
         runs: found.runs,
         seconds: started.elapsed().as_secs_f64(),
@@ -173,12 +170,12 @@ pub(crate) fn shrink_symptom(
 }
 
 /// The run to shrink.
-struct Failed {
-    results: Option<Results>,
+pub(super) struct Failed {
+    pub results: Option<Results>,
     /// With only the findings that have the symptom.
-    report: Option<Report>,
-    symptom: Symptom,
-    recorded: Recorded,
+    pub report: Option<Report>,
+    pub symptom: Symptom,
+    pub recorded: Recorded,
 }
 
 impl Failed {
@@ -207,28 +204,14 @@ impl Failed {
                 .retain(|it| Symptom::of_finding(it) == symptom);
             history = run.read_history().map_err(ShrinkError::Unfit)?;
         }
-        let recorded = Recorded::of(plan, &history).map_err(ShrinkError::Unfit)?;
+        let aimed = results.iter().fold(plan.clone(), again::as_it_happened);
+        let recorded = Recorded::of(&aimed, &history).map_err(ShrinkError::Unfit)?;
         Ok(Failed {
             results,
             report,
             symptom,
             recorded,
         })
-    }
-
-    /// The search that suits every workload. Returns whether its last failing plan is the least.
-    fn minimize(&self, plan: &Plan, reruns: &mut Reruns<'_>) -> Option<bool> {
-        let findings = Vec::from_iter(self.report.iter().flat_map(|it| &it.findings));
-        let mut starts = self.recorded.starts(&findings);
-        let backend = backend::of(&plan.setting);
-        // A deterministic run must fail again with its original plan.
-        starts.extend(backend.repeats().then(|| plan.clone()));
-        let searched = if backend.forks() {
-            smallest(&starts, &mut Ahead::of(&starts, reruns))
-        } else {
-            smallest(&starts, reruns)
-        };
-        searched.map(|it| it.is_least)
     }
 }
 
@@ -293,64 +276,6 @@ fn symptom(run: &RunDir, report: Option<&Report>) -> Result<Symptom, ShrinkError
         })
 }
 
-struct Found {
-    plan: Plan,
-    example: Explanation,
-    reproduction: Reproduction,
-    is_least: bool,
-    is_one_group: bool,
-    runs: usize,
-}
-
-/// Repeats each candidate until the result is clear, then measures the reproduction rate.
-fn search(
-    failed: &Failed,
-    plan: &Plan,
-    until: Instant,
-    series: Series,
-    watch: &dyn Watch,
-) -> Result<Found, ShrinkError> {
-    let (results, symptom) = (failed.results.as_ref(), &failed.symptom);
-    let flaw = results.and_then(Results::flaw);
-    let left = until.saturating_duration_since(Instant::now());
-    let mut reruns = Reruns {
-        is_wanted: Rc::new(|shown, run| run.repeats(shown, symptom, flaw)),
-        series,
-        watch,
-        until: until - left * MEASURING_PERCENT / 100,
-        runs: 0,
-        failed: Vec::new(),
-        ended: None,
-    };
-    let of_group =
-        results.and_then(|it| of_grammar::search(&failed.recorded, it, symptom, &mut reruns));
-    let searched = match of_group {
-        None if reruns.ended.is_none() => failed.minimize(plan, &mut reruns),
-        _ => of_group,
-    };
-    // The result must fail without a fork.
-    reruns.series.options.forks = None;
-    let Some(is_least) = searched else {
-        let symptom = symptom.clone();
-        let runs = reruns.runs;
-        return Err(match reruns.ended.take() {
-            Some(StopReason::Broken(problem)) => ShrinkError::Broken(problem),
-            Some(_) => ShrinkError::TooSoon { symptom, runs },
-            None => ShrinkError::Rare { symptom, runs },
-        });
-    };
-    let (best, reproduction) = smallest_reliable(&mut reruns, until);
-    let (plan, example) = reruns.failed[best].clone();
-    Ok(Found {
-        is_one_group: of_group.is_some(),
-        is_least: is_least && best + 1 == reruns.failed.len(),
-        plan,
-        example,
-        reproduction,
-        runs: reruns.runs,
-    })
-}
-
 /// Checks the run's history again.
 fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String> {
     let limits = Limits {
@@ -366,42 +291,6 @@ fn judged(run: &RunDir, plan: &Plan, within: Duration) -> Result<Report, String>
     analysis
         .map(|analysis| analysis.report)
         .map_err(|error| error.to_string())
-}
-
-/// Picks the smallest plan whose reproduction rate reaches `SHARE_MIN`. If no plan qualifies, picks
-/// the plan with the highest rate. After an interrupt, simply picks the smallest plan.
-fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
-    let mut smallest_first = (0..reruns.failed.len()).rev();
-    if reruns.ended == Some(StopReason::Interrupted) {
-        let smallest = smallest_first.next().expect("a plan failed");
-        return (smallest, Reproduction::default());
-    }
-    (reruns.until, reruns.ended) = (until, None);
-    let mut best: Option<(usize, Reproduction)> = None;
-    for at in smallest_first {
-        let plan = reruns.failed[at].0.clone();
-        let runs = if backend::of(&plan.setting).repeats() {
-            CONFIRMING_RUNS
-        } else if plan.setting.grammar().is_some() && !plan.setting.bursts.is_empty() {
-            MEASURED_RUNS_OF_GROUP
-        } else if edit::is_only_hit(&plan) {
-            MEASURED_RUNS_OF_HIT
-        } else {
-            MEASURED_RUNS
-        };
-        let misses_max = ((1.0 - SHARE_MIN) * MEASURED_RUNS as f64).round() as usize;
-        let is_hopeless = |seen: &Reproduction| seen.runs - seen.shown > misses_max;
-        let seen = reruns.measure(&plan, runs, is_hopeless);
-        let is_enough = seen.share() >= SHARE_MIN || reruns.ended.is_some();
-        let before = best.as_ref().map(|(_, before)| before.share());
-        if before.is_none_or(|before| seen.share() > before) {
-            best = Some((at, seen));
-        }
-        if is_enough {
-            break;
-        }
-    }
-    best.expect("a plan failed")
 }
 
 /// Renumbers the clients from 1.

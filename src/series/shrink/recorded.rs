@@ -200,8 +200,11 @@ impl Recorded {
             } else if op.kind == OpType::Invoke && is_load {
                 let call_made =
                     known.get(&signature(op.f.clone(), op.key.clone(), op.value.clone()));
-                // A lost lock is recorded as a release, which the plan may not contain.
-                if call_made.is_none() && op.f == "release" {
+                // A lost lock is recorded as a release, which the plan may not contain. A test
+                // command that waits for the nodes makes its probes again by itself.
+                let is_of_command =
+                    self.plan.setting.suite.is_some() && call_made == probe.as_ref();
+                if is_of_command || call_made.is_none() && op.f == "release" {
                     pairing.take(op, paired);
                     continue;
                 }

@@ -47,7 +47,7 @@ pub enum StopReason {
 
 impl StopReason {
     /// `None` if the series has finished.
-    pub(super) fn of(ending: Result<Ending, RunError>) -> Option<StopReason> {
+    pub(crate) fn of(ending: Result<Ending, RunError>) -> Option<StopReason> {
         match ending {
             Ok(Ending::Finished) => None,
             Ok(Ending::TimeIsUp) => Some(StopReason::TimeIsUp),
@@ -89,7 +89,27 @@ pub struct Reruns<'a> {
     pub ended: Option<StopReason>,
 }
 
-impl Reruns<'_> {
+impl<'a> Reruns<'a> {
+    /// For this symptom of a run with these results.
+    pub(crate) fn of(
+        symptom: &'a Symptom,
+        failed: Option<&'a Results>,
+        series: Series,
+        watch: &'a dyn Watch,
+        until: Instant,
+    ) -> Reruns<'a> {
+        let flaw = failed.and_then(Results::flaw);
+        Reruns {
+            is_wanted: Rc::new(move |shown, run| run.repeats(shown, symptom, flaw)),
+            series,
+            watch,
+            until,
+            runs: 0,
+            failed: Vec::new(),
+            ended: None,
+        }
+    }
+
     /// Runs a plan `runs` times, or until `is_enough` returns true.
     pub fn measure(
         &mut self,
@@ -124,7 +144,7 @@ impl Reruns<'_> {
             plan,
             wanted,
             started: 0,
-            broken: 0,
+            broken: Broken::default(),
             runs: &mut self.runs,
             until: self.until,
             note,
@@ -152,6 +172,7 @@ impl Trial for Reruns<'_> {
         let (mut odds, mut first, mut answer) = (Odds::default(), None, None);
         let wanted = if repeats { 1 } else { odds.runs_left() };
         self.run(plan, wanted, &mut |run| {
+            let run = run.filter(|it| repeats || could_pass(&it.results));
             let shown = run.and_then(|run| example(run, &*is_wanted));
             odds.note(shown.is_some());
             answer = if repeats { Some(shown.is_some()) } else { odds.answer() };
@@ -165,14 +186,30 @@ impl Trial for Reruns<'_> {
 /// Receives each run, or `None` if the target rejects the plan. Says how many more runs are needed.
 type Note<'a> = &'a mut dyn FnMut(Option<&Judged>) -> usize;
 
+/// The number of harness failures in a row.
+#[derive(Default)]
+pub(super) struct Broken(usize);
+
+impl Broken {
+    /// Returns whether this run is one, and fails if there are too many.
+    pub fn note(&mut self, ran: &Ran) -> Result<bool, RunError> {
+        let is_sound = matches!(ran.judged, Some(Err(RunError::Refused(_))))
+            || ran.fresh().is_some() && ran.record.exit() != Exit::Harness;
+        self.0 = if is_sound { 0 } else { self.0 + 1 };
+        match self.0 < BROKEN_MAX {
+            true => Ok(!is_sound),
+            false => Err(RunError::Harness(ran.record.problem())),
+        }
+    }
+}
+
 /// The runs of one plan.
 struct Repeats<'a, 'b> {
     plan: &'a Plan,
     wanted: usize,
     /// The number of runs in progress.
     started: usize,
-    /// The number of harness failures in a row.
-    broken: usize,
+    broken: Broken,
     runs: &'a mut usize,
     until: Instant,
     note: Note<'b>,
@@ -194,18 +231,9 @@ impl Source for Repeats<'_, '_> {
     fn take(&mut self, ran: Ran) -> Next {
         self.started -= 1;
         *self.runs += 1;
-        let judged = match ran.judged {
-            Some(Err(RunError::Refused(_))) => None,
-            Some(Ok(judged)) if ran.record.exit() != Exit::Harness => Some(judged),
-            _ if self.broken + 1 == BROKEN_MAX => {
-                return Err(RunError::Harness(ran.record.problem()));
-            }
-            _ => {
-                self.broken += 1;
-                return Ok(ControlFlow::Continue(()));
-            }
-        };
-        (self.wanted, self.broken) = ((self.note)(judged.as_ref()), 0);
+        if !self.broken.note(&ran)? {
+            self.wanted = (self.note)(ran.fresh());
+        }
         Ok(if self.wanted == 0 {
             ControlFlow::Break(())
         } else {
@@ -216,6 +244,11 @@ impl Source for Repeats<'_, '_> {
     fn deadline(&self) -> Deadline {
         Deadline::ToEnd(self.until)
     }
+}
+
+/// If no fault shows an effect, the plan would be `not covered` once the bug is fixed.
+fn could_pass(run: &Results) -> bool {
+    run.faults.is_empty() || run.faults.iter().any(|it| it.observed())
 }
 
 fn violated(run: &Judged) -> Option<&Report> {

@@ -141,6 +141,7 @@ impl RunSpec {
             disk_model: Default::default(),
             sequel: false,
             skips_restarts: false,
+            lists_changed_files: false,
             bursts: Vec::new(),
             virtual_time: self.virtual_time.clone(),
             concurrency: 1,

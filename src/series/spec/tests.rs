@@ -71,6 +71,7 @@ impl Dice {
             nth: self.0.random_range(1..4),
             hold_ms: self.0.random_range(0..3),
             at_start_up: self.0.random_bool(0.2),
+            optional: false,
             ..Trigger::new(event.parse().unwrap(), self.ms())
         });
         let entry = match trigger {

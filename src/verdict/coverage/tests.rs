@@ -17,6 +17,7 @@ const MS: i64 = 1_000_000;
 #[derive(Default)]
 struct History {
     ops: Vec<Op>,
+    is_fault_brief: bool,
 }
 
 impl History {
@@ -74,6 +75,7 @@ impl History {
     /// The coverage problems of this history, given one fault that isolated node `cut_off`.
     fn problems(&self, cut_off: usize) -> Vec<String> {
         let mut fault = fault_between(0, 1);
+        fault.brief = self.is_fault_brief;
         fault.minority_side = vec![NodeId(cut_off)];
         let facts = RunFacts {
             faults: vec![fault],
@@ -137,6 +139,13 @@ fn fault_that_ends_before_failover_is_not_covered() {
         problems[0].contains("none of the 10 operations was served"),
         "{problems:?}"
     );
+}
+
+#[test]
+fn a_brief_fault_needs_no_failover() {
+    let mut history = partitioned([5, 5], OpType::Info);
+    history.is_fault_brief = true;
+    assert_eq!(history.problems(1), [""; 0]);
 }
 
 #[test]

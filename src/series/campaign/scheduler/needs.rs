@@ -34,6 +34,7 @@ fn smallest(earlier: &Remembered, spec: &RunSpec) -> Option<Plan> {
         network: old.network,
         nemesis: old.nemesis,
         bursts: old.bursts,
+        concurrency: old.concurrency,
         time_limit_ms: old.time_limit_ms,
         virtual_time: old.virtual_time,
         origin: old.origin,
@@ -103,6 +104,9 @@ impl Search<'_> {
             attempt.plan = Some(smallest(origin.replayed?, &attempt.case.spec)?);
         }
         attempt.without = origin.without;
+        attempt
+            .like
+            .clone_from(&campaign.evidence[run].facts.faults);
         Some(attempt)
     }
 
@@ -189,6 +193,7 @@ impl Search<'_> {
             .flatten();
         let seed = earlier.seed;
         let without = earlier.without.clone();
+        let like = earlier.faults.clone().unwrap_or_default();
         let name = format!("replay {} of earlier finding {}", tries_before + 1, at + 1);
         let settings = spec
             .options
@@ -208,6 +213,7 @@ impl Search<'_> {
         Some(Attempt {
             plan,
             without,
+            like,
             ..self.attempt(position, seed, None)
         })
     }

@@ -17,6 +17,7 @@ struct Bench {
     shrunk: Vec<u64>,
     until: Option<Instant>,
     until_fails: bool,
+    is_regression: bool,
 }
 
 impl Bench {
@@ -27,6 +28,7 @@ impl Bench {
             shrunk: Vec::new(),
             until: None,
             until_fails: false,
+            is_regression: false,
         }
     }
 
@@ -47,6 +49,7 @@ impl Bench {
             .unwrap()
             .cases;
         cases[0].expectation.anomalies = anomalies.iter().map(ToString::to_string).collect();
+        cases[0].expectation.regression = self.is_regression;
         let folder = Folder::of(self.store.path(), "test");
         folder.prepare(&cases, None, resume).unwrap();
         let (mut series, user) = series(self.store.path(), 1);
@@ -118,6 +121,17 @@ fn a_gate_can_stop_at_its_first_unexpected_result() {
         Exit::Valid
     );
     assert_eq!(bench.ran, [1, 2, 3]);
+}
+
+#[test]
+fn a_regression_case_is_complete_at_its_first_failure() {
+    let mut bench = Bench::new();
+    bench.is_regression = true;
+    for (resume, ran) in [(false, &[1, 2][..]), (true, &[])] {
+        let summary = bench.gate(&[], [VALID, WRONG, VALID], resume);
+        assert_eq!((summary.exit(), summary.complete()), (Exit::Safety, true));
+        assert_eq!(bench.ran, ran);
+    }
 }
 
 #[test]

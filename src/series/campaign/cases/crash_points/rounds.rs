@@ -438,6 +438,7 @@ impl Rounds {
             nth: crash.nth,
             hold_ms: if let Cause::Overlap(it) = &self.cause { it.hold_ms } else { crash.hold_ms },
             at_start_up: self.cause == Cause::StartUp,
+            optional: false,
             ..Trigger::new(crash.event.clone(), self.held_ms(crash).unwrap_or(DOWN_MS))
         };
         let from = |senders: &Places| match &crash.to {

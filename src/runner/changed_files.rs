@@ -1,0 +1,34 @@
+//! Lists the files that nodes change while they serve, which shows work such as a compaction.
+//!
+//! A recovery is left out, because the fix of a bug often changes which files it touches.
+
+use std::collections::BTreeMap;
+
+use super::RunContext;
+use crate::faults::testbed::Events;
+use crate::topology::node::NodeId;
+
+impl RunContext {
+    /// `None` unless the plan asks for the list.
+    fn watched(&self) -> Option<&dyn Events> {
+        let testbed = self.testbed.as_ref();
+        testbed
+            .filter(|_| self.plan.setting.lists_changed_files)?
+            .events()
+            .ok()
+    }
+
+    pub(super) fn note_serving(&self, nodes: impl IntoIterator<Item = NodeId>) {
+        if let Some(events) = self.watched() {
+            nodes.into_iter().for_each(|it| events.note_serving(it));
+        }
+    }
+
+    pub(super) fn changed_files(&self) -> Option<BTreeMap<String, i64>> {
+        let all = self.watched()?.changed_files()?.into_iter();
+        Some(
+            all.map(|(files, first)| (files, self.time_ns(first.into())))
+                .collect(),
+        )
+    }
+}

@@ -1,0 +1,68 @@
+//! Takes from a run's results what its victims were, and which faults and events it has had.
+
+use std::collections::BTreeSet;
+
+use super::facts::record_of;
+use crate::faults::node_states::NodeStates;
+use crate::plan::schedule::PlannedFault;
+use crate::runner::faults::FaultRecord;
+use crate::series::judge::{Conditions, ON_LEADER};
+use crate::topology::node::NodeId;
+use crate::verdict::results::Results;
+
+pub(crate) fn states_before(planned: &PlannedFault, run: &Results) -> NodeStates {
+    let states = record_of(planned, run).map(|it| NodeStates {
+        leader: leader_before(it, run),
+        ..it.before.clone()
+    });
+    states.unwrap_or_default()
+}
+
+/// Older results know the leader only from their statistics.
+fn leader_before(fault: &FaultRecord, run: &Results) -> Option<NodeId> {
+    if run.faults.iter().any(|it| it.before.leader.is_some()) {
+        return fault.before.leader;
+    }
+    let mut leaders = run.statistics.as_ref()?.leaders.iter();
+    let last = leaders.rfind(|it| Some(it.since) <= fault.begin_ns)?;
+    run.setting.topology().find(&last.node)
+}
+
+impl Conditions {
+    /// Until this time on the history's clock. What follows a failure may be its effect.
+    pub(crate) fn of_run(run: &Results, until_ns: i64) -> Conditions {
+        let topology = run.setting.topology();
+        let leading = topology.leading();
+        let leaders = run.statistics.iter().flat_map(|it| &it.leaders);
+        let mut had = Conditions::default();
+        for fault in run
+            .faults
+            .iter()
+            .filter(|it| it.observed() && it.begin_ns <= Some(until_ns))
+        {
+            had.faults.insert(fault.family.to_owned());
+            let Some(leader) = fault.before.leader else {
+                continue;
+            };
+            let is_among_few = |nodes: &[NodeId]| {
+                nodes.contains(&leader) && leading.votes_of(nodes) <= leading.minority()
+            };
+            let is_hit = is_among_few(&fault.nodes) && !fault.effects().is_after_the_run();
+            had.faults
+                .extend(is_hit.then(|| format!("{}{ON_LEADER}", fault.family)));
+            let span = fault.begin_ns..=Some(until_ns);
+            had.election |= (is_among_few(&fault.stopped) || is_among_few(&fault.minority_side))
+                && leaders
+                    .clone()
+                    .any(|it| span.contains(&Some(it.since)) && it.node != topology.name(leader));
+        }
+        if let Some(changed) = &run.changed_files {
+            let (earlier, later): (BTreeSet<_>, _) = changed
+                .keys()
+                .cloned()
+                .partition(|it| changed[it] <= until_ns);
+            (had.files, had.other_files) = (Some(earlier), later);
+        }
+        had
+    }
+}
