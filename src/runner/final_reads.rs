@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use faultbench_checkers::expiring::PUT_WITH_TTL;
+use faultbench_checkers::expiring::{AfterFaults, PROMPT_NS_MAX, PUT_WITH_TTL};
 use faultbench_workloads::Call;
 use faultbench_workloads::closing::Element;
 use faultbench_workloads::key_value::TTL_S_MAX;
@@ -24,6 +24,8 @@ use crate::topology::node::NodeId;
 /// expected to spread, and gets the recovery deadline.
 const APPEARS_WITHIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Outages may make the wait for expiry so many times as long.
+const EXPIRY_WAITS_MAX: u32 = 3;
 
 /// What the readers of all nodes share.
 struct Reading {
@@ -79,12 +81,21 @@ pub(super) async fn outlast_keys(context: &Arc<RunContext>) -> bool {
     else {
         return false;
     };
-    let late = Duration::from_nanos(context.system.expiry().late_ns.unsigned_abs());
-    let end = Instant::now() + Duration::from_secs(TTL_S_MAX.into()) + late;
+    let tolerance = context.system.expiry();
+    let [late, prompt] =
+        [tolerance.late_ns, PROMPT_NS_MAX].map(|ns| Duration::from_nanos(ns.unsigned_abs()));
+    let wait = Duration::from_secs(TTL_S_MAX.into()) + late;
+    let mut end = Instant::now() + wait;
+    let last_end = Instant::now() + wait * EXPIRY_WAITS_MAX;
     let mut worker = Worker::new(node, context);
     while Instant::now() < end {
         // An outage can delay expiry, so the history must show one. Only the checker judges it.
-        let _recorded = worker.call(&context.workload.probe()).await;
+        let asked = Instant::now();
+        let served = worker.call(&context.workload.probe()).await;
+        let is_outage = served.is_err() || asked.elapsed() > prompt;
+        if is_outage && tolerance.after_faults != AfterFaults::OnTime {
+            end = last_end.min(Instant::now() + wait);
+        }
         if !context.stop.sleep_until(Instant::now() + RETRY_PAUSE).await {
             return false;
         }

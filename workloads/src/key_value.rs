@@ -36,7 +36,8 @@ const CALLS_PER_GROUP: u64 = CALLS_PER_KEY * ENDINGS.len() as u64;
 /// After so many groups, the first is used again. That bounds the store's data.
 const GROUPS: u64 = 512;
 const GROUPS_PER_SCAN_MAX: u64 = 4;
-/// At the end, so many of the last groups are also read key by key, since scans are optional.
+/// At the end, so many of the first and of the last groups are also read key by key, since scans
+/// are optional. A fault may have spoiled the lifetimes of the last ones.
 const FINAL_GROUPS: u64 = 3;
 /// One call in so many writes more than 64 KiB, which chance alone would rarely do.
 const CALLS_PER_LARGE_VALUE: u64 = 4 * CALLS_PER_GROUP;
@@ -162,7 +163,8 @@ impl Workload for KeyValues {
     fn final_reads(&self, issued: u64) -> Vec<Call> {
         let used = issued.div_ceil(CALLS_PER_GROUP).max(1);
         let mut reads = Vec::new();
-        for group in used.saturating_sub(FINAL_GROUPS)..used {
+        let last = used.saturating_sub(FINAL_GROUPS);
+        for group in (0..last.min(FINAL_GROUPS)).chain(last..used) {
             let keys = ENDINGS[..PLAIN_ENDINGS]
                 .iter()
                 .map(|it| key(group % GROUPS, it));

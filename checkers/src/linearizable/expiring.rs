@@ -29,7 +29,7 @@ use calls::Calls;
 use coverage::Coverage;
 pub use coverage::untested;
 use key::Key;
-pub use lifetimes::{AfterFaults, ClockSkew, Tolerance};
+pub use lifetimes::{AfterFaults, ClockSkew, PROMPT_NS_MAX, Tolerance};
 use lifetimes::{Events, Lifetimes};
 use model::ExpiringKey;
 
@@ -109,7 +109,7 @@ impl ExpiringKeys {
             }
         }
         if found.is_empty() && ended.is_ok() {
-            coverage.conclude(&self.calls, report);
+            coverage.conclude(&self.calls, &self.events, report);
         }
         ended
     }

@@ -1,7 +1,8 @@
 //! Counts the reads that could have shown a wrong delete or a wrong expiry.
 
-use super::calls::Calls;
+use super::calls::{Action, Calls, End};
 use super::key::Key;
+use super::lifetimes::{Events, Lifetimes};
 use super::model::KeyOp;
 use super::{NAME, PUT_WITH_TTL};
 use crate::check::report::Report;
@@ -17,9 +18,14 @@ const BEFORE_EXPIRY: Figure = (
     "reads_before_expiry",
     "no key with a lifetime was read while it had to be present",
 );
-const AFTER_EXPIRY: Figure = ("reads_after_expiry", "no read found that a key had expired");
+const AFTER_EXPIRY: Figure = (
+    "reads_after_expiry",
+    "no key with a lifetime was read once it had to be gone",
+);
 const NEVER_EARLY: &str = "early expiry was not tested: with this tolerance and these faults, \
                            every key was allowed to expire at once";
+const NEVER_LATE: &str = "late expiry was not tested: with this tolerance and these faults, \
+                          every key was allowed to stay until the end";
 
 #[derive(Default)]
 pub(super) struct Coverage {
@@ -28,6 +34,8 @@ pub(super) struct Coverage {
     after_expiry: u64,
     /// Whether any key with a lifetime had to stay for a while.
     had_to_stay: bool,
+    /// Whether any read found a key expired, even if it was still allowed to be there.
+    saw_expiry: bool,
 }
 
 /// The state of a key, and how it came about.
@@ -37,12 +45,45 @@ enum Stage {
     Lasting,
     Expiring { earliest_ns: i64 },
     Deleted { at: u32 },
-    Expired,
+    Expired { written_at: u32, latest_ns: i64 },
+}
+
+/// The start of each delete of a key, and the latest finish of the deletes up to that one.
+struct Deletes(Vec<(u32, u32)>);
+
+impl Deletes {
+    fn of(key: &Key<'_>) -> Deletes {
+        let mut finish = 0;
+        let deletes = key.ops.iter().filter(|it| it.op == KeyOp::Delete);
+        Deletes(Vec::from_iter(deletes.map(|it| {
+            finish = it.finish.max(finish);
+            (it.start, finish)
+        })))
+    }
+
+    fn may_lie_between(&self, from: u32, to: u32) -> bool {
+        let begun = &self.0[..self.0.partition_point(|(start, _)| *start < to)];
+        begun.last().is_some_and(|(_, finish)| from < *finish)
+    }
+}
+
+/// Whether the tolerance and the faults let any lifetime end within the history. The store's own
+/// outages do not count, or it could escape the test by being slow.
+fn had_to_go(calls: &Calls, events: &Events) -> bool {
+    let lifetimes = Lifetimes::by_faults_alone(events, calls);
+    calls.all.iter().any(|call| match call.action {
+        Action::PutWithTtl { ttl_ns, .. } if call.end == End::Ok => {
+            let (_, latest_ns) = lifetimes.ends_ns((call.invoked.ns, call.completed.ns), ttl_ns);
+            latest_ns < calls.last_ns()
+        }
+        _ => false,
+    })
 }
 
 impl Coverage {
     /// `order` is a linearization of the key's operations.
     pub fn add(&mut self, key: &Key<'_>, order: &[u32]) {
+        let deletes = Deletes::of(key);
         let mut stage = Stage::Unwritten;
         for &at in order {
             let (op, call) = (key.ops[at as usize], key.callers[at as usize]);
@@ -52,7 +93,15 @@ impl Coverage {
                 Stage::Expiring { earliest_ns } => {
                     self.before_expiry += u64::from(call.completed.ns < earliest_ns)
                 }
-                Stage::Expired => self.after_expiry += 1,
+                Stage::Expired {
+                    written_at,
+                    latest_ns,
+                } => {
+                    self.saw_expiry = true;
+                    let is_overdue = latest_ns < key.lifetimes.clock_ns(call);
+                    let may_be_deleted = deletes.may_lie_between(written_at, op.finish);
+                    self.after_expiry += u64::from(is_overdue && !may_be_deleted);
+                }
                 Stage::Unwritten | Stage::Lasting => {}
             }
             stage = match (op.op, key.ends_ns(call), stage) {
@@ -60,7 +109,10 @@ impl Coverage {
                     Stage::Deleted { at: op.finish }
                 }
                 (KeyOp::Read(_) | KeyOp::Delete, ..) => stage,
-                (KeyOp::Expire(_), ..) => Stage::Expired,
+                (KeyOp::Expire(version), ..) => Stage::Expired {
+                    written_at: call.invoked.position,
+                    latest_ns: version.deadline_ns,
+                },
                 (_, Some((earliest_ns, _)), _) => {
                     self.had_to_stay |= call.completed.ns < earliest_ns;
                     Stage::Expiring { earliest_ns }
@@ -71,8 +123,9 @@ impl Coverage {
     }
 
     /// Adds the figures of the functions that have succeeded.
-    pub fn conclude(&self, calls: &Calls, report: &mut Report) {
+    pub fn conclude(&self, calls: &Calls, events: &Events, report: &mut Report) {
         let expires = calls.has_succeeded(PUT_WITH_TTL);
+        let is_never_late = self.saw_expiry && self.after_expiry == 0 && !had_to_go(calls, events);
         for ((name, lack), count, is_due) in [
             (
                 AFTER_DELETE,
@@ -84,7 +137,7 @@ impl Coverage {
                 self.before_expiry,
                 expires && self.had_to_stay,
             ),
-            (AFTER_EXPIRY, self.after_expiry, expires),
+            (AFTER_EXPIRY, self.after_expiry, expires && !is_never_late),
         ] {
             if is_due {
                 report.figure(name, count);
@@ -96,6 +149,9 @@ impl Coverage {
         report
             .warnings
             .extend((expires && !self.had_to_stay).then(|| NEVER_EARLY.to_owned()));
+        report
+            .warnings
+            .extend(is_never_late.then(|| NEVER_LATE.to_owned()));
     }
 }
 

@@ -14,7 +14,7 @@ const EARLY_NS: i64 = 1_000_000_000;
 /// It may also look for expired keys only once a second.
 const LATE_NS: i64 = 2_000_000_000;
 /// A slower call may have waited for an election, of which the history need show nothing else.
-const PROMPT_NS_MAX: i64 = 500_000_000;
+pub const PROMPT_NS_MAX: i64 = 500_000_000;
 /// If other calls succeed this close together, a refusal between them is about its own request.
 const SERVING_GAP_NS_MAX: i64 = 250_000_000;
 
@@ -139,6 +139,16 @@ fn outages(calls: &Calls) -> impl Iterator<Item = Period> {
 
 impl Lifetimes {
     pub fn new(events: &Events, calls: &Calls) -> Lifetimes {
+        let elections = events.leader_changes_ns.iter().map(|ns| (*ns, *ns));
+        Lifetimes::disturbed(events, calls, outages(calls).chain(elections).collect())
+    }
+
+    /// As if the store had no outages and elections of its own.
+    pub fn by_faults_alone(events: &Events, calls: &Calls) -> Lifetimes {
+        Lifetimes::disturbed(events, calls, Vec::new())
+    }
+
+    fn disturbed(events: &Events, calls: &Calls, mut disturbances: Vec<Period>) -> Lifetimes {
         let windows = events.timeline.windows();
         let skews = events.skews.iter().map(|skew| {
             let window = windows.iter().find(|it| it.fault == skew.fault);
@@ -152,8 +162,7 @@ impl Lifetimes {
         let faults = windows
             .iter()
             .map(|it| (it.begin, it.end.unwrap_or(i64::MAX)));
-        let elections = events.leader_changes_ns.iter().map(|ns| (*ns, *ns));
-        let mut disturbances = Vec::from_iter(faults.chain(outages(calls)).chain(elections));
+        disturbances.extend(faults);
         sort_by_number(&mut disturbances, |(begin, _)| begin.abs_diff(i64::MIN));
         disturbances.dedup_by(|(begin, end), (_, earlier_end)| {
             let overlaps = begin <= earlier_end;

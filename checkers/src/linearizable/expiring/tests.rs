@@ -206,13 +206,47 @@ fn a_scan_has_exactly_the_keys_of_its_range() {
     }
 }
 
+fn lack(history: &History) -> String {
+    untested(&history.clone().report()).unwrap_or_default()
+}
+
+#[test]
+fn expiry_is_tested_only_by_a_read_that_could_have_found_it_late() {
+    let present = || History::expiring("delayed").read(1500, "1");
+    let slow = present().call((2000, 9000), "ok", "read", "1");
+    assert_eq!(lack(&slow.read(9200, "nil")), "");
+    let gone = || present().read(3000, "nil");
+    for history in [
+        slow.read(9050, "nil"),
+        gone().skew(4000, 6000, -60_000, 1.0).read(5000, "nil"),
+        gone()
+            .call((3050, 3051), "info", "delete", "nil")
+            .read(5000, "nil"),
+    ] {
+        assert!(lack(&history).contains("had to be gone"), "{history:?}");
+    }
+}
+
+#[test]
+fn faults_that_let_every_key_stay_give_a_warning() {
+    let history = History::expiring("on-time").skew(500, 1500, 60_000, 1.0);
+    assert!(lack(&history.read(9000, "1")).contains("had to be gone"));
+    let report = history.read(9000, "nil").report();
+    assert_eq!(untested(&report), None);
+    assert!(
+        report
+            .warnings
+            .concat()
+            .contains("late expiry was not tested")
+    );
+}
+
 #[test]
 fn deletes_and_expiry_are_tested_only_if_reads_follow() {
-    let lack = |history: &History| untested(&history.clone().report()).unwrap_or_default();
     let history = History::expiring("on-time").read(10, "nil");
     assert!(lack(&history).contains("had to be present"));
     let history = history.read(2000, "1");
-    assert!(lack(&history).contains("had expired"));
+    assert!(lack(&history).contains("had to be gone"));
     let history = history
         .read(4000, "nil")
         .ok(5000, "write", "2")
