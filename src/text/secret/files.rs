@@ -331,6 +331,19 @@ mod tests {
     }
 
     #[test]
+    fn the_secrets_in_grpc_metadata_are_replaced() {
+        for text in [
+            "metadata.authorization = 'Bearer @'",
+            "metadata.authorization = 'Token @'",
+            "metadata = { authorization = '@', x-api-key = '@' }",
+            "metadata.token-bin = '@'\nmetadata.authorization = '{run}'",
+        ] {
+            let with = |value| text.replace('@', value);
+            assert_eq!(cleaned("t.toml", &with("Metad4taValue")), with(STAND_IN));
+        }
+    }
+
+    #[test]
     fn in_doubt_the_whole_file_is_left_out() {
         let many = "CREATE USER a PASSWORD 'b';\n".repeat(FILE_SECRETS_MAX + 1);
         let long = "token ".repeat(LINE_BYTES_MAX);

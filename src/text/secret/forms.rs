@@ -185,7 +185,7 @@ impl Reader {
             at += name.len().max(c.len_utf8());
             let is_default = self.is_in_secret_table && name == "default";
             if !name.is_empty()
-                && is_secret_name(name.trim_end_matches(".default"))
+                && is_secret_name(name.trim_end_matches(".default").trim_end_matches("-bin"))
                 && !name.starts_with("--no-")
                 || is_default
             {
@@ -199,10 +199,12 @@ impl Reader {
                 secrets.extend(value.filter(|it| {
                     !(self.syntax.is_program() && is_constant(name, &text[it.clone()]))
                 }));
-                secrets.extend(password_of_user(text, at));
-            } else {
-                secrets.extend(password_of_user(text, at));
+            } else if name.to_ascii_lowercase().ends_with("authorization") {
+                secrets.extend(
+                    assigned(text, at - name.len()..at).and_then(|it| credentials(text, it)),
+                );
             }
+            secrets.extend(password_of_user(text, at));
         }
         secrets
     }
@@ -265,6 +267,12 @@ impl Reader {
         }
         (is_setting || is_flag || is_variable || is_header).then_some(found)
     }
+}
+
+/// The secret part of an `authorization` header, which has any scheme or, as often in gRPC, none.
+fn credentials(text: &str, value: Range<usize>) -> Option<Range<usize>> {
+    let last = text[value.clone()].rsplit(' ').next()?;
+    has_random_word(last).then(|| value.end - last.len()..value.end)
 }
 
 /// Whether a value in a program is rather a field's name, or a token of a parser or a lock.
