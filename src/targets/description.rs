@@ -34,7 +34,6 @@ use std::time::Duration;
 
 use faultbench_checkers::check::Assume;
 use faultbench_checkers::consistency::Model;
-use faultbench_checkers::registry::model_named;
 #[cfg(feature = "run")]
 use faultbench_stores::store_named;
 use faultbench_workloads::custom::CustomWorkload;
@@ -412,8 +411,7 @@ impl Description {
                 })
             };
             let models = names.iter().map(named).collect::<Result<Vec<_>, _>>()?;
-            let judge =
-                workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
+            let judge = self.built_in_checker(workload);
             judge.map_or(Ok(()), |judge| judge.fits(&models))?;
         }
         Ok(())

@@ -1,8 +1,7 @@
 //! Plans for `compare`: the same faults, operations and consistency models for every store.
 
 use faultbench_checkers::consistency::{MODELS, Model};
-use faultbench_checkers::registry::{ModelKind, model_named};
-use faultbench_workloads::workload_named;
+use faultbench_checkers::registry::ModelKind;
 
 use crate::plan::{Plan, PlanError};
 use crate::series::spec::{RunSpec, claimed};
@@ -46,8 +45,7 @@ impl RunSpec {
         seed: u64,
     ) -> Result<Plan, PlanError> {
         let workload = self.workload.as_deref().unwrap_or("register");
-        let model =
-            workload_named(workload).and_then(|kind| model_named((kind.build)().claim().model));
+        let model = target.built_in_checker(workload);
         let options = RunSpec {
             // No `run` command reproduces this plan.
             asked: Vec::new(),

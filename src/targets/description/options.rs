@@ -93,6 +93,11 @@ fn models(names: &[String]) -> Vec<Model> {
 }
 
 impl Description {
+    /// `None` for the target's own workload, even if it has the name of a built-in one.
+    pub(crate) fn built_in_checker(&self, workload: &str) -> Option<&'static ModelKind> {
+        checker_of(workload).filter(|_| !self.workload.contains_key(workload))
+    }
+
     fn check_promises_of(&self, option: &Choices) -> Result<(), String> {
         for survives in option.survives.values() {
             self.promises_in(survives)?;

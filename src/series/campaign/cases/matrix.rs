@@ -309,8 +309,11 @@ fn control_faults(target: &Description) -> Vec<SingleFault> {
 }
 
 /// Deletes and lifetimes go wrong when the leader has read them from its files, and when clocks
-/// disagree.
+/// disagree. A target's own workload of that name need have neither.
 fn key_value_faults(target: &Description) -> Vec<SingleFault> {
+    if target.workload.contains_key(key_value::NAME) {
+        return Vec::new();
+    }
     let kill = (target.nodes.max > 1).then(|| Request::of(&KILL).on(&ALL));
     let jump = Request::of(&CLOCK)
         .in_mode(&CLOCK_JUMP)
@@ -415,6 +418,24 @@ mod tests {
         let faults = Vec::from_iter(cells.iter().map(|it| &*it.fault.name));
         assert_eq!(faults[..2], ["kill:all", "clock:jump=+30s:one"]);
         assert_eq!(faults.len(), matrix.faults.len() + 1);
+    }
+
+    #[test]
+    fn an_own_workload_named_key_value_is_like_any_other() {
+        let cells = |name: &str| {
+            let text = format!(
+                "nodes = 3
+                client.command = ['client']
+                process = [{{ command = ['store'] }}]
+                workloads = ['{name}']
+                promises.{name} = ['sequential']
+                workload.{name} = {{ model = 'register', ops = [{{ f = 'read' }}] }}"
+            );
+            let target = Description::parse(&text, "own", ".".into()).unwrap();
+            let matrix = Matrix::of(&target, &BTreeMap::new());
+            Vec::from_iter(matrix.cells().iter().map(|it| it.fault.name.clone()))
+        };
+        assert_eq!(cells("key-value"), cells("other"));
     }
 
     #[test]
