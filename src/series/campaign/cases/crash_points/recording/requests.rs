@@ -9,6 +9,7 @@ use crate::faults::request::Request;
 use crate::faults::request_fault::RequestFault::{self, Cut, Drop, Late, Orphan, Reset};
 use crate::faults::trigger::{Event, LOAD, RequestCount, RequestEvent, START_UP, Side};
 use crate::series::campaign::cases::classes::Hit;
+use crate::topology::node::NodeId;
 
 const ERROR: RequestFault = RequestFault::UNAVAILABLE;
 
@@ -26,9 +27,29 @@ fn is_write(event: &RequestEvent) -> bool {
     event.pattern.is_http() && !["GET", "HEAD"].contains(&event.pattern.name())
 }
 
+/// A request counts for its sender's activity. If peers have sent it only to a node that `fault`
+/// has stopped, it is part of that node's return, and a steady load would wait for it in vain.
+fn ascribe_to_return(all: &mut [RequestCount], stopped: &[NodeId], fault: &str) {
+    let to_others = all
+        .iter()
+        .filter(|it| it.during == LOAD && !stopped.contains(&it.to));
+    let steady = Vec::from_iter(to_others.map(|it| it.event.clone()));
+    for seen in all {
+        if seen.during == LOAD && seen.from != NodeId::CLIENTS && !steady.contains(&seen.event) {
+            fault.clone_into(&mut seen.during);
+        }
+    }
+}
+
 impl Recording<'_> {
     pub(super) fn of_requests(&self) -> Vec<CrashPoint> {
-        let all = &self.results.requests;
+        let mut all = self.results.requests.clone();
+        // With roles, a round aims only at the requests that its victim sends.
+        if self.space.target.role.is_empty() {
+            for fault in &self.results.faults {
+                ascribe_to_return(&mut all, &fault.stopped, fault.family);
+            }
+        }
         let mut seen = Vec::from_iter(
             all.iter()
                 .filter(|it| it.during != START_UP && rounds::can_crash(self.space, &it.during)),
@@ -91,6 +112,20 @@ mod tests {
     use super::*;
     use crate::faults::REQUEST;
     use crate::faults::trigger::RequestPattern;
+
+    #[test]
+    fn what_only_a_restarted_node_gets_is_no_part_of_the_load() {
+        let mut all = [("n2", "/ping"), ("n3", "/ping"), ("n3", "/catch-up")].map(|(to, path)| {
+            let seen = serde_json::json!({
+                "during": LOAD, "from": "n1", "to": to, "event": format!("before POST:{path}"),
+                "protocol": "http1", "count": 1,
+            });
+            serde_json::from_str::<RequestCount>(&seen.to_string()).unwrap()
+        });
+        ascribe_to_return(&mut all, &[], "request");
+        ascribe_to_return(&mut all, &[NodeId(2)], "kill");
+        assert_eq!(all.map(|it| it.during), [LOAD, LOAD, "kill"]);
+    }
 
     #[test]
     fn every_fault_is_tried_wherever_it_can_happen() {
