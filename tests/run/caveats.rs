@@ -15,7 +15,6 @@ pub const TESTS: &[Test] = tests![
     a_replica_may_lag_for_most_of_the_deadline,
     an_interrupt_neither_accuses_nor_clears_the_store,
     an_invented_value_is_a_symptom_of_its_own,
-    a_healed_store_must_keep_new_writes => has_not_recovered("drops", "register"),
     a_healed_store_must_keep_new_sums => has_not_recovered("drops", "counter"),
     a_healed_store_must_keep_all_new_writes => has_not_recovered("drops-some", "register"),
     a_healed_store_must_keep_all_new_elements => has_not_recovered("drops-some", "set"),
@@ -25,6 +24,7 @@ pub const TESTS: &[Test] = tests![
     healed_nodes_must_agree_on_the_first_key => has_not_recovered("forgets", "register"),
     [nightly]
     a_loss_does_not_make_a_starved_store_late,
+    a_healed_store_must_keep_new_writes => has_not_recovered("drops", "register"),
 ];
 
 const TARGET: &str = r#"

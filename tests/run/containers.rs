@@ -18,13 +18,9 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     raft_survives_all_faults => raft_is_valid(new_lab()?),
-    raft_survives_all_faults_of_a_plain_user => raft_is_valid(new_lab()?.into_nobodys()?),
     a_virtual_run_repeats,
     power_finds_a_missing_sync_in_a_volume => missing_sync_is_found("volumes = ['/data']"),
     power_finds_a_missing_sync_without_a_volume => missing_sync_is_found(""),
-    power_finds_a_missing_sync_beside_a_volume => missing_sync_is_found("volumes = ['/logs']"),
-    power_finds_a_missing_sync_in_a_nested_bind => missing_sync_is_found(IN_ANOTHERS_BIND),
-    power_finds_a_missing_sync_with_a_reader => missing_sync_is_found(WITH_A_READER),
     a_store_that_syncs_survives_power_cuts,
     faults_reach_a_container_of_another_user,
     an_entrypoint_switches_users => entrypoint_serves(&new_lab()?, &[], None),
@@ -33,6 +29,11 @@ pub const TESTS: &[Test] = tests![
     a_container_sees_what_docker_would_show,
     a_command_enters_a_kept_container,
     a_killed_run_leaves_nothing_and_changes_nothing,
+    [nightly]
+    raft_survives_all_faults_of_a_plain_user => raft_is_valid(new_lab()?.into_nobodys()?),
+    power_finds_a_missing_sync_beside_a_volume => missing_sync_is_found("volumes = ['/logs']"),
+    power_finds_a_missing_sync_in_a_nested_bind => missing_sync_is_found(IN_ANOTHERS_BIND),
+    power_finds_a_missing_sync_with_a_reader => missing_sync_is_found(WITH_A_READER),
 ];
 
 const RUN: [&str; 2] = ["--target=./t.toml", "--image=box=box.tar"];

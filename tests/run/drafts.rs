@@ -11,10 +11,10 @@ use crate::{grpc_client, real};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    of_command_docs,
     of_a_proto_file,
     [nightly]
     of_an_openapi_file,
+    of_command_docs,
 ];
 
 const REDIS: &str = r#"

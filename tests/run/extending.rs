@@ -14,12 +14,10 @@ use crate::trials::{Outcome, Test, skip, tests};
 
 pub const TESTS: &[Test] = tests![
     [slow]
-    raft_shrinks_and_grows => membership(&Lab::new()?, "raft"),
     postgres_survives_vacuum_full,
     a_check_finds_a_diverged_replica,
     mistakes_in_faults_and_checks_do_not_blame_the_store,
     inventory => shop("inventory"),
-    reentrant_lock => shop("reentrant-lock"),
     a_broken_model_is_an_error,
     a_function_that_never_succeeds_is_not_covered,
     [nightly]
@@ -27,6 +25,8 @@ pub const TESTS: &[Test] = tests![
     etcd_shrinks_and_grows => membership(&lab(&["etcd"])?, "etcd"),
     bank_that_opens_accounts => shop("accounts"),
     etcd_survives_its_administration,
+    raft_shrinks_and_grows => membership(&Lab::new()?, "raft"),
+    reentrant_lock => shop("reentrant-lock"),
 ];
 
 fn example(name: &str) -> String {

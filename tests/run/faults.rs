@@ -12,24 +12,24 @@ pub const TESTS: &[Test] = tests![
     overlapping_partitions_keep_their_own_sides,
     [slow]
     a_fault_spans_all_calls_of_a_burst,
-    link_faults_are_observed,
-    cpu_and_memory_faults_are_observed,
     partition_of_a_single_node_cluster_is_skipped,
     clock_faults_are_observed_inside_nodes,
-    clock_jump_exposes_wall_clock_leases,
     mixes_of_faults_are_survived_over_a_wide_network,
-    power_cut_loses_only_unsynced_data,
     loopback_fabric_supports_stream_faults,
     faults_that_loopback_lacks_are_skipped_and_stop_no_node,
     the_kernel_carries_packets_and_drops_them,
     the_kernel_fabric_works_without_root,
     leader_command_and_fault_hooks_are_run,
     node_that_ignores_sigterm_does_not_delay_other_faults,
-    a_new_member_takes_the_place_of_a_lost_one,
     [nightly]
     a_read_of_what_a_burst_has_left_may_outlast_the_timeout,
     upgrade_runs_the_new_binary,
     stream_faults_work_without_root,
+    link_faults_are_observed,
+    cpu_and_memory_faults_are_observed,
+    clock_jump_exposes_wall_clock_leases,
+    power_cut_loses_only_unsynced_data,
+    a_new_member_takes_the_place_of_a_lost_one,
 ];
 
 /// Link faults that are strong enough to hit a busy cluster's packets within one second.

@@ -14,11 +14,11 @@ pub const STORE_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/grpc
 pub const TESTS: &[Test] = tests![
     [slow]
     reflection_describes_a_store_unless_it_has_none,
-    the_serializable_reads_of_etcd_are_stale,
     [nightly]
     a_probe_finds_mistakes_in_the_target_file,
     etcd_is_linearizable,
     keys_expire_in_time,
+    the_serializable_reads_of_etcd_are_stale,
 ];
 
 /// A lab with the Python store's files.

@@ -14,11 +14,12 @@ pub const TESTS: &[Test] = tests![
     a_torn_transfer_is_caught_and_reported,
     [slow]
     results_match_their_schema,
-    kills_and_pauses_overlapping_partitions_are_survived,
     check_and_replay_agree_with_the_run,
     interrupted_run_is_healed_and_checked,
     killing_the_controller_leaves_nothing_but_a_readable_history,
     a_plain_user_needs_no_root,
+    [nightly]
+    kills_and_pauses_overlapping_partitions_are_survived,
 ];
 
 /// A short bank run under partitions.

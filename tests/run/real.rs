@@ -17,16 +17,12 @@ pub const TESTS: &[Test] = tests![
     a_missing_program_is_reported_with_its_package,
     a_node_that_does_not_come_up_shows_its_log,
     [slow]
-    etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
     etcd_has_no_phantoms,
-    the_store_directory_may_have_any_name,
     a_power_cut_reaches_the_files_below_any_name,
     a_replay_opens_a_kept_state_in_its_own_directory,
     zookeeper_clients_reconnect,
     a_holder_keeps_its_lock_after_its_last_call,
-    redis_loses_what_a_deposed_primary_acknowledged,
     no_database_process_outlives_a_killed_run,
-    custom_target_is_checked,
     a_daemon_is_paused_with_its_node,
     a_node_that_answers_while_it_is_stopped_is_not_covered,
     http_and_resp_targets_use_built_in_clients,
@@ -36,6 +32,10 @@ pub const TESTS: &[Test] = tests![
     etcd_keeps_its_promise_of_transactions => etcd_keeps_its_promise("list-append"),
     no_term_of_etcd_has_two_leaders,
     a_serializable_read_of_etcd_is_caught_being_stale,
+    etcd_keeps_its_promise_of_a_register => etcd_keeps_its_promise("register"),
+    the_store_directory_may_have_any_name,
+    redis_loses_what_a_deposed_primary_acknowledged,
+    custom_target_is_checked,
 ];
 
 /// Short faults and gaps, to fit more faults into a short run.
