@@ -66,6 +66,9 @@ pub struct Statistics {
     /// One entry per injected fault.
     #[serde(default)]
     pub exposure: Vec<Exposure>,
+    /// The calls of the load that no fault can explain.
+    #[serde(default, skip_serializing_if = "Undisturbed::is_empty")]
+    pub undisturbed: Undisturbed,
     /// Present only if requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staleness: Option<Staleness>,
@@ -75,6 +78,24 @@ pub struct Statistics {
     pub unmatched: u64,
     /// Nemesis and harness events that were ignored because they had no timestamp.
     pub events_untimed: u64,
+}
+
+/// Nodes are taken to deal with a fault for this long after its end.
+pub const AFTERMATH_NS: i64 = 3_000_000_000;
+
+/// Counts the calls that overlapped neither a fault nor the three seconds after one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Undisturbed {
+    pub completed: u64,
+    /// Those that ended in an error or a timeout.
+    pub unserved: u64,
+}
+
+impl Undisturbed {
+    fn is_empty(&self) -> bool {
+        self.completed == 0
+    }
 }
 
 /// Measures the client activity that could have revealed a violation caused by a fault.
@@ -113,6 +134,9 @@ pub struct Collector {
     observations: u64,
     variety: Variety,
     exposure: Vec<Exposed>,
+    undisturbed: Undisturbed,
+    /// When the last fault's aftermath ends. `None` during a fault, and outside the load.
+    calm_from: Option<i64>,
 }
 
 /// An [`Exposure`] under construction.
@@ -177,6 +201,14 @@ impl Collector {
         if self.timeline.phases().len() > phases {
             self.client_time.clients_leave();
         }
+        self.calm_from = match self.timeline.phases().last() {
+            Some((Phase::Load, begin)) if self.timeline.active().is_empty() => {
+                let last = self.timeline.lifted().last();
+                let end = last.and_then(|it| self.timeline.windows()[*it].end);
+                Some(end.map_or(*begin, |it| it.saturating_add(AFTERMATH_NS)))
+            }
+            _ => None,
+        };
         let observations_before = self.observations;
         let begun = self.timeline.windows().len();
         self.exposure.resize_with(begun, || Exposed {
@@ -227,6 +259,10 @@ impl Collector {
             recorder.complete(op, process, node, &self.active[call.faults as usize]);
         }
         let served = is_served(op);
+        if self.calm_from.is_some() && self.calm_from <= call.begin {
+            self.undisturbed.completed += 1;
+            self.undisturbed.unserved += u64::from(!served);
+        }
         if let Some(time) = op.time {
             let outages = &mut self.outages;
             outages.complete(time, call.node, served, &self.timeline);
@@ -311,6 +347,7 @@ impl Collector {
             observations: self.observations,
             distinct_reads: self.variety.count(),
             exposure,
+            undisturbed: self.undisturbed,
             faults_skipped: self.timeline.skipped(),
             unmatched: self.unmatched,
             events_untimed: self.timeline.untimed(),

@@ -7,6 +7,7 @@ mod finding;
 mod headline;
 mod page;
 mod plot;
+mod service;
 pub mod status;
 mod tolerance;
 mod untested;
@@ -189,10 +190,11 @@ fn without_points(campaign: &Campaign) -> impl Iterator<Item = String> {
     })
 }
 
-/// Says what the campaign did not test, and why it stopped.
+/// Says what the campaign did not test, where the store served badly, and why it stopped.
 fn notes(campaign: &Campaign) -> Vec<String> {
     let mut notes = Vec::from_iter(untested::line(campaign));
     notes.extend(without_points(campaign));
+    notes.extend(service::warnings(campaign));
     for (workload, it) in &campaign.exercised.grammars {
         for (what, names) in [
             ("Never succeeded", &it.never_succeeded),

@@ -235,7 +235,7 @@ impl Record {
             version: results.target_version.clone(),
             shows_at_s: first_shown.map(|nanoseconds| nanoseconds as f64 / 1e9),
             elements: results.report.as_ref().and_then(Elements::of),
-            service: results.statistics.as_ref().map(Service::of),
+            service: Service::of_run(results),
             warnings: results.warnings.clone(),
             faults: BTreeSet::new(),
             facts: None,

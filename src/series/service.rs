@@ -1,7 +1,9 @@
 //! A run's availability statistics, which a gate reports and checks against a case's `minimum`.
 
-use faultbench_checkers::statistics::Statistics;
+use faultbench_checkers::statistics::{Statistics, Undisturbed};
 use serde::{Deserialize, Serialize};
+
+use crate::verdict::results::Results;
 
 /// Availability as seen by the clients.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -17,6 +19,12 @@ pub struct Service {
     pub failovers: u64,
     /// The number of served operations that were invoked during a fault.
     pub served_under_faults: u64,
+    /// Older journals lack this and the next.
+    #[serde(default)]
+    pub undisturbed: Undisturbed,
+    /// The time until all nodes served again after the last fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_ms: Option<u64>,
 }
 
 impl Service {
@@ -36,7 +44,18 @@ impl Service {
                 .filter(|leader| first_fault.is_some_and(|begin| begin <= leader.since))
                 .count() as u64,
             served_under_faults: under_faults.map(|scope| scope.availability.served).sum(),
+            undisturbed: statistics.undisturbed,
+            recovery_ms: None,
         }
+    }
+
+    pub(crate) fn of_run(results: &Results) -> Option<Service> {
+        let statistics = results.statistics.as_ref()?;
+        let has_faults = !statistics.windows.is_empty();
+        Some(Service {
+            recovery_ms: results.times_ms.recovery.filter(|_| has_faults),
+            ..Service::of(statistics)
+        })
     }
 
     /// Formats the statistics: `served 93.1 % of the time, longest outage 1240 ms, led by n3, n1`.

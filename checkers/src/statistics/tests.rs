@@ -156,3 +156,23 @@ fn an_outage_that_is_not_over_lasts_to_the_end() {
     let outage = outages[0].all.expect("an outage is recorded");
     assert_eq!(outage.text(), "2.0 ms, until the history ended");
 }
+
+#[test]
+fn failures_during_a_fault_and_soon_after_it_are_not_undisturbed() {
+    let refused = |recording: &mut Recording, later_ns| {
+        let time = recording.ops.last().unwrap().time.map(|it| it + later_ns);
+        recording.invoke(0, "read", 1).time = time;
+        recording.fail(0, "read", 1).time = time;
+    };
+    let mut recording = Recording::default();
+    recording.phase("load");
+    recording.call(0, "read", 1);
+    for event in ["begin", "end"] {
+        refused(&mut recording, 1);
+        fault(&mut recording, event);
+    }
+    refused(&mut recording, 1);
+    refused(&mut recording, AFTERMATH_NS);
+    let counts = collect(&recording).undisturbed;
+    assert_eq!((counts.completed, counts.unserved), (3, 2));
+}

@@ -2,6 +2,7 @@
 
 use faultbench_checkers::check::report::Finding;
 use faultbench_checkers::history::events::Phase;
+use faultbench_checkers::statistics::AFTERMATH_NS;
 
 use super::Span;
 use crate::verdict::Exit;
@@ -11,8 +12,6 @@ use crate::verdict::results::Results;
 /// A window begins at least this long before its finding, and ends this long after it.
 const BEFORE_NS: i64 = 1_000_000_000;
 const AFTER_NS: i64 = 100_000_000;
-/// Nodes are taken to deal with a fault for this long after its end.
-const AFTERMATH_NS: i64 = 3_000_000_000;
 
 /// The part of a run in which to look for the cause of one failure.
 #[derive(Debug, Clone, PartialEq, Eq)]

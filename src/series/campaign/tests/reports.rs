@@ -148,3 +148,21 @@ fn the_report_claims_nothing_about_what_could_not_be_seen() {
     assert!(page(&campaign).contains("elections ("));
     expect(&campaign, Exit::Valid, &["single requests inside TLS"]);
 }
+
+#[test]
+fn many_failures_without_a_fault_and_a_slow_recovery_are_told_from_the_journal() {
+    let mut night = Night::new(1, &["kill"]);
+    search(&mut night, &[]);
+    for (unserved, recovery_ms, is_told) in [(9, 9_000, false), (40, 23_000, true)] {
+        for run in &mut night.journal {
+            let service = run.service.get_or_insert_default();
+            service.undisturbed.completed = 100;
+            service.undisturbed.unserved = unserved;
+            service.recovery_ms = Some(recovery_ms);
+        }
+        let report = text(&night.merge_as_ended(), "report.html".as_ref());
+        for warning in ["while no fault was active", "recovery was slow"] {
+            assert_eq!(report.contains(warning), is_told, "{report}");
+        }
+    }
+}
