@@ -50,6 +50,24 @@ impl Validity {
     }
 }
 
+/// What a finding rests on, beside the calls that it lists.
+///
+/// Without a basis, the listed calls alone contradict the model. `registry/tests/laws/evidence.rs`
+/// tests this for every model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Basis {
+    /// Any of them may be the one that was harmed, as in a sum.
+    EarlierUpdates,
+    /// No other call has returned the missing element.
+    NeverReturned,
+    /// Other calls show the order of the listed writes.
+    WriteOrder,
+    /// A flush had made the write durable before the crash.
+    Flush,
+    OtherResponses,
+}
+
 /// An anomaly with its evidence.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -68,6 +86,9 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// A larger minimal example would not fit into a table, so it is not added to `ops`.
+    pub(crate) const MINIMAL_LISTED_MAX: usize = 8;
+
     /// Creates a finding about `events`, using the time of the last event.
     pub(crate) fn new(
         anomaly: &'static str,
@@ -110,6 +131,20 @@ impl Finding {
     pub(crate) fn with_all_wrong(self) -> Finding {
         let ops = self.ops.clone();
         self.with_wrong(ops)
+    }
+
+    pub(crate) fn resting_on(mut self, basis: impl Into<Option<Basis>>) -> Finding {
+        self.rest_on(basis.into());
+        self
+    }
+
+    pub(crate) fn rest_on(&mut self, basis: Option<Basis>) {
+        self.add("rests_on", basis.map(|it| serde_json::json!(it)));
+    }
+
+    /// `None` if the listed calls are the whole proof.
+    pub fn basis(&self) -> Option<Basis> {
+        Basis::deserialize(&self.details["rests_on"]).ok()
     }
 
     /// Labels the operations with these completion indices T1, T2 and so on.

@@ -18,6 +18,7 @@ use rustc_hash::FxHashSet;
 use serde_json::{Value as Json, json};
 
 use crate::check::budget::Budget;
+use crate::check::report::{Basis, Finding};
 use crate::history::Span;
 use crate::history::Value;
 
@@ -118,6 +119,20 @@ pub(crate) fn minimal(
         let ops = spans.flat_map(|span| [span.invoked, span.completed]);
         Some(minimal.json(ops, &named))
     })
+}
+
+/// Makes a finding list all calls of its minimal example, or else say that it needs further ones.
+pub(crate) fn cite_minimal(history: &dyn Shrinkable, finding: &mut Finding) {
+    let minimal = finding.details["minimal"]["ops"].as_array();
+    let Some(minimal) = minimal.filter(|it| it.len() <= 2 * Finding::MINIMAL_LISTED_MAX) else {
+        return finding.rest_on(Some(Basis::OtherResponses));
+    };
+    let mut lacking = BTreeSet::from_iter(minimal.iter().filter_map(Json::as_u64));
+    lacking.retain(|it| !finding.ops.contains(it));
+    let ends = (0..history.units()).map(|unit| history.span(unit).completed);
+    finding
+        .ops
+        .splice(..0, ends.filter(|it| lacking.remove(it)));
 }
 
 /// A sub-history that still shows the anomaly.

@@ -10,7 +10,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::check::budget::Budget;
-use crate::check::report::{Finding, Report};
+use crate::check::report::{Basis, Finding, Report};
 use crate::check::sums::Sums;
 use crate::check::words::{Moment, of_key};
 use crate::check::{Checker, OpError, keys};
@@ -161,7 +161,9 @@ fn out_of_bounds(call: &Call, lower: i128, upper: i128, key: &Value) -> Finding 
         "value": call.value,
         "upper": number(upper),
     });
-    Finding::new("out-of-bounds", summary, &[call.at], details).with_title(title)
+    Finding::new("out-of-bounds", summary, &[call.at], details)
+        .with_title(title)
+        .resting_on(Basis::EarlierUpdates)
 }
 
 #[cfg(test)]

@@ -214,7 +214,6 @@ impl Checker for Set {
                 key: self.keys.value(key as u32),
                 verdicts: &verdicts,
                 timeline: &self.timeline,
-                replicas: &self.replicas,
             };
             let found = report.findings.len();
             explainer.explain(&mut report);

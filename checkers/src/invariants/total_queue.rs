@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::check::budget::Budget;
 use crate::check::queues::drained_so_far;
-use crate::check::report::{Finding, Report, Validity};
+use crate::check::report::{Basis, Finding, Report, Validity};
 use crate::check::words::{self, Moment};
 use crate::check::{Checker, OpError, keys};
 use crate::history::CallId;
@@ -40,6 +40,8 @@ pub struct TotalQueue {
     queues: FxHashMap<ValueId, Queue>,
     /// For each pending dequeue or drain, how many enqueues had succeeded when it began.
     open: FxHashMap<usize, usize>,
+    /// For each lost element, the first call that should have returned it.
+    missed_by: FxHashMap<ValueId, Moment>,
 }
 
 /// The queue of one key.
@@ -47,14 +49,31 @@ pub struct TotalQueue {
 struct Queue {
     /// The elements, in the order in which their enqueues succeeded.
     acknowledged: Vec<ValueId>,
-    /// How many of them preceded a successful drain. `None` if there is no such drain.
-    drained: Option<usize>,
-    /// How many preceded a dequeue that found nothing, and after which no element came out.
-    exhausted: usize,
+    /// The successful drains.
+    drains: Vec<Emptied>,
+    /// The dequeues that found nothing, and after which no element came out.
+    exhausted: Vec<Emptied>,
     has_drain: bool,
     /// The number of dequeues with an unknown outcome. Each may have removed an element.
     unseen_dequeues: u64,
     unseen_drains: u64,
+}
+
+/// A call that has left the queue empty.
+#[derive(Clone, Copy)]
+struct Emptied {
+    /// How many enqueues had succeeded when it began.
+    preceding: usize,
+    at: Moment,
+}
+
+impl Emptied {
+    /// Keeps only the first call that each enqueue precedes, so the list is sorted.
+    fn add_to(self, calls: &mut Vec<Emptied>) {
+        if calls.last().is_none_or(|it| it.preceding < self.preceding) {
+            calls.push(self);
+        }
+    }
 }
 
 /// The elements that never came out, by what may have become of them.
@@ -78,6 +97,8 @@ struct Counts {
     lost: u64,
     /// The time of the element's last dequeue. Falls back to the last acknowledged enqueue.
     at: Moment,
+    /// The index of the call that was `at` before.
+    previous: Option<u64>,
 }
 
 impl Counts {
@@ -115,16 +136,20 @@ impl TotalQueue {
                 .saturating_sub((op.f == "dequeue").into());
             queue.unseen_drains = queue.unseen_drains.saturating_sub((op.f == "drain").into());
         }
+        let emptied = Emptied {
+            preceding: preceding.unwrap_or(0),
+            at: Moment::of(op),
+        };
         match (op.f.as_ref(), op.kind, taken) {
-            ("drain", OpType::Ok, _) => queue.drained = queue.drained.max(preceding),
-            ("dequeue", OpType::Ok, []) => {
-                queue.exhausted = queue.exhausted.max(preceding.unwrap_or(0));
-            }
-            ("dequeue", OpType::Ok, _) => queue.exhausted = 0,
+            ("drain", OpType::Ok, _) => emptied.add_to(&mut queue.drains),
+            ("dequeue", OpType::Ok, []) => emptied.add_to(&mut queue.exhausted),
+            ("dequeue", OpType::Ok, _) => queue.exhausted.clear(),
             _ => {}
         }
         for element in taken {
             let counts = self.count(&keys::with(op, element));
+            counts.previous =
+                (counts.dequeued + counts.acknowledged > 0).then_some(counts.at.index);
             counts.dequeued += 1;
             counts.at = Moment::of(op);
         }
@@ -149,13 +174,14 @@ impl TotalQueue {
         let mut out = Vec::from_iter(self.counts.iter().map(|it| it.dequeued));
         for queue in self.queues.values() {
             // Such a queue may seem empty for a while, so a dequeue only stands in for a drain.
-            let owed = if queue.has_drain { queue.drained } else { Some(queue.exhausted) };
+            let emptied = if queue.has_drain { &queue.drains } else { &queue.exhausted };
             let mut gone = Vec::new();
             for (place, element) in queue.acknowledged.iter().enumerate() {
-                match (&mut out[*element as usize], owed) {
+                let next = emptied.get(emptied.partition_point(|it| it.preceding <= place));
+                match (&mut out[*element as usize], next) {
                     (left @ 1.., _) => *left -= 1,
-                    (_, None) => missing.undrained += 1,
-                    (_, Some(owed)) if place < owed => gone.push(*element as usize),
+                    (_, Some(next)) => gone.push((*element, next.at)),
+                    _ if queue.has_drain && emptied.is_empty() => missing.undrained += 1,
                     _ => missing.queued += 1,
                 }
             }
@@ -164,7 +190,9 @@ impl TotalQueue {
                 missing.taken += count;
             } else {
                 missing.lost += count;
-                gone.into_iter().for_each(|it| self.counts[it].lost += 1);
+                gone.iter()
+                    .for_each(|it| self.counts[it.0 as usize].lost += 1);
+                self.missed_by.extend(gone);
             }
         }
         missing
@@ -194,7 +222,20 @@ impl TotalQueue {
                 .map(|(_, id)| words::json(self.elements.value(*id)))
                 .collect();
             let details = json!({ "elements": listed, "count": total });
-            Finding::new(anomaly, summary, &[first.at], details).with_title(title)
+            let missed = self.missed_by.get(id).copied();
+            let events = Vec::from_iter([first.at].into_iter().chain(missed));
+            let mut finding = Finding::new(anomaly, summary, &events, details).with_title(title);
+            finding
+                .ops
+                .splice(..0, first.previous.filter(|it| *it != first.at.index));
+            let is_missing = first.dequeued < first.acknowledged;
+            match missed {
+                Some(call) => finding.with_note(call.index, None, &format!("lacks {element}")),
+                // It may still be queued, so no response is known to be wrong.
+                None if is_missing => finding.with_wrong([]),
+                None => finding,
+            }
+            .resting_on(is_missing.then_some(Basis::NeverReturned))
         });
         (total, finding)
     }

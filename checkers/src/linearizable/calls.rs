@@ -169,6 +169,9 @@ pub(crate) trait CallLog {
     /// The kind of object, such as "register".
     fn object(&self) -> &'static str;
 
+    /// See [`Vocabulary::COMBINES_UPDATES`].
+    fn combines_updates(&self) -> bool;
+
     /// Returns the call without its operation.
     fn call(&self, call: u32) -> Call<()>;
 
@@ -189,6 +192,10 @@ pub(crate) trait CallLog {
 impl<V: Vocabulary> CallLog for Calls<V> {
     fn object(&self) -> &'static str {
         V::OBJECT
+    }
+
+    fn combines_updates(&self) -> bool {
+        V::COMBINES_UPDATES
     }
 
     fn call(&self, call: u32) -> Call<()> {

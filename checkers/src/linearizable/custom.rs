@@ -191,6 +191,7 @@ impl Vocabulary for Cached {
     type Op = Arc<Operation>;
     type Model = Cached;
     const OBJECT: &'static str = "model";
+    const COMBINES_UPDATES: bool = true;
 
     fn model(&self) -> Cached {
         self.clone()

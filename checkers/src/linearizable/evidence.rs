@@ -6,14 +6,14 @@ use serde_json::{Value as Json, json};
 
 use self::headline::Headline;
 use crate::check::budget::Exhausted;
-use crate::check::report::{Finding, Witness};
+use crate::check::report::{Basis, Finding, Witness};
 use crate::check::words;
 use crate::history::Value;
 use crate::linearizable::calls::{Call, CallLog, End};
 use crate::linearizable::minimal::Core;
 use crate::linearizable::model::{Interval, NEVER};
 use crate::linearizable::outcome::{Cause, Stuck, Unfinished};
-use crate::linearizable::vocabulary::Piece;
+use crate::linearizable::vocabulary::{Piece, UNEXPLAINED};
 
 /// The maximum number of concurrent operations listed in one finding.
 const CONCURRENT_MAX: usize = 40;
@@ -162,13 +162,19 @@ impl Explainer<'_> {
             headline.proof.push(self.dead_end(stuck));
         }
         let listed = &concurrent[..concurrent.len().min(CONCURRENT_MAX)];
-        let story = match contradiction {
+        let mut story = match contradiction {
             Some(found) => found.story.clone(),
-            None => {
-                let last_write = evidence.last_write.filter(|op| !listed.contains(op));
-                [&[about], last_write.as_slice(), listed].concat()
-            }
+            None => Vec::from_iter([about].into_iter().chain(evidence.last_write)),
         };
+        let core = evidence.core.as_ref().map(|it| &it.ops[..]);
+        let needed = core.filter(|it| it.len() <= Finding::MINIMAL_LISTED_MAX);
+        // These come last, since a table may leave out the end.
+        let beside = listed.iter().filter(|_| contradiction.is_none());
+        for op in needed.into_iter().flatten().chain(beside) {
+            if !story.contains(op) {
+                story.push(*op);
+            }
+        }
         let mut details = json!({
             "key": self.key(),
             "method": cause.method(),
@@ -189,7 +195,22 @@ impl Explainer<'_> {
         let refused = evidence.refused.iter();
         let refused = refused.filter_map(|call| self.history.refusal(*call));
         finding.ops.extend(refused.map(|refusal| refusal.end.index));
-        finding
+        finding.resting_on(self.basis(evidence, &story))
+    }
+
+    fn basis(&self, evidence: &Evidence<'_>, story: &[u32]) -> Option<Basis> {
+        let end = self.call(evidence.cause.about()).finish;
+        let mut others = (0..self.calls.len() as u32).filter(|it| !story.contains(it));
+        let is_whole = match (&evidence.core, evidence.cause) {
+            (Some(core), _) => core.ops.iter().all(|it| story.contains(it)),
+            (None, Cause::Contradiction(_, found)) => found.fault != UNEXPLAINED,
+            (None, Cause::Stuck(..)) => others.clone().next().is_none(),
+        };
+        let is_earlier = |op| self.call(op).start < end && !self.is_read(op);
+        match self.history.combines_updates() && others.any(is_earlier) {
+            true => Some(Basis::EarlierUpdates),
+            false => (!is_whole).then_some(Basis::OtherResponses),
+        }
     }
 
     /// Builds the finding for a violation of sequential consistency. Its `details` are as in
@@ -208,6 +229,7 @@ impl Explainer<'_> {
             story.truncate(CONCURRENT_MAX);
         }
         self.assemble(NONSEQUENTIAL, self.nonsequential(stuck), &story, details)
+            .resting_on((story.len() < self.calls.len()).then_some(Basis::OtherResponses))
     }
 
     fn assemble(

@@ -18,6 +18,9 @@ pub trait Vocabulary: Send + Sync {
     /// The name of the object in messages, such as "register".
     const OBJECT: &'static str;
 
+    /// Whether a right result may depend on all earlier updates, as a sum does.
+    const COMBINES_UPDATES: bool = false;
+
     fn model(&self) -> Self::Model;
 
     /// Parses an invocation. Fails if the arguments are invalid for the function.

@@ -19,7 +19,7 @@ use super::anomaly;
 use super::calls::{Calls, Recording};
 use super::history::Outcome;
 use crate::check::budget::{Budget, Exhausted, Meter};
-use crate::check::report::{Claim, Finding, NOTHING_TESTED, Report, Validity};
+use crate::check::report::{Basis, Claim, Finding, NOTHING_TESTED, Report, Validity};
 use crate::check::shrink::{FINDINGS_SHRUNK_MAX, Minimal, UNITS_MAX};
 use crate::check::sums::Sums;
 use crate::check::words::{self, Moment};
@@ -305,6 +305,7 @@ impl Counters {
         let details = json!({ "key": words::json(key), "value": read.done.value });
         Finding::new(anomaly(claims[0]), summary, &[read.span.into()], details)
             .with_title("Impossible read")
+            .resting_on(Basis::EarlierUpdates)
     }
 
     /// Every out-of-bounds read, in completion order.
@@ -416,7 +417,9 @@ impl Counters {
             .chain([read])
             .map(|read| read.span.into())
             .collect();
-        Finding::new(anomaly(claim), summary, &reads, details).with_title(title)
+        Finding::new(anomaly(claim), summary, &reads, details)
+            .with_title(title)
+            .resting_on(Basis::EarlierUpdates)
     }
 
     /// Finds a minimal set of calls that reproduces the breach `whole[number]` without introducing

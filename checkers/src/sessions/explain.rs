@@ -39,12 +39,12 @@ impl<D> SessionHistory<D> {
                 ops.push(completed);
             }
         }
-        let last = explanation.units.last().map(|unit| self.span(*unit));
+        let last = explanation.wrong.iter().chain(explanation.units.last());
         Finding {
             anomaly: explanation.anomaly,
             summary: explanation.summary,
             ops,
-            time: last.and_then(|span| span.time),
+            time: last.filter_map(|unit| self.span(*unit).time).max(),
             details: explanation.details,
         }
         .with_title(explanation.title)

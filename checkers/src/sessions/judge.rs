@@ -204,6 +204,9 @@ impl<H: Judged> Judge<'_, H> {
             finding.add("minimal", minimal);
         }
         findings
+            .iter_mut()
+            .for_each(|it| shrink::cite_minimal(history, it));
+        findings
     }
 }
 

@@ -8,9 +8,10 @@ mod shape;
 use serde_json::{Value as Json, json};
 
 pub(crate) use self::shape::headline;
+use super::codes::NIL;
 use super::history::{History, Mop, MopKind, NEVER, Outcome, TxnId};
-use super::{Datatype, Reason, Step};
-use crate::check::report::Finding;
+use super::{Datatype, ReadsReveal, Reason, Step};
+use crate::check::report::{Basis, Finding};
 use crate::check::words;
 use crate::consistency::{Anomaly, AnomalySet, ruled_out};
 use crate::graph::cycles::Edge;
@@ -106,9 +107,15 @@ pub(crate) fn proof(cycle: &[Explained]) -> Vec<String> {
     cycle.iter().map(step).chain([conclusion]).collect()
 }
 
-/// The transactions to blame for a cycle. Prefers transactions that missed a write.
+/// The transactions to blame for a cycle. Prefers transactions that missed a write, and then those
+/// that saw one.
 pub(crate) fn culprits(cycle: &[Explained]) -> Vec<TxnId> {
     let has_miss = cycle.iter().any(|edge| edge.step.kind == RW);
+    let reads = cycle.iter().filter(|edge| edge.step.kind == WR);
+    let readers = Vec::from_iter(reads.map(|edge| edge.step.to));
+    if !has_miss && !readers.is_empty() {
+        return readers;
+    }
     let is_blamed =
         |edge: &&Explained| edge.step.kind == RW || !has_miss || shape::is_lost_update(cycle);
     cycle
@@ -176,12 +183,55 @@ impl<D: Datatype> History<D> {
         });
         let (title, summary) = headline(cycle);
         let summary = self.missed_finished_write(cycle).unwrap_or(summary);
-        let finding = self.finding(anomaly, summary, labels.txns(), details);
+        let readers = cycle
+            .iter()
+            .filter_map(|edge| self.reader_of_order(edge, labels));
+        let readers = Vec::from_iter(readers);
+        let has_read = cycle.iter().any(|edge| matches!(edge.step.kind, RW | WR));
+        let wrong = if has_read || readers.is_empty() { culprits(cycle) } else { readers.clone() };
+        let mut txns = labels.txns().to_vec();
+        for reader in readers {
+            txns.extend((!txns.contains(&reader)).then_some(reader));
+        }
+        let is_inferred = cycle.iter().any(|edge| self.is_order_inferred(edge));
+        let finding = self
+            .finding(anomaly, summary, &txns, details)
+            .resting_on(is_inferred.then_some(Basis::WriteOrder));
         self.with_read_notes(finding, cycle)
             .with_title(title)
             .with_proof(&proof(cycle))
-            .with_wrong(self.completions(&culprits(cycle)))
+            .with_wrong(self.completions(&wrong))
             .with_labels(self.completions(labels.numbered()))
+    }
+
+    /// For a `ww` edge in a collection, a read that has the first write, and lacks the second or else
+    /// lists it later. Prefers one that is listed anyway.
+    fn reader_of_order(&self, edge: &Explained, labels: &Labels) -> Option<TxnId> {
+        let is_shown = edge.step.kind == WW && D::READS_REVEAL == ReadsReveal::Order;
+        let key = edge.reason.key.filter(|_| is_shown)?;
+        let first = self.writes(edge.step.from).find(|it| it.key == key)?;
+        let second = self
+            .writes(edge.step.to)
+            .filter(|it| it.key == key)
+            .last()?;
+        let reads = self.mops.iter().filter(|it| it.key == key);
+        let ordered = reads.filter_map(|read| {
+            let place = |write: &Mop| self.elements(read).iter().position(|it| *it == write.value);
+            let (early, late) = (place(first)?, place(second));
+            let rank = (!labels.txns().contains(&read.txn), late.is_some(), read.txn);
+            late.is_none_or(|it| early < it).then_some(rank)
+        });
+        ordered.min().map(|(.., txn)| txn)
+    }
+
+    /// Whether the edge leads to a write that has replaced a register's value without reading it.
+    fn is_order_inferred(&self, edge: &Explained) -> bool {
+        let reads = |txn| self.reads(txn).filter(|it| Some(it.key) == edge.reason.key);
+        let has_value = match edge.step.kind {
+            RW => reads(edge.step.from).any(|it| it.value != NIL),
+            kind => kind == WW,
+        };
+        D::READS_REVEAL == ReadsReveal::Last && has_value && reads(edge.step.to).next().is_none()
     }
 
     /// Annotates each read in the cycle with the write that the read saw or missed.

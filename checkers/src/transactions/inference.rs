@@ -10,7 +10,7 @@ use super::{Datatype, ReadsReveal};
 use crate::check::Assume;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::kept::Kept;
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::consistency::Anomaly;
 use crate::graph::{GraphBuilder, Kinds, Node};
 use crate::history::sorting::sort_pairs;
@@ -57,7 +57,9 @@ impl Case {
         match anomaly {
             Anomaly::LostUpdate => finding.with_labels(all.clone()).with_wrong(all),
             Anomaly::IncompatibleOrder => finding.with_wrong(all),
-            Anomaly::DirtyUpdate => finding.with_wrong(all.first().copied()),
+            Anomaly::DirtyUpdate => finding
+                .with_wrong(all.first().copied())
+                .resting_on(Basis::OtherResponses),
             _ => finding,
         }
     }

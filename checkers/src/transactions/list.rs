@@ -301,6 +301,16 @@ fn duplicate(key: u32, element: Code, order: &[Code], inference: &mut Inference<
         .get(element)
         .map(|number| inference.mop(number).txn);
     inference.cases.add(Anomaly::DuplicateElements, || {
+        let mut reads = history.mops.iter().filter(|it| it.key == key);
+        let read = reads.find(|it| {
+            history
+                .elements(it)
+                .iter()
+                .filter(|it| **it == element)
+                .count()
+                > 1
+        });
+        let reader = read.map(|it| it.txn).filter(|it| Some(*it) != writer);
         let key = history.key_text(key);
         let element = history.codes.text(element);
         Case {
@@ -308,7 +318,7 @@ fn duplicate(key: u32, element: Code, order: &[Code], inference: &mut Inference<
                 "a read of key {key} returned element {element} twice: {}",
                 history.elements_text(order)
             ),
-            txns: writer.into_iter().collect(),
+            txns: writer.into_iter().chain(reader).collect(),
             details: json!({ "key": key, "element": element }),
         }
     });

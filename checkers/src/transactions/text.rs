@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::codes::Code;
 use super::history::{History, Mop, MopKind, Outcome, TxnId};
 use super::{Datatype, Results};
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::consistency::Anomaly;
 
 /// How many trailing elements of a long collection are shown.
@@ -108,5 +108,6 @@ impl<D: Datatype> History<D> {
             time: ends.max(),
             details,
         }
+        .resting_on((D::READS_REVEAL == super::ReadsReveal::Sum).then_some(Basis::EarlierUpdates))
     }
 }

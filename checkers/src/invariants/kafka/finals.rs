@@ -17,7 +17,7 @@ use super::history::{Done, Entry, History};
 use super::order::Orders;
 use crate::OpType;
 use crate::check::budget::{Exhausted, Meter};
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::history::intern::ValueId;
 
 /// What the consumers of one replica have received.
@@ -98,4 +98,5 @@ fn finding(history: &History, (key, value): Entry, send: &Done, poll: &Done) -> 
     Finding::new("lost-write", summary, &[send.end, poll.end], details)
         .with_title("Lost write")
         .with_wrong([poll.end.index])
+        .resting_on(Basis::NeverReturned)
 }

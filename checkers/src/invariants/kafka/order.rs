@@ -10,7 +10,7 @@ use super::history::{Entry, History};
 use crate::OpType;
 use crate::check::attempts::Origin;
 use crate::check::budget::{Exhausted, Meter};
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::check::words::{self, Moment};
 use crate::history::intern::ValueId;
 
@@ -171,7 +171,7 @@ impl Orders {
                     let details = json!({ "key": key, "value": value, "position": position });
                     Finding::new("lost-write", summary, &ends, details)
                         .with_title("Lost write")
-                        .with_wrong([ends[0].index])
+                        .resting_on(Basis::NeverReturned)
                 });
             }
         }

@@ -37,7 +37,7 @@ impl Read {
         self.shown.iter().map(|word| word.count_ones()).sum()
     }
 
-    fn has(&self, element: u32) -> bool {
+    pub fn has(&self, element: u32) -> bool {
         self.word(element as usize / 64) >> (element % 64) & 1 == 1
     }
 
@@ -272,15 +272,12 @@ impl OneSet {
         }
     }
 
-    /// A reader whose last read still lacks a stale element, and that read.
-    pub fn left_behind(&self, fate: &Fate) -> Option<(u32, ReadOf)> {
-        let mut reads = self
-            .latest_reads
-            .iter()
-            .map(|(it, at)| (*it, &self.reads[*at]));
+    /// The last read of a reader that still lacks a stale element.
+    pub fn left_behind(&self, fate: &Fate) -> Option<ReadOf> {
+        let mut reads = self.latest_reads.values().map(|at| &self.reads[*at]);
         let is_later = |read: &Read| read.of.begin.position > fate.known.position;
-        let found = reads.find(|(_, read)| is_later(read) && !read.has(fate.element));
-        found.map(|(reader, read)| (reader, read.of))
+        let found = reads.find(|read| is_later(read) && !read.has(fate.element));
+        found.map(|read| read.of)
     }
 
     /// Finds a replica whose final read lacks a known element that another replica has.

@@ -8,7 +8,6 @@ use crate::Value;
 use crate::check::report::{Finding, Report};
 use crate::check::words;
 use crate::history::events::Timeline;
-use crate::history::intern::Interner;
 
 pub(super) const ELEMENTS_LISTED_MAX: usize = 20;
 
@@ -17,8 +16,6 @@ pub(super) struct Explainer<'a> {
     pub key: &'a Value,
     pub verdicts: &'a Verdicts,
     pub timeline: &'a Timeline,
-    /// The names of nodes, and the numbers of processes.
-    pub replicas: &'a Interner,
 }
 
 impl Explainer<'_> {
@@ -42,7 +39,7 @@ impl Explainer<'_> {
     }
 
     fn lost(&self, fates: &[Fate]) -> Option<Finding> {
-        // Prefer an element acknowledged by the leader, as it best shows which node lost data.
+        // Prefer an element acknowledged by the leader, as no other node has forwarded its add.
         let rank = |fate: &&Fate| {
             (
                 !fate.by_leader,
@@ -69,15 +66,14 @@ impl Explainer<'_> {
             .iter()
             .filter(|add| add.element == example.element);
         let acknowledged = adds.filter_map(|add| Some(add.end?.event.index)).min();
-        let wrong = acknowledged.unwrap_or(example.known.event.index);
+        let promise = acknowledged.unwrap_or(example.known.event.index);
         let mut finding = self.absent("lost", summary, example, fates);
-        if !finding.ops.contains(&wrong) {
-            finding.ops.insert(0, wrong);
+        if !finding.ops.contains(&promise) {
+            finding.ops.insert(0, promise);
         }
         let finding = finding
             .with_title("Lost write")
-            .with_wrong([wrong])
-            .with_note(wrong, None, note)
+            .with_note(promise, None, note)
             .with_proof(&Losses::of(fates, self.timeline).sentences(self.set));
         Some(finding)
     }
@@ -94,25 +90,20 @@ impl Explainer<'_> {
             example.missed.begin.event
         );
         let finding = self.absent("lost", summary, example, fates);
-        let read = example.missed.end.event.index;
-        Some(finding.with_title("Lost write").with_wrong([read]))
+        Some(finding.with_title("Lost write"))
     }
 
     fn stale(&self, fates: &[Fate]) -> Option<Finding> {
         let rank = |it: &&Fate| (self.set.left_behind(it).is_none(), it.missed.begin.position);
         let example = fates.iter().min_by_key(rank)?;
-        let ending = match self.set.left_behind(example) {
-            None => "The element appeared later".to_owned(),
-            Some((reader, read)) => {
-                let reader = self.replicas.value(reader);
-                let whose = match reader.as_name() {
-                    Some(node) => format!("through {}", node.escape_debug()),
-                    None => format!("by process {reader}"),
-                };
-                let began = read.begin.event;
-                format!("Others saw it later, but the last read {whose}, {began}, still lacks it")
-            }
+        let (missed, ending) = match self.set.left_behind(example) {
+            None => (example.missed, "The element appeared later"),
+            Some(last) => (
+                last,
+                "Others saw it later, but this was the reader's last read",
+            ),
         };
+        let example = &Fate { missed, ..*example };
         let how = if example.acknowledged { "acknowledged" } else { "seen by another read" };
         let summary = format!(
             "{}a read missed element {}, which was {how} {} this read began. {ending}",
@@ -128,8 +119,7 @@ impl Explainer<'_> {
             }
             finding.add("late_ns", Some(most.into()));
         }
-        let read = example.missed.end.event.index;
-        Some(finding.with_title("Stale read").with_wrong([read]))
+        Some(finding.with_title("Stale read"))
     }
 
     /// The parts that findings about lost and stale elements have in common.
@@ -162,7 +152,10 @@ impl Explainer<'_> {
         if let Some(read) = seen {
             finding = finding.with_note(read, None, &format!("contains {element}"));
         }
-        finding.with_note(missed.end.event.index, None, &format!("lacks {element}"))
+        let wrong = missed.end.event.index;
+        finding
+            .with_wrong([wrong])
+            .with_note(wrong, None, &format!("lacks {element}"))
     }
 
     fn shown(

@@ -63,13 +63,42 @@ pub(super) fn contradiction(set: &OneSet) -> Option<Finding> {
     }
     let ops: Vec<Interval<Layers>> = calls.iter().map(|(of, _)| *of).collect();
     let [late, early] = layers::contradiction(&ops)?.map(|at| calls[at as usize].1);
+    Some(out_of_order(set, early, late))
+}
+
+/// `early` ended before `late` began, and yet a read has the effect of `late` without all that
+/// `early` has added or shown.
+fn out_of_order(set: &OneSet, early: Call, late: Call) -> Finding {
+    let lacks = |read: &Read| match early {
+        Call::Add(add) => Some(add.element).filter(|it| !read.has(*it)),
+        Call::Read(other) => missing(&other.shown, &read.shown),
+    };
+    let follows = |read: &&Read| match late {
+        Call::Add(add) => read.has(add.element),
+        Call::Read(other) => other.of == read.of,
+    };
+    let witness = set
+        .reads
+        .iter()
+        .filter(follows)
+        .find_map(|it| Some((it, lacks(it)?)));
     let summary = format!(
         "the results imply that {} took effect before {}, but the latter finished before the \
          former began",
         late.describe(set),
         early.describe(set)
     );
-    Some(finding(summary, &[early, late]).with_title("Writes seen out of order"))
+    let wrong = witness.map_or(early, |(read, _)| Call::Read(read));
+    let found = finding(summary, &[early, late], &[wrong]).with_title("Writes seen out of order");
+    let (Some((read, missed)), Call::Add(add)) = (witness, late) else {
+        return found;
+    };
+    let [seen, missed] = [add.element, missed].map(|it| set.element(it));
+    found.with_note(
+        read.of.end.event.index,
+        None,
+        &format!("contains {seen}, but lacks {missed}"),
+    )
 }
 
 /// An element that is in `shown` but not in `other`.
@@ -101,15 +130,15 @@ fn fork(set: &OneSet, [smaller, larger]: [&Read; 2], missing_there: u32) -> Find
         "one read saw element {one} but not {other}, and another saw {other} but not {one}. The \
          two adds were seen in opposite orders"
     );
-    finding(summary, &reads)
-        .with_title("Long fork")
-        .with_wrong([smaller, larger].map(|read| read.of.end.event.index))
+    finding(summary, &[], &reads).with_title("Long fork")
 }
 
-fn finding(summary: String, calls: &[Call]) -> Finding {
-    let mut events: Vec<words::Moment> = calls.iter().flat_map(|call| call.events()).collect();
+fn finding(summary: String, others: &[Call], wrong: &[Call]) -> Finding {
+    let mut events = Vec::from_iter(others.iter().chain(wrong).flat_map(Call::events));
     events.sort_by_key(|event| event.index);
-    Finding::new("nonlinearizable", summary, &events, json!({}))
+    events.dedup();
+    let ends = wrong.iter().filter_map(|it| it.events().last());
+    Finding::new("nonlinearizable", summary, &events, json!({})).with_wrong(ends.map(|it| it.index))
 }
 
 impl Call<'_> {

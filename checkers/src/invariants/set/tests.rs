@@ -447,19 +447,26 @@ proptest! {
 }
 
 #[test]
-fn a_lost_element_is_blamed_on_the_call_that_promised_it() {
+fn a_lost_element_is_shown_with_its_promise_and_the_read_that_lacks_it() {
     let mut recording = Recording::default();
     recording.invoke(0, "add", 1);
     recording.info(0, "add", 1);
     recording.call(1, "read", Value::List(vec![Value::Int(1)]));
     recording.call(1, "read", Value::List(Vec::new()));
-    let wrong = |recording: &Recording| recording.check("set").findings[0].wrong();
-    assert_eq!(wrong(&recording), [3], "the read that showed the element");
+    let calls = |recording: &Recording| {
+        let finding = recording.check("set").findings.remove(0);
+        (finding.ops[0], finding.wrong())
+    };
+    assert_eq!(
+        calls(&recording),
+        (3, vec![5]),
+        "the read that showed the element"
+    );
     recording.call(1, "add", 2);
     recording.call(1, "read", Value::List(Vec::new()));
     assert_eq!(
-        wrong(&recording),
-        [7],
+        calls(&recording),
+        (7, vec![9]),
         "an acknowledged add is the better example"
     );
 }

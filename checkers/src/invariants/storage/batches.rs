@@ -10,7 +10,7 @@ use std::ops::Range;
 use serde_json::json;
 
 use crate::check::budget::{Exhausted, Meter};
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::check::spelling::{KEY_AS_TEXT, Spelling, key_text};
 use crate::check::words::Moment;
 use crate::{OpType, Value};
@@ -51,6 +51,8 @@ pub struct Batches {
     by_key: BTreeMap<i64, Vec<Write>>,
     /// The number of batches before the last flush or crash.
     settled: usize,
+    /// The number of batches before the last crash.
+    crashed: usize,
     /// The batches that a crash might have taken, but that were read since the last one.
     survivors: BTreeSet<usize>,
 }
@@ -99,6 +101,7 @@ impl Batches {
             batch.exposed_until = end;
         }
         self.settled = end;
+        self.crashed = end;
         self.survivors.clear();
     }
 
@@ -258,6 +261,10 @@ impl Batches {
     }
 
     fn lost(&self, read: &Read, missed: Missed<'_>, found: &Value) -> Finding {
+        let mut writes = self.by_key[&missed.key].iter();
+        let older = writes
+            .rfind(|it| it.value == *found && it.batch < missed.write.batch)
+            .filter(|_| !found.is_nil());
         let found = if found.is_nil() {
             "nothing".to_owned()
         } else {
@@ -267,12 +274,15 @@ impl Batches {
             "{} was acknowledged, but a later read found {found}",
             missed.in_words(self.spelling)
         );
-        let events = [self.all[missed.write.batch].at, read.at];
-        Finding::new("lost-write", summary, &events, self.details(missed.key)).with_note(
-            read.at.index,
-            None,
-            &format!("lacks {}", missed.in_words(self.spelling)),
-        )
+        let writes = older.into_iter().chain([missed.write]);
+        let events = Vec::from_iter(writes.map(|it| self.all[it.batch].at).chain([read.at]));
+        Finding::new("lost-write", summary, &events, self.details(missed.key))
+            .resting_on((missed.write.batch < self.crashed).then_some(Basis::Flush))
+            .with_note(
+                read.at.index,
+                None,
+                &format!("lacks {}", missed.in_words(self.spelling)),
+            )
     }
 
     /// The finding if the read has seen a write whose batch had to be left out.

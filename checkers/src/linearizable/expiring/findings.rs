@@ -7,7 +7,7 @@ use super::calls::{Action, Call, Calls, End};
 use super::key::Key;
 use super::model::{Found, KeyOp, Version};
 use crate::Value;
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::check::words::{self, duration, seconds};
 use crate::history::intern::{NIL, ValueId};
 use crate::linearizable::search::Furthest;
@@ -49,7 +49,12 @@ pub(super) fn wrong_scans(calls: &Calls) -> Vec<Finding> {
             ([&call.key, to, key].map(|it| Value::str(it)), call.process);
         let summary =
             format!("process {process} scanned from {from} to {to}, and got key {row}{how}");
-        Some(finding(WRONG_SCAN, key, summary, &[call]))
+        let note = format!("has key {row}{how}");
+        Some(finding(WRONG_SCAN, key, summary, &[call]).with_note(
+            call.completed.moment.index,
+            None,
+            &note,
+        ))
     };
     calls.all.iter().filter_map(wrong).collect()
 }
@@ -68,11 +73,11 @@ pub(super) fn unwritten(key: &Key<'_>) -> Option<Finding> {
         match key.calls.iter().find(|it| it.written() == Some(value)) {
             Some(write) => {
                 let summary = format!("{claim}, though its `{}` was reported as failed", write.f());
-                finding(DIRTY, key.name, summary, &[write, reader])
+                key.finding(DIRTY, summary, &[write, reader])
             }
             None => {
                 let summary = format!("{claim}, but no client wrote that value to that key");
-                finding(UNWRITTEN, key.name, summary, &[reader])
+                key.finding(UNWRITTEN, summary, &[reader])
             }
         },
     )
@@ -108,11 +113,27 @@ pub(super) fn stuck(key: &Key<'_>, furthest: &Furthest<Option<Version>>) -> Find
             key.claim(wrong)
         );
         let story = Vec::from_iter(case.iter().map(|it| it.last).chain([wrong]));
-        finding(IMPOSSIBLE, key.name, summary, &story)
+        key.finding(IMPOSSIBLE, summary, &story)
+            .resting_on(Basis::OtherResponses)
     })
 }
 
 impl<'a> Key<'a> {
+    /// A table may cut this key's row out of a long scan, so a note repeats it.
+    fn finding(&self, kind: Kind, summary: String, story: &[&Call]) -> Finding {
+        let key = Value::str(self.name);
+        let scans = story
+            .iter()
+            .filter(|it| matches!(it.action, Action::Scan { .. }));
+        scans.fold(finding(kind, self.name, summary, story), |finding, scan| {
+            let note = match scan.seen(self.name) {
+                None | Some(NIL) => format!("lacks key {key}"),
+                Some(value) => format!("has {} in key {key}", self.text(value)),
+            };
+            finding.with_note(scan.completed.moment.index, None, &note)
+        })
+    }
+
     fn text(&self, value: ValueId) -> String {
         match self.history.values.value(value).to_string().as_str() {
             "0" => "0 (the empty string)".to_owned(),
@@ -221,9 +242,11 @@ impl Case<'_> {
                 && it.seen(self.key.name) == Some(self.held)
         };
         // Then it has not expired.
-        if self.key.calls.iter().any(sees_it_later) {
+        if let Some(later) = self.key.calls.iter().copied().find(sees_it_later) {
             let what = format!("it had the value {}", self.key.text(self.held));
-            return Some(self.despite(MISSING, write, self.last, &what));
+            let mut finding = self.despite(MISSING, write, self.last, &what);
+            finding.ops.insert(0, later.completed.moment.index);
+            return Some(finding);
         }
         let limit = format!("it had to stay until {}", seconds(earliest_ns));
         let age_ns = now_ns.saturating_sub(write.invoked.ns);
@@ -235,7 +258,8 @@ impl Case<'_> {
     fn despite(&self, kind: Kind, write: &Call, earlier: &Call, what: &str) -> Finding {
         let before = words::before(Some(earlier.completed.ns), Some(self.wrong.invoked.ns));
         let summary = format!("{}, though {what} {before}", self.key.claim(self.wrong));
-        finding(kind, self.key.name, summary, &[write, earlier, self.wrong])
+        self.key
+            .finding(kind, summary, &[write, earlier, self.wrong])
     }
 
     fn mistimed(&self, kind: Kind, write: &Call, age_ns: i64, limit: &str) -> Option<Finding> {
@@ -253,7 +277,7 @@ impl Case<'_> {
             "if the store promises less, say so under `expiry` in its target file".to_owned(),
         ];
         let story = [write, self.key.proof_of(write).unwrap_or(write), self.wrong];
-        let mut finding = finding(kind, self.key.name, summary, &story).with_proof(&proof);
+        let mut finding = self.key.finding(kind, summary, &story).with_proof(&proof);
         finding.add("tolerance", Some(json!(self.key.lifetimes.tolerance)));
         Some(finding)
     }

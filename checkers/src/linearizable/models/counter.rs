@@ -68,6 +68,7 @@ impl Vocabulary for Counters {
     type Op = CounterOp;
     type Model = Counter;
     const OBJECT: &'static str = "counter";
+    const COMBINES_UPDATES: bool = true;
 
     fn model(&self) -> Counter {
         Counter {

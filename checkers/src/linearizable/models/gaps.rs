@@ -70,6 +70,18 @@ pub(super) fn out_of_order(late: u32, early: u32, evidence: &str) -> Contradicti
     found
 }
 
+/// Blames the read that puts the update `late` ahead of `early`, which had finished before.
+pub(super) fn read_out_of_order(read: u32, late: u32, early: u32) -> Contradiction {
+    let mut found = unexplained(read, &[late], "it puts");
+    found.story.push(early);
+    found.reason.extend([
+        Piece::text(" ahead of the "),
+        Piece::Operation(early),
+        Piece::text(", which had finished before the former began"),
+    ]);
+    found
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,10 +111,10 @@ mod tests {
         recording.call(2, "read", crate::Value::List(vec![2.into(), 1.into()]));
         let summary = &recording.check("log").findings[0].summary;
         assert!(
-            summary.contains("it began after the append of 1 by process 0"),
+            summary.contains("ahead of the append of 1 by process 0"),
             "{summary}"
         );
-        let end = " had finished, but the log shows the opposite order";
-        assert!(summary.ends_with(end), "{summary}");
+        assert!(summary.starts_with("process 2 read [2 1]"), "{summary}");
+        assert!(summary.contains("it puts the append of 2"), "{summary}");
     }
 }

@@ -128,6 +128,7 @@ impl Vocabulary for MultiRegisters {
     type Op = MultiRegisterOp;
     type Model = MultiRegister;
     const OBJECT: &'static str = "multi-register";
+    const COMBINES_UPDATES: bool = true;
 
     fn model(&self) -> MultiRegister {
         self.object.clone()

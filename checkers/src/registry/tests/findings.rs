@@ -32,7 +32,7 @@ const CASES: &[Case] = &[
         title: "Lost write",
         summary: "the store acknowledged element 1 and then lost it. Every read that began at 0.004 s \
              or later lacks the element",
-        wrong: &[1],
+        wrong: &[5],
     },
     Case {
         checker: "register",

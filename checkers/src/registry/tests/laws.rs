@@ -1,5 +1,6 @@
 //! Laws that hold for every model of the registry. A new model needs only a [sample](samples).
 
+mod evidence;
 mod exceptions;
 mod history;
 mod samples;
@@ -218,15 +219,26 @@ struct Disturbance {
     odd_values: Vec<&'static str>,
 }
 
+type Law = fn(&ModelKind, &Sample, &Disturbance) -> Option<String>;
+
 /// Each case goes through all models and claims, so there are fewer than usual.
-fn holds_for_all(law: fn(&ModelKind, &Sample, &Disturbance) -> Option<String>) {
+fn holds_for_all(law: Law) {
     let usual = ProptestConfig::default();
+    holds_in(
+        ProptestConfig {
+            cases: usual.cases.div_ceil(16),
+            ..usual
+        },
+        law,
+    );
+}
+
+fn holds_in(cases: ProptestConfig, law: Law) {
     let mut runner = TestRunner::new(ProptestConfig {
-        cases: usual.cases.div_ceil(16),
         // A breach prints its own history, which is short.
         max_shrink_iters: 0,
         failure_persistence: None,
-        ..usual
+        ..cases
     });
     let odd_values = subsequence(&ODD_VALUES, 3).prop_shuffle();
     let drawn = (

@@ -166,6 +166,23 @@ impl History {
         self.of_read(guarantee, title, summary, units, read)
     }
 
+    /// A read that has an add of `first`, and lacks one of `second` or else lists it later.
+    fn reader_of_order(&self, first: u32, second: u32) -> Option<u32> {
+        let reads = (0..self.units() as u32).flat_map(|unit| self.reads_of(unit));
+        let reads = reads.filter(|it| self.adds_of(second).iter().any(|add| add.key == it.key));
+        let ordered = reads.filter_map(|read| {
+            let place = |unit| {
+                self.shown(read)
+                    .iter()
+                    .position(|it| self.add(*it).unit == unit)
+            };
+            let (early, late) = (place(first)?, place(second));
+            late.is_none_or(|it| early < it)
+                .then_some((late.is_some(), read.unit))
+        });
+        ordered.min().map(|(_, unit)| unit)
+    }
+
     /// Explains a cycle in which each operation must precede the next. Skips auxiliary graph nodes.
     fn cycle(&self, cycle: &[Edge]) -> Finding {
         let is_unit = |unit: u32| (unit as usize) < self.units();
@@ -187,7 +204,19 @@ impl History {
                 _ => format!("a read saw the add by {from} but not the next add in this cycle"),
             });
         }
-        let ends = units.iter().filter_map(|unit| self.span(*unit).time);
+        let edges = cycle.iter().filter(|edge| is_unit(edge.from));
+        let readers = edges
+            .zip(units.iter().cycle().skip(1))
+            .filter_map(|(edge, next)| match edge.kind {
+                PROCESS => None,
+                WR => Some(*next),
+                _ => self.reader_of_order(edge.from, *next),
+            });
+        let readers = Vec::from_iter(readers);
+        let ends = units
+            .iter()
+            .chain(&readers)
+            .filter_map(|unit| self.span(*unit).time);
         Finding {
             time: ends.max(),
             ..self.finding(Explanation {
@@ -199,8 +228,8 @@ impl History {
                     units.len()
                 ),
                 proof: sentences.clone(),
-                wrong: units.clone(),
-                units,
+                units: [&units[..], &readers].concat(),
+                wrong: if readers.is_empty() { units.clone() } else { readers.clone() },
                 details: json!({ "steps": sentences }),
             })
         }

@@ -394,8 +394,11 @@ impl<'a, 'h> Placing<'a, 'h> {
             history.txn_name(stuck)
         );
         let details = json!({ "transactions": [history.txn_json(stuck)], "placed": placed });
+        // If it has read nothing, the search does not know whose sum is wrong.
+        let wrong = history.reads(stuck).next().map(|it| it.txn);
         history
             .finding(anomaly, summary, &[stuck], details)
+            .with_wrong(history.completions(wrong.as_slice()))
             .with_title("No serial order")
     }
 }

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::search::{self, Read, Stuck, Unit, Write};
 use crate::check::budget::Meter;
-use crate::check::report::Finding;
+use crate::check::report::{Basis, Finding};
 use crate::check::shrink::least;
 use crate::graph::{PROCESS, REALTIME};
 use crate::transactions::Register;
@@ -157,5 +157,6 @@ pub(super) fn finding(
         .finding(method.anomaly, summary, labels.txns(), details)
         .with_title(title)
         .with_wrong(history.completions(&readers))
+        .resting_on((labels.txns().len() < history.txns.len()).then_some(Basis::OtherResponses))
         .with_labels(history.completions(labels.numbered()))
 }

@@ -37,7 +37,9 @@ fn explain(
     details["pattern"] = found.anomaly.into();
     details["transactions"] = txns.iter().map(|txn| history.txn_json(*txn)).collect();
     Finding {
-        time: found.units.last().and_then(|unit| units.span(*unit).time),
+        time: (found.wrong.iter().chain(found.units.last()))
+            .filter_map(|unit| units.span(*unit).time)
+            .max(),
         ..history.finding(anomaly, found.summary, &txns, details)
     }
     .with_title(found.title)

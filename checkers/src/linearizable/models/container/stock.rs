@@ -53,7 +53,9 @@ impl Stock {
         let summary = format!("process {} got element {element}, but {why}", take.process);
         let details = json!({ "element": words::json(element) });
         let anomaly = if supply == 0 { "unexpected" } else { "duplicated" };
-        Finding::new(anomaly, summary, &[take.at], details).with_title("Impossible result")
+        let takes = self.takes.iter().filter(|it| it.element == take.element);
+        let events = Vec::from_iter(takes.take(supply as usize + 1).map(|it| it.at));
+        Finding::new(anomaly, summary, &events, details).with_title("Impossible result")
     }
 }
 

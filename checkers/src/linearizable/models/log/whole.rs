@@ -9,7 +9,7 @@ use crate::check::budget::{Exhausted, Meter};
 use crate::history::intern::{NIL, ValueId};
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::{out_of_order, unexplained};
+use crate::linearizable::models::gaps::{out_of_order, read_out_of_order, unexplained};
 use crate::linearizable::models::log::LogOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -50,9 +50,29 @@ pub(super) fn decide(
         layered.push(op.with(layers));
     }
     Ok(Some(direct(match layers::contradiction(&layered) {
-        Some([late, early]) => Err(out_of_order(late, early, "the log shows")),
+        Some([late, early]) => Err(blame(ops, late, early)),
         None => Ok(order.then(|| layers::order(&layered))),
     })))
+}
+
+/// An append that returns no offset cannot be wrong, so a read that shows it is blamed.
+fn blame(ops: &[Interval<LogOp>], late: u32, early: u32) -> Contradiction {
+    let shows_it = |at: &u32| match (&ops[late as usize].op, &ops[*at as usize].op) {
+        (LogOp::Append(value, None), LogOp::Read(shown)) => shown.contains(value),
+        (LogOp::Append(value, None), LogOp::Get(_, shown)) => shown == value,
+        _ => false,
+    };
+    if shows_it(&early) {
+        return unexplained(
+            early,
+            &[late],
+            "it ended before one of its elements was appended; see",
+        );
+    }
+    match (0..ops.len() as u32).find(shows_it) {
+        Some(read) => read_out_of_order(read, late, early),
+        None => out_of_order(late, early, "the log shows"),
+    }
 }
 
 fn direct(outcome: Result<Option<Vec<u32>>, Contradiction>) -> Direct {

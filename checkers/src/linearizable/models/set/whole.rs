@@ -11,7 +11,7 @@ use crate::history::intern::ValueId;
 use crate::history::sorting::sort_by_number;
 use crate::linearizable::layers::{self, LAST, Layers};
 use crate::linearizable::model::Interval;
-use crate::linearizable::models::gaps::{out_of_order, unexplained};
+use crate::linearizable::models::gaps::{out_of_order, read_out_of_order, unexplained};
 use crate::linearizable::models::set::SetOp;
 use crate::linearizable::vocabulary::{Contradiction, Direct};
 
@@ -34,7 +34,19 @@ pub(super) fn decide(
                 let reason = "it missed an element that was already in the set; see";
                 Err(unexplained(late, &[early], reason))
             }
-            Some([late, early]) => Err(out_of_order(late, early, "the reads show")),
+            Some([late, early]) => {
+                // The reads in the layer after an add are the smallest that show it.
+                let next = layered[late as usize].op[1] + 1;
+                Err(match layered.iter().position(|it| it.op == [next; 2]) {
+                    _ if matches!(ops[early as usize].op, SetOp::Read(_)) => unexplained(
+                        early,
+                        &[late],
+                        "it ended before one of its elements was added; see",
+                    ),
+                    Some(read) => read_out_of_order(read as u32, late, early),
+                    None => out_of_order(late, early, "the reads show"),
+                })
+            }
             None => Ok(order.then(|| layers::order(&layered))),
         },
     };

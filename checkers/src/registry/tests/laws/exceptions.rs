@@ -1,5 +1,6 @@
 //! Where a law does not hold, and why.
 
+use crate::check::report::{Basis, Finding};
 use crate::consistency::{Anomaly, Model, breaks};
 use crate::registry::{Judged, ModelKind};
 
@@ -113,4 +114,23 @@ pub fn blank_read(kind: &ModelKind) -> Option<&'static str> {
         _ if has("delete-min") => "delete-min nil",
         _ => return None,
     })
+}
+
+/// Whether a call says how the others are to be read, so that no finding needs to list it.
+pub fn is_declaration(f: &str) -> bool {
+    matches!(f, "open" | "assign" | "subscribe" | "revision")
+}
+
+/// Whether a finding is only told beside a violation, and is none itself.
+pub fn is_remark(kind: &ModelKind, finding: &Finding) -> bool {
+    kind.name == "total-queue"
+        && matches!(
+            finding.title(),
+            Some("Missing element" | "Duplicate element")
+        )
+}
+
+/// A search among sums can fail without learning which of them is wrong.
+pub fn may_mark_nothing(finding: &Finding) -> bool {
+    finding.title() == Some("No serial order") && finding.basis() == Some(Basis::EarlierUpdates)
 }

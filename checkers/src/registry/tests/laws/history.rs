@@ -105,6 +105,19 @@ pub fn claims(kind: &ModelKind) -> Vec<Option<Model>> {
 
 /// `None` if the checker refuses the history.
 pub fn judge(kind: &ModelKind, claim: Option<Model>, history: &Recording) -> Option<Report> {
+    let budget = Budget {
+        workers: &NoShrinking,
+        ..Budget::unlimited()
+    };
+    judge_within(kind, claim, history, &budget)
+}
+
+pub fn judge_within(
+    kind: &ModelKind,
+    claim: Option<Model>,
+    history: &Recording,
+    budget: &Budget,
+) -> Option<Report> {
     let params = Params {
         consistency: Vec::from_iter(claim),
         ..Params::default()
@@ -118,10 +131,7 @@ pub fn judge(kind: &ModelKind, claim: Option<Model>, history: &Recording) -> Opt
         .iter()
         .try_for_each(|op| check.push(op).map(drop))
         .ok()?;
-    let mut report = check.finish(&Budget {
-        workers: &NoShrinking,
-        ..Budget::unlimited()
-    });
+    let mut report = check.finish(budget);
     report.require_an_update();
     Some(report)
 }
