@@ -285,7 +285,12 @@ impl LogsArgs {
         let history = history.into_iter().flatten();
         let history = history.map_while(|op| op.map_err(|it| *damage = Some(it.to_string())).ok());
         let history = history.take_while(|op| op.time.is_none_or(|time| time <= *span.end()));
-        Ok(history.filter_map(move |op| {
+        // The findings leave out the nodes if the clients choose theirs without reporting them.
+        let explanations = results.iter().flat_map(|it| &it.explanations);
+        let cited = explanations.flat_map(|it| &it.operations);
+        let lacks_nodes = cited.map(|it| it.node.is_some()).max() == Some(false);
+        Ok(history.filter_map(move |mut op| {
+            op.node.take_if(|_| lacks_nodes);
             let is_in = op.time.is_some_and(|time| span.contains(&time));
             let is_wanted = |events: &Events, number| match calls {
                 Calls::All => is_in,

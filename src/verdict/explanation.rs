@@ -8,7 +8,7 @@ pub mod operations;
 use std::collections::BTreeMap;
 
 use faultbench_checkers::check::assertions;
-use faultbench_checkers::check::report::Finding;
+use faultbench_checkers::check::report::{Basis, Finding};
 use faultbench_checkers::check::spelling::Spelling;
 use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::registry::Words;
@@ -98,7 +98,7 @@ impl Context<'_> {
                 are_known = are_known || own.entry(client).or_insert_with(|| node.clone()) != node;
             }
         });
-        let mut found = operations::find(history, self.words, wanted);
+        let mut found = operations::find_whole(history, self.words, wanted);
         for operation in found.iter_mut().filter(|_| !are_known) {
             operation.node = None;
         }
@@ -115,13 +115,14 @@ impl Context<'_> {
             let indices = operation.indices;
             if indices.iter().any(|index| events.contains(index)) {
                 let label = indices.iter().find_map(|index| finding.label(*index));
-                explanation.operations.push(Operation {
+                let shown = Operation {
                     label: label.map(str::to_owned),
                     wrong: indices.iter().any(|index| wrong.contains(index)),
                     steps: relevant_steps(operation, finding),
                     notes: notes(operation, finding),
                     ..operation.clone()
-                });
+                };
+                explanation.operations.push(shown.with_first_steps());
             }
         }
         let subjects = subjects(&explanation.operations, finding);
@@ -152,7 +153,11 @@ impl Explanation {
         Explanation {
             anomaly: finding.anomaly.to_owned(),
             title: title.to_owned(),
-            text: format!("{}.", finding.summary),
+            text: format!(
+                "{}.{}",
+                finding.summary,
+                finding.basis().map_or("", in_words)
+            ),
             requests: Requests::of_finding(finding),
             ..Explanation::default()
         }
@@ -172,6 +177,17 @@ impl Explanation {
                     .unwrap_or_else(|| Explanation::bare(finding)),
             )
         })
+    }
+}
+
+/// A sentence with a leading space.
+fn in_words(basis: Basis) -> &'static str {
+    match basis {
+        Basis::EarlierUpdates => " This also rests on earlier updates that are not listed.",
+        Basis::NeverReturned => " This also rests on no other call having returned it.",
+        Basis::WriteOrder => " This also rests on the order of writes that other operations show.",
+        Basis::Flush => " This also rests on a flush that had made the write durable.",
+        Basis::OtherResponses => " This also rests on responses that are not listed.",
     }
 }
 

@@ -41,7 +41,7 @@ pub fn named(report: &Report) -> Vec<u64> {
     let findings = report.findings.iter();
     let named = findings.flat_map(|finding| {
         let ops = finding.ops.iter().copied().take(FAILURE_OPS_MAX);
-        ops.chain(about(finding))
+        ops.chain(about(finding)).chain(finding.wrong().pop())
     });
     let mut named: Vec<u64> = named.collect();
     named.sort_unstable();
@@ -91,7 +91,9 @@ fn failure(finding: &Finding, rows: &BTreeMap<u64, u32>) -> Failure {
             None => beyond.push(*index),
         }
     }
-    ops.extend(about.filter(|row| !ops.contains(row)));
+    for row in about.into_iter().chain(wrong.last().copied()) {
+        ops.extend((!ops.contains(&row)).then_some(row));
+    }
     let states = finding.details["possible_states"]
         .as_array()
         .filter(|_| about == stuck);

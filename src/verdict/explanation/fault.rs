@@ -1,8 +1,11 @@
 //! Describes when a finding occurred relative to the faults. The text never claims a cause.
 
-use faultbench_checkers::check::report::Finding;
+mod loss;
+
+use faultbench_checkers::check::report::{Basis, Finding};
 use faultbench_checkers::history::events::FaultWindow;
 
+use self::loss::Loss;
 use super::Context;
 use super::operations::{Operation, cell, shortened};
 use crate::faults::effects::{Device, Effects};
@@ -22,80 +25,29 @@ impl Context<'_> {
         operations: &[Operation],
         finding: &Finding,
     ) -> Option<String> {
-        let (begin, end) = whole_span(operations)?;
-        let whole = (
-            begin,
-            finding
-                .time
-                .map_or(end, |time| time.clamp(begin, end.max(begin))),
-        );
-        let mut named = Vec::new();
-        if let Some(sentence) = self.after_the_restart(finding) {
+        let whole = harm_span(operations, finding)?;
+        let loss = Loss::of(finding, operations);
+        if let Some(sentence) = loss.and_then(|it| self.after_the_restart(it)) {
             return Some(sentence);
         }
-        let sentence = self.before_the_loss(operations, finding, &mut named);
+        let mut named = Vec::new();
+        let suspects = loss.map_or_else(|| operations.to_vec(), Loss::suspects);
+        let sentence = loss.and_then(|it| self.before_the_loss(it, &mut named));
         let sentence = sentence.or_else(|| self.during_the_add(operations, finding, &mut named));
-        let mut sentence =
-            sentence.or_else(|| self.most_relevant(operations, whole, &mut named))?;
+        let mut sentence = sentence.or_else(|| self.most_relevant(&suspects, whole, &mut named))?;
+        sentence.extend(loss.and_then(|_| self.harmless_cut(&named)));
         let windows = self.statistics.windows.iter();
-        let others = windows.filter(|it| overlaps(it, whole) && !named.contains(&it.fault));
-        let told = named
-            .iter()
-            .copied()
-            .chain(others.clone().map(|it| it.fault));
-        let discarded = told
-            .filter_map(|fault| self.discarded(fault, operations))
-            .next();
-        if let Some(others) = list(others) {
-            sentence += &format!(" Also between these operations: {others}.");
-        }
-        Some(sentence + &discarded.unwrap_or_default())
-    }
-
-    /// For an element that had outlasted all faults, names the restart in the sequel.
-    fn after_the_restart(&self, finding: &Finding) -> Option<String> {
-        let restarted = self.restarted_ns.filter(|it| Some(*it) < finding.time)?;
-        let seen = finding.details["last_seen_ns"].as_i64();
-        let good = seen.max(finding.details["known_ns"].as_i64())?;
-        let has_outlasted = self.statistics.windows.iter().all(|it| it.begin < good);
-        (finding.anomaly == "lost" && has_outlasted && good < restarted).then(|| {
-            let last = if seen.is_some() { "the last good read" } else { "the write" };
-            format!(
-                "Between {last} and the first bad read, {}",
-                restart(restarted)
-            )
-        })
-    }
-
-    /// For an element that was there and then was gone, names the fault that stopped a node in
-    /// between. A write to an isolated node was in doubt from the start, and is left to the caller.
-    fn before_the_loss(
-        &self,
-        operations: &[Operation],
-        finding: &Finding,
-        named: &mut Vec<u64>,
-    ) -> Option<String> {
-        let seen = finding.details["last_seen_ns"].as_i64();
-        let known = finding.details["known_ns"].as_i64();
-        let span = (seen.max(known)?, finding.time?);
-        let was_isolated = operations
-            .iter()
-            .any(|op| op.wrong && self.isolation(op).is_some());
-        let between = |is_harsh: fn(&FaultRecord) -> bool| {
-            let mut windows = self.statistics.windows.iter();
-            windows.find(|it| {
-                (span.0..=span.1).contains(&it.begin) && self.record(it).is_some_and(is_harsh)
-            })
-        };
-        let stop = || between(|it| !it.stopped.is_empty()).filter(|_| !was_isolated);
-        let window = between(|it| !it.discarded.is_empty()).or_else(stop);
-        let window = window.filter(|_| finding.anomaly == "lost")?;
-        named.push(window.fault);
-        let good = if seen.is_some() { "the last good read" } else { "the write" };
-        Some(format!(
-            "Fault between {good} and the first bad read: {}.",
-            describe(window)
-        ))
+        let unnamed = windows.filter(|it| it.begin <= whole.1 && !named.contains(&it.fault));
+        let (others, mut earlier): (Vec<_>, Vec<_>) = unnamed.partition(|it| overlaps(it, whole));
+        earlier.retain(|_| may_be_older(operations, finding));
+        earlier.reverse();
+        named.extend(others.iter().map(|it| it.fault));
+        let discarded = named.iter().find_map(|it| self.discarded(*it, operations));
+        let others = list(others.into_iter());
+        sentence.extend(others.map(|it| format!(" Also between these operations: {it}.")));
+        sentence.extend(discarded);
+        sentence.extend(list(earlier.into_iter()).map(|it| format!(" Earlier faults: {it}.")));
+        Some(sentence)
     }
 
     /// For a duplicate, names the first fault that began while the element was being added.
@@ -261,13 +213,14 @@ impl Context<'_> {
         let since_missed = missed.and_then(|op| op.begin_ns.zip(wrong.end_ns));
         let mut windows = self.statistics.windows.iter();
         let was_active = windows.any(|it| since_missed.is_some_and(|span| overlaps(it, span)));
+        let write = Loss::of(finding, operations).map(|it| it.write);
         let under = format!("under a {} fault", first.family);
         [
             (
                 could_not_know,
                 "of a write made during the node's isolation",
             ),
-            (isolation(wrong).is_some(), "on an isolated node"),
+            (write.and_then(isolation).is_some(), "on an isolated node"),
             (
                 missed_was_isolated && isolation(wrong).is_none(),
                 "after a call to an isolated node",
@@ -293,9 +246,11 @@ impl Context<'_> {
             .windows
             .iter()
             .filter(|it| is_during(it, op));
-        let is_write = op.steps.iter().all(|(_, answer)| answer == "ok");
-        (is_write && node != leader && self.are_peers(node, leader) && !active.any(separates))
-            .then_some(leader)
+        (op.is_acknowledged_write()
+            && node != leader
+            && self.are_peers(node, leader)
+            && !active.any(separates))
+        .then_some(leader)
     }
 
     fn stops(&self, window: &FaultWindow, node: Option<&str>) -> bool {
@@ -416,9 +371,25 @@ fn span(operation: &Operation) -> Option<(i64, i64)> {
     Some((begin, operation.end_ns.unwrap_or(begin)))
 }
 
-fn whole_span(operations: &[Operation]) -> Option<(i64, i64)> {
+/// The time in which the harm was done, for every kind of finding: from its first call until the
+/// wrong response was given.
+fn harm_span(operations: &[Operation], finding: &Finding) -> Option<(i64, i64)> {
     let spans = operations.iter().filter_map(span);
-    spans.reduce(|all, span| (all.0.min(span.0), all.1.max(span.1)))
+    let (begin, end) = spans.reduce(|all, span| (all.0.min(span.0), all.1.max(span.1)))?;
+    let wrong = operations.iter().filter(|op| op.wrong);
+    let shown = wrong.filter_map(|op| op.end_ns).chain(finding.time).max();
+    Some((
+        begin,
+        shown.map_or(end, |it| it.clamp(begin, end.max(begin))),
+    ))
+}
+
+/// Whether the harm may be older than that, because the finding cannot list the write.
+fn may_be_older(operations: &[Operation], finding: &Finding) -> bool {
+    matches!(
+        finding.basis(),
+        Some(Basis::EarlierUpdates | Basis::OtherResponses)
+    ) || matches!(operations, [only] if only.wrong)
 }
 
 fn is_during(window: &FaultWindow, op: &Operation) -> bool {

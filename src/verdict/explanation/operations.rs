@@ -36,6 +36,16 @@ pub struct Operation {
 /// Finds the operations whose invocation or completion index is in `wanted`. Returns them in
 /// invocation order. Stops reading the history once all are found.
 pub fn find(
+    history: impl Iterator<Item = Op>,
+    words: &Words,
+    wanted: BTreeSet<u64>,
+) -> Vec<Operation> {
+    let found = find_whole(history, words, wanted).into_iter();
+    found.map(Operation::with_first_steps).collect()
+}
+
+/// Like [`find`], but keeps every step of a long transaction.
+pub(super) fn find_whole(
     mut history: impl Iterator<Item = Op>,
     words: &Words,
     mut wanted: BTreeSet<u64>,
@@ -58,7 +68,7 @@ pub fn find(
         };
         let first = first.as_ref().unwrap_or(&last);
         if wanted.remove(&first.index) | wanted.remove(&last.index) {
-            found.push(Operation::new(&clients.renamed(first), &last, words));
+            found.push(Operation::whole(&clients.renamed(first), &last, words));
         }
     }
     sort_few(&mut found, |operation| operation.indices);
@@ -67,6 +77,27 @@ pub fn find(
 
 impl Operation {
     pub(crate) fn new(first: &Op, last: &Op, words: &Words) -> Operation {
+        Operation::whole(first, last, words).with_first_steps()
+    }
+
+    /// Also keeps the later steps that have a note.
+    pub(super) fn with_first_steps(mut self) -> Operation {
+        let later = self.steps.split_off(STEPS_MAX.min(self.steps.len()));
+        let all = self.steps.len() + later.len();
+        let has_note = |step: &(String, String)| self.notes.iter().any(|it| it.0 == step.0);
+        self.steps
+            .extend(later.into_iter().filter(has_note).take(STEPS_MAX));
+        let more = all - self.steps.len();
+        self.steps
+            .extend((more > 0).then(|| (format!("… and {more} more"), String::new())));
+        self
+    }
+
+    pub(super) fn is_acknowledged_write(&self) -> bool {
+        self.steps.iter().all(|(_, answer)| answer == "ok")
+    }
+
+    fn whole(first: &Op, last: &Op, words: &Words) -> Operation {
         let node = last.node.as_ref().or(first.node.as_ref());
         Operation {
             indices: [first.index, last.index],
@@ -127,18 +158,7 @@ fn transaction(first: &Op, last: &Op) -> Option<Vec<(String, String)>> {
             f => (call(f, Some(key), value), answer(last, None)),
         })
     };
-    let mut steps: Vec<_> = all
-        .iter()
-        .take(STEPS_MAX)
-        .map(step)
-        .collect::<Option<_>>()?;
-    if all.len() > STEPS_MAX {
-        steps.push((
-            format!("… and {} more", all.len() - STEPS_MAX),
-            String::new(),
-        ));
-    }
-    Some(steps)
+    all.iter().map(step).collect()
 }
 
 fn answer(last: &Op, result: Option<&Value>) -> String {

@@ -1,5 +1,7 @@
 //! Tests the lookup of nodes, faults and answers.
 
+mod checked;
+
 use std::io::Cursor;
 
 use faultbench_checkers::formats::{self, ReadOptions};
@@ -24,6 +26,15 @@ const HISTORY: &str = r#"
 {:time 7000000000 :process 1 :node "n3" :type :ok :f :read :value nil}
 {:time 7000000000 :process 3 :node "n2" :type :invoke :f :add :value 5}
 {:time 8000000000 :process 3 :node "n2" :type :ok :f :add :value 5}"#;
+
+fn record(id: u32, family: &str) -> FaultRecord {
+    let evidence = Evidence::Installed {
+        observed: String::new(),
+    };
+    let fields =
+        json!({ "id": id, "family": family, "plan": "", "what": "", "evidence": evidence });
+    serde_json::from_str(&fields.to_string()).unwrap()
+}
 
 /// Explains the stale read, given a partition that isolates node `minority`. The leader is n1.
 fn explained(begin_s: i64, end_s: i64, minority: usize) -> Explanation {
@@ -53,23 +64,8 @@ fn explained_among(
     });
     statistics.windows.extend(others);
     let record = FaultRecord {
-        when: None,
-        discarded: Vec::new(),
-        lost_nothing: false,
-        maintenance: false,
-        nodes: Vec::new(),
-        id: 1,
-        family: "partition",
-        kind: String::new(),
-        plan: String::new(),
-        what: String::new(),
-        begin_ns: None,
-        end_ns: None,
         minority_side: vec![NodeId(minority - 1)],
-        stopped: Vec::new(),
-        evidence: Evidence::Installed {
-            observed: String::new(),
-        },
+        ..record(1, "partition")
     };
     let finding = Finding {
         anomaly: "stale",
