@@ -8,14 +8,14 @@ mod account;
 mod agenda;
 mod found;
 mod kept;
+mod logs;
 mod search;
 mod session;
 mod snapshot;
 mod story;
 mod trial;
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -116,7 +116,6 @@ impl Recording {
             zero,
             ids.max().unwrap_or(0),
             &facts.faults,
-            self.asked.variant,
             self.plan.setting.topology(),
         );
         let Some(traces) = Traces::take(&self.cluster, &facts.faults, &story) else {
@@ -212,16 +211,7 @@ impl Recording {
         let replaced = fs::rename(&history, self.dir.recording())
             .and_then(|()| fs::write(&history, failure.story.lines()));
         replaced.map_err(|error| cannot_write(&history, &error))?;
-        for (path, text) in &failure.logs {
-            let append = || -> io::Result<()> {
-                OpenOptions::new()
-                    .append(true)
-                    .create(true)
-                    .open(path)?
-                    .write_all(text.as_bytes())
-            };
-            append().map_err(|error| cannot_write(path, &error))?;
-        }
+        failure.story.replace_logs(&self.cluster.node_dirs())?;
         let faults = &mut run.facts.faults;
         let own = faults.iter().find(|it| it.family == FAMILY.name).cloned();
         let crashes = &failure.story.crashes;

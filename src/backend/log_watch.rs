@@ -25,10 +25,12 @@ use crate::verdict::logs::stamps::{self, Stamp};
 const PAUSE: Duration = Duration::from_millis(1);
 /// The same pause on a host that has run out of inotify instances or watches.
 const POLL_EVERY: Duration = Duration::from_millis(10);
+/// And for nodes that live so briefly that closing an inotify instance would cost more.
+const BRIEF_POLL_EVERY: Duration = Duration::from_millis(2);
 
 /// Watches the logs in the subdirectories of a directory.
 pub struct LogWatch {
-    nodes: PathBuf,
+    nodes: Nodes,
     zero: Instant,
     /// With the watch on `nodes`. `None` if every look has to visit every log.
     events: Option<(Arc<Inotify>, WatchDescriptor)>,
@@ -37,6 +39,11 @@ pub struct LogWatch {
     logs: BTreeMap<PathBuf, Option<Stamped>>,
     /// Hears of each log that has grown.
     pub(super) search: Arc<LogSearch>,
+}
+
+enum Nodes {
+    AllIn(PathBuf),
+    Brief(Vec<PathBuf>),
 }
 
 /// A [`LogWatch`] on a thread of its own. Dropping this takes a last look.
@@ -62,15 +69,24 @@ impl LogWatch {
             Ok((Arc::new(events), root))
         });
         let mut watch = LogWatch {
-            nodes,
-            zero,
+            nodes: Nodes::AllIn(nodes),
             events: events.inspect_err(warn_of_polling).ok(),
-            dirs: HashMap::new(),
-            logs: BTreeMap::new(),
-            search: Arc::default(),
+            ..LogWatch::of_brief_nodes(Vec::new(), zero)
         };
         watch.look_at_all();
         Ok(watch)
+    }
+
+    /// Polls the directories of just these nodes.
+    pub(super) fn of_brief_nodes(dirs: Vec<PathBuf>, zero: Instant) -> LogWatch {
+        LogWatch {
+            nodes: Nodes::Brief(dirs),
+            zero,
+            events: None,
+            dirs: HashMap::new(),
+            logs: BTreeMap::new(),
+            search: Arc::default(),
+        }
     }
 
     pub fn in_background(mut self) -> io::Result<Watching> {
@@ -82,7 +98,11 @@ impl LogWatch {
         let watch = move || {
             while !has_ended.load(Ordering::SeqCst) {
                 self.look();
-                thread::sleep(if self.events.is_some() { PAUSE } else { POLL_EVERY });
+                thread::sleep(match self.nodes {
+                    Nodes::Brief(_) => BRIEF_POLL_EVERY,
+                    Nodes::AllIn(_) if self.events.is_some() => PAUSE,
+                    Nodes::AllIn(_) => POLL_EVERY,
+                });
             }
             self.look_at_all();
         };
@@ -125,7 +145,11 @@ impl LogWatch {
 
     pub fn look_at_all(&mut self) {
         let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten();
-        for dir in entries(&self.nodes).map(|node| node.path()) {
+        let dirs = match &self.nodes {
+            Nodes::AllIn(nodes) => entries(nodes).map(|node| node.path()).collect(),
+            Nodes::Brief(dirs) => dirs.clone(),
+        };
+        for dir in dirs {
             if let Some((events, _)) = self.events.as_ref().filter(|_| dir.is_dir()) {
                 match events.add_watch(&dir, AddWatchFlags::IN_MODIFY) {
                     Ok(watch) => drop(self.dirs.insert(watch, dir.clone())),

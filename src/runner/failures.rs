@@ -74,6 +74,9 @@ pub(crate) struct FailedState {
     /// Within the run's directory, the folder of the node that crashed. Its files are in `data`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
+    /// The folders of the other nodes, whose files may hold the damage just as well.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_folders: Vec<String>,
     /// The last file operations before the crash, after earlier ones that did not survive it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<FileStep>,

@@ -106,8 +106,14 @@ fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
     let in_place = format!("write_file(SNAPSHOT, data); {in_thread}");
     let lab = changed("replica.py", in_thread, &in_place)?;
     let run = run(&lab, "crash-states:kills=24");
-    expect(&run, 3, ":snapshot discarded nothing");
-    expect(&run, 3, "The other nodes were killed at the same instant");
+    expect(&run, 3, "A kill of all nodes after ");
+    expect(&run, 3, ":snapshot on n");
+    expect(&run, 3, "kept every write. The damage may be on any node");
+    assert!(run.results()["failed_states"][0]["other_folders"][1].is_string());
+    let logs = lab.faultbench(&["logs", "--json"]);
+    let (_, after) = logs.stdout.split_once("begins: kill of all").unwrap();
+    assert!(after.contains("Traceback"), "{logs}");
+    assert!(!after.contains(r#""time_ns":null"#), "{logs}");
     assert_eq!(run.results()["failed_states"][0]["flaw"]["kind"], "kill");
     for node in ["n1", "n2", "n3"] {
         assert!(

@@ -40,7 +40,7 @@ pub const TESTS: &[Test] = tests![
     a_driver_must_stop_after_its_recovery,
     maintenance_follows_a_recovery_at_once => gives("compacts-badly", STATES, 1, "lost-write").map(drop),
     every_way_to_read_is_tried => gives("gets-nothing-after-repair", STATES, 1, "lost-write").map(drop),
-    a_bad_recovery_shows_in_a_second_crash => gives("rewrites-log", "--schedule=crash-states", 1, "A second power cut").map(drop),
+    a_bad_recovery_shows_in_a_second_crash => gives("rewrites-log", "--schedule=crash-states", 1, "from that. A second ").map(drop),
 ];
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes");

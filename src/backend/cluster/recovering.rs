@@ -169,4 +169,8 @@ impl Cluster {
             .map(|it| (it.clone(), super::log::end_of(&it, bytes)))
             .collect()
     }
+
+    pub(in crate::backend) fn node_dirs(&self) -> Vec<PathBuf> {
+        self.all().map(|it| self.node_dir(it).to_owned()).collect()
+    }
 }

@@ -10,7 +10,7 @@ use super::snapshot::{Snapshot, Victim};
 use super::story::Story;
 use super::trial::{Depth, Failure, Trials, Tried};
 use crate::faults::crash_states::Flaw;
-use crate::faults::loss::{Discarded, Loss, Reason};
+use crate::faults::loss::{Loss, Reason};
 use crate::faults::trigger::Operation;
 use crate::host::disk::{Recipe, Shape, State, States};
 use crate::text::names::counted;
@@ -121,13 +121,17 @@ impl<'a> Crash<'a> {
         let mut text = String::new();
         let leads = ["A", "The store recovered from that. A second"];
         for (lead, crash) in leads.iter().zip(&self.story(state).crashes) {
-            let lost = crash.discarded.as_ref();
-            let place = lost.map(Discarded::where_in_words).unwrap_or_default();
-            let lost = lost.map_or("nothing".to_owned(), Discarded::to_string);
-            let _ = write!(text, "{lead} {} discarded {lost}.{place} ", crash.what);
+            let effect = match &crash.discarded {
+                Some(lost) => format!("discarded {lost}.{}", lost.where_in_words()),
+                None => "kept every write.".to_owned(),
+            };
+            let _ = write!(text, "{lead} {} {effect} ", crash.what);
         }
         if self.victim.among.is_some() {
-            text += "The other nodes were killed at the same instant. ";
+            text += match state.losses.all.is_empty() {
+                true => "The damage may be on any node, and may be older than this kill. ",
+                false => "The other nodes were killed at the same instant. ",
+            };
         }
         text
     }

@@ -68,15 +68,16 @@ fn data_path_beside(folder: &Path) -> Option<String> {
 /// What `results.json` says of the states that [`save`] has kept.
 pub fn in_results(of: &Recording, found: &[Found]) -> Vec<FailedState> {
     let here = RunDir::open(Path::new(""));
+    let name = |node, number| folder(of, &here, node, number).display().to_string();
     let listed = |(number, it): (usize, &Found)| FailedState {
         symptoms: it.failure.symptoms.clone(),
         flaw: it.account.flaw.clone(),
         text: format!("{}\n{}", it.failure.summary, it.account.text),
-        folder: Some(
-            folder(of, &here, it.snapshot.victim, number)
-                .display()
-                .to_string(),
-        ),
+        folder: Some(name(it.snapshot.victim, number)),
+        other_folders: (of.cluster.all())
+            .filter(|node| *node != it.snapshot.victim)
+            .map(|node| name(node, number))
+            .collect(),
         operations: it.operations.clone(),
     };
     (1..).zip(found).map(listed).collect()

@@ -66,6 +66,10 @@ impl<'a> Session<'a> {
         }
     }
 
+    pub fn zero(&self) -> Instant {
+        self.story.zero()
+    }
+
     pub fn into_story(self) -> Story {
         self.story
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::Cursor;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,7 +16,8 @@ use faultbench_workloads::closing::Element;
 use faultbench_workloads::grammar::Group;
 use faultbench_workloads::{Call, Outcome, Workload};
 
-use crate::faults::crash_states::{FAMILY, Variant};
+use super::logs::Printed;
+use crate::faults::crash_states::FAMILY;
 use crate::faults::loss::{Discarded, Losses};
 use crate::host::disk::Recipe;
 use crate::plan::PlannedOp;
@@ -43,8 +45,10 @@ pub struct Story {
     process: i64,
     /// For the first crash, and for the second.
     fault_ids: [u32; 2],
-    /// What a crash is called.
-    noun: &'static str,
+    /// What the nodes have logged since the first crash.
+    printed: Arc<Printed>,
+    /// It began in an earlier run, of which this run's logs know nothing.
+    is_kept: bool,
     topology: Topology,
 }
 
@@ -72,7 +76,6 @@ impl Story {
         zero: Instant,
         free_id: u32,
         faults: &[FaultRecord],
-        variant: Variant,
         topology: Topology,
     ) -> Story {
         ops.retain(|it| it.f != FAMILY.name);
@@ -93,7 +96,8 @@ impl Story {
             since: zero,
             since_ns: 0,
             fault_ids: [own.map_or(free_id, |it| it.id), free_id],
-            noun: if variant == Variant::Kills { "kill" } else { "power cut" },
+            printed: Arc::default(),
+            is_kept: false,
             topology,
         }
     }
@@ -110,6 +114,7 @@ impl Story {
             own: Vec::new(),
             replays,
             crashes,
+            is_kept: true,
             ..like.clone()
         }
     }
@@ -243,15 +248,21 @@ impl Story {
             .after
             .as_ref()
             .map(|it| format!(" after {}:{}", it.operation, it.file.escape_debug()));
-        let of = (self.topology.size() > 1).then(|| format!(" of {}", self.topology.name(victim)));
+        let (after, node) = (after.unwrap_or_default(), self.topology.name(victim));
+        let discarded = losses.of(victim);
+        // If nothing is lost, the victim has fared like every other node.
+        let what = match (&discarded, self.topology.size() > 1) {
+            (Some(_), true) => format!("power cut of {node}{after}"),
+            (Some(_), false) => format!("power cut{after}"),
+            (None, true) if after.is_empty() => "kill of all nodes".to_owned(),
+            (None, true) => format!("kill of all nodes{after} on {node}"),
+            (None, false) => format!("kill{after}"),
+        };
         let crash = Crash {
             id: self.fault_ids[self.crashes.len()],
             at_ns,
-            what: [Some(self.noun.to_owned()), of, after]
-                .into_iter()
-                .flatten()
-                .collect(),
-            discarded: losses.of(victim),
+            what,
+            discarded,
         };
         let [begin, end] = ["begin", "end"].map(|it| {
             event(
@@ -317,6 +328,24 @@ impl Story {
             since: Instant::now(),
             ..self.clone()
         }
+    }
+
+    /// When its clock was zero, as seen from the time since the last crash.
+    pub fn zero(&self) -> Instant {
+        let time = Duration::from_nanos(self.since_ns.unsigned_abs());
+        self.since.checked_sub(time).unwrap_or(self.since)
+    }
+
+    /// Adds the logs in the directories of the nodes that were started after the last crash.
+    pub fn with_logs(mut self, nodes: &[PathBuf]) -> Story {
+        self.printed = Arc::new(self.printed.followed_by(self.since_ns, nodes));
+        self
+    }
+
+    /// Puts its logs in the place of the recording's.
+    pub fn replace_logs(&self, nodes: &[PathBuf]) -> Result<(), String> {
+        let first = self.crashes.first().filter(|_| !self.is_kept);
+        self.printed.replace(nodes, first.map(|it| it.at_ns))
     }
 
     pub fn enter(&mut self, phase: Phase) {

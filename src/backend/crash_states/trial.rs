@@ -4,7 +4,6 @@ mod member;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -18,6 +17,7 @@ use super::snapshot::Snapshot;
 use super::story::Story;
 use crate::backend::cluster::{Cluster, Deployment, Ending};
 use crate::backend::host_watch::names_lack_of_space;
+use crate::backend::log_watch::LogWatch;
 use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::runner::overload::CpuMeter;
@@ -32,7 +32,6 @@ use crate::verdict::{Cause, Symptom};
 
 /// A driver gets a new process after this many states, in case it leaks.
 const STATES_PER_PROCESS_MAX: u32 = 500;
-const LOG_BYTES_MAX: u64 = 1 << 20;
 
 pub enum Problem {
     Violation,
@@ -82,8 +81,6 @@ pub struct Failure {
     /// What the store did wrong.
     pub summary: String,
     pub story: Story,
-    /// What the nodes wrote to each log.
-    pub logs: Vec<(PathBuf, String)>,
     /// Of a cluster's recovery.
     pub facts: Option<RunFacts>,
     /// What a library's driver got on this state.
@@ -127,6 +124,18 @@ struct Nodes {
 }
 
 impl Nodes {
+    /// Stamps their logs until they stop. Only a first state can fail, so its clock stays.
+    fn watch_logs(&self, zero: Instant) -> Result<(), String> {
+        if self.states > 1 {
+            return Ok(());
+        }
+        let watch = LogWatch::of_brief_nodes(self.cluster.node_dirs(), zero.into());
+        let watching = self.cluster.watch_logs(watch);
+        watching
+            .map(drop)
+            .map_err(|error| format!("cannot watch the logs of a crash state: {error}"))
+    }
+
     fn finish(&mut self) -> Ending {
         self.cluster.has_crashed();
         self.is_stopped = true;
@@ -334,6 +343,7 @@ impl<'a> Trials<'a> {
             (node.states == 1).then(|| CpuMeter::start(&*node.cluster, &setting.topology()));
         let mut session = Session::new(&node.cluster, setting, story, &mut self.lasting_refusals);
         session.is_patient = is_patient;
+        node.watch_logs(session.zero())?;
         let began = Instant::now();
         let served = session.serve(&*self.workload, &steps).await;
         let trace = node.cluster.take_trace(NodeId(0));
@@ -366,7 +376,7 @@ impl<'a> Trials<'a> {
         let recovery = trace.zip(served.ok()).map(|(trace, end)| {
             Box::new(Recovery {
                 trace,
-                story,
+                story: story.with_logs(&self.of.cluster.node_dirs()),
                 time: began..end,
             })
         });
@@ -396,8 +406,7 @@ impl<'a> Trials<'a> {
             symptoms: problem.symptoms(report),
             summary,
             problem,
-            story,
-            logs: nodes.cluster.log_ends(LOG_BYTES_MAX),
+            story: story.with_logs(&nodes.cluster.node_dirs()),
             facts: None,
             requests: Sent::joined(Vec::from_iter(
                 nodes

@@ -27,7 +27,7 @@ pub(super) fn section(states: &[FailedState]) -> Markup {
                     details open[at == 0] {
                         @let failure = state.text.lines().next().unwrap_or_default();
                         summary { (clipped(&failure, STORY_CHARS_MAX)) }
-                        @if let Some(folder) = &state.folder {
+                        @for folder in state.folder.iter().chain(&state.other_folders) {
                             p { "The files as the crash left them: " a href=(format!("./{}/data/", encoded(folder))) { code { (folder) "/data" } } }
                         }
                         .table tabindex="0" { table.operations { (files(&state.operations)) } }

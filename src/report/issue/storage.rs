@@ -37,6 +37,14 @@ impl Issue<'_> {
         };
         let data = code(&format!("{folder}/data"));
         let mut out = format!("## Without faultbench\n\n{data} has the files {which}.\n");
+        let others = state.iter().flat_map(|it| &it.other_folders);
+        let others = Vec::from_iter(others.map(|it| code(&format!("{it}/data")))).join(", ");
+        if !others.is_empty() {
+            let _ = writeln!(
+                out,
+                "The damage may also be in the other nodes' files: {others}."
+            );
+        }
         if self.dir.path().join(SCRIPT).exists() {
             let _ = write!(
                 out,

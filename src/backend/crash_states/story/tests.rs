@@ -31,14 +31,7 @@ fn recorded() -> Story {
         time: Some(ns),
         ..op
     });
-    Story::of_run(
-        ops.collect(),
-        Instant::now(),
-        1,
-        &[],
-        Variant::Kills,
-        Topology::of(1),
-    )
+    Story::of_run(ops.collect(), Instant::now(), 1, &[], Topology::of(1))
 }
 
 fn cut(story: &Story, ns: i64) -> Story {

@@ -56,6 +56,7 @@ impl Trials<'_> {
         let mut nodes = self.new_nodes(false)?;
         snapshot.put_into(&nodes.cluster)?;
         let context = self.context(&nodes.cluster, story)?;
+        nodes.watch_logs(context.recorder.zero().into_std())?;
         let earlier = Earlier {
             issued: story.issued(),
             planned: self.planned,
