@@ -429,7 +429,10 @@ mod tests {
                 process = [{{ command = ['store'] }}]
                 workloads = ['{name}']
                 promises.{name} = ['sequential']
-                workload.{name} = {{ model = 'register', ops = [{{ f = 'read' }}] }}"
+                [workload.{name}]
+                model = 'register'
+                ops = [{{ f = 'read' }}]
+                final-reads = [{{ f = 'read' }}]"
             );
             let target = Description::parse(&text, "own", ".".into()).unwrap();
             let matrix = Matrix::of(&target, &BTreeMap::new());
