@@ -2,7 +2,7 @@
 
 use super::judge::Fault;
 use super::record::{record_of, states_before};
-use crate::backend;
+use crate::backend::{self, Parallelism};
 use crate::faults::effects::Milder;
 use crate::faults::node_states::NodeStates;
 use crate::plan::origin::Origin;
@@ -22,11 +22,14 @@ pub(super) fn aimed_like(plan: Plan, faults: &[Fault]) -> Plan {
     with_states(plan, |it| Some(own(it)?.before.clone()))
 }
 
-/// A derived plan is aimed already, and a deterministic run has the same victims anyway.
+/// A derived plan is aimed already, and a deterministic run has the same victims anyway. On
+/// existing hosts, the user may have spared a machine on purpose.
 fn with_states(mut plan: Plan, states: impl Fn(&PlannedFault) -> Option<NodeStates>) -> Plan {
     let is_aimed =
         plan.first_leader().is_some() || plan.faults.iter().any(|it| !it.before.is_empty());
-    if !is_aimed && plan.setting.nodes > 1 && !backend::of(&plan.setting).repeats() {
+    let backend = backend::of(&plan.setting);
+    let may_move = !backend.repeats() && backend.parallelism() != Parallelism::Never;
+    if !is_aimed && plan.setting.nodes > 1 && may_move {
         for planned in &mut plan.faults {
             planned.before = states(planned).unwrap_or_default();
         }

@@ -80,6 +80,7 @@ fn fault(id: u32, text: &str) -> Fault {
         _ => Reach::Observed,
     };
     Fault {
+        before: Default::default(),
         id,
         word: word.to_owned(),
         names: milder

@@ -220,7 +220,16 @@ impl Search<'_> {
         let has_gone_on = run.exit() == Exit::Safety
             && run.symptoms.iter().all(Symptom::is_difference)
             && !run.symptoms.is_empty();
-        let is_wasted = !is_control && !has_gone_on && !is_new && run.exit() != Exit::Valid;
+        // A recording of requests has served its purpose even with too few reads for a verdict.
+        let is_own_recording = |it: &Run| it.key == key && it.purpose == Purpose::Recording;
+        let has_recorded = run.exit() == Exit::Coverage
+            && seen
+                .results
+                .as_ref()
+                .is_some_and(|it| !it.requests.is_empty())
+            && campaign.evidence.iter().any(is_own_recording);
+        let is_wasted =
+            !is_control && !has_recorded && !has_gone_on && !is_new && run.exit() != Exit::Valid;
         // A run that mostly waits still takes the place of another. In virtual time, none waits.
         let cpu_ms = seen.results.as_ref().and_then(|it| it.cpu_ms);
         let least_s = run.seconds / RUNS_PER_CORE_MAX as f64;
