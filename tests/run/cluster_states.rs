@@ -112,7 +112,7 @@ fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
     assert!(run.results()["failed_states"][0]["other_folders"][1].is_string());
     let logs = lab.faultbench(&["logs", "--json"]);
     let (_, after) = logs.stdout.split_once("begins: kill of all").unwrap();
-    assert!(after.contains("Traceback"), "{logs}");
+    assert!(after.contains("snapshot is damaged"), "{logs}");
     assert!(!after.contains(r#""time_ns":null"#), "{logs}");
     assert_eq!(run.results()["failed_states"][0]["flaw"]["kind"], "kill");
     for node in ["n1", "n2", "n3"] {
