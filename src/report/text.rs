@@ -115,13 +115,19 @@ fn crash_states(out: &mut Text, results: &Results) {
     fields(out, "controls", states.controls_in_words());
     if states.failed > 0 {
         let crash = results.faults.iter().find(|it| it.family == FAMILY.name);
-        let victim = crash.and_then(|it| it.nodes.first().copied());
-        let node = results.setting.topology().name(victim.unwrap_or(NodeId(0)));
-        let data = RunDir::open(Path::new(&results.dir))
-            .nodes()
-            .join(node)
-            .join("data");
-        out.copyable("its files", [data.to_string_lossy()]);
+        // Unless one node has lost data, the damage may be on any.
+        let cut = crash.filter(|it| !it.discarded.is_empty());
+        let topology = results.setting.topology();
+        let nodes: Vec<NodeId> =
+            cut.map_or_else(|| topology.nodes().collect(), |it| it.nodes.clone());
+        let dir = RunDir::open(Path::new(&results.dir)).nodes();
+        let data = |node| {
+            dir.join(topology.name(node))
+                .join("data")
+                .display()
+                .to_string()
+        };
+        out.copyable("its files", nodes.into_iter().map(data));
     }
 }
 

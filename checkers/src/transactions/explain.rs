@@ -204,8 +204,8 @@ impl<D: Datatype> History<D> {
             .with_labels(self.completions(labels.numbered()))
     }
 
-    /// For a `ww` edge in a collection, a read that has the first write, and lacks the second or else
-    /// lists it later. Prefers one that is listed anyway.
+    /// For a `ww` edge in a collection, a read that has the first write, and lacks the second or
+    /// else lists it later. Prefers one that is listed anyway.
     fn reader_of_order(&self, edge: &Explained, labels: &Labels) -> Option<TxnId> {
         let is_shown = edge.step.kind == WW && D::READS_REVEAL == ReadsReveal::Order;
         let key = edge.reason.key.filter(|_| is_shown)?;

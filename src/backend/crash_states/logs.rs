@@ -78,6 +78,8 @@ fn read(log: &Path, bytes_max: usize) -> Vec<Lines> {
 }
 
 fn write(log: &Path, all: &[Lines]) -> io::Result<()> {
+    let path = stamps::path(log);
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let (mut file, mut times, mut bytes) = (BufWriter::new(File::create(log)?), String::new(), 0);
     for &(time_ns, ref lines) in all {
         file.write_all(lines)?;
@@ -85,8 +87,6 @@ fn write(log: &Path, all: &[Lines]) -> io::Result<()> {
         times += &Stamp { time_ns, bytes }.to_string();
     }
     file.flush()?;
-    let path = stamps::path(log);
-    path.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::write(path, times)
 }
 
