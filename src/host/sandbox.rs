@@ -18,6 +18,7 @@ mod init;
 mod outer;
 mod range;
 mod report;
+mod served;
 pub mod shared_memory;
 mod signals;
 pub(crate) mod user;

@@ -25,6 +25,8 @@ pub mod markdown;
 #[cfg(can_run)]
 pub(crate) mod measured;
 pub mod merge;
+#[cfg(can_run)]
+mod rate;
 pub mod records;
 #[cfg(can_run)]
 pub mod regression;

@@ -18,10 +18,9 @@ use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Cause, Exit, Symptom};
-pub(crate) use conditions::states_before;
-use facts::is_suspect;
 #[cfg(can_run)]
-pub(crate) use facts::record_of;
+pub(crate) use conditions::{record_of, states_before};
+use facts::is_suspect;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {

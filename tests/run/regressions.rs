@@ -115,31 +115,31 @@ fn is_guarded(bug: &Bug) -> Outcome {
     Ok(())
 }
 
-/// Each start makes the next node in the file `leaders` the leader. One that was killed while it
+/// Each restart makes the next node in the file `leaders` the leader. One that was killed while it
 /// led reports a bug.
 fn a_replay_hits_the_leader_whichever_node_that_is() -> Outcome {
     let lab = Lab::new()?;
     let node = "if test -e ran; then\n\
                 grep -q \"^$2\" \"$1\" && test $(wc -w <\"$1\") = 1 && echo 'panic: it led'\n\
                 sed -i 's/^n. //' \"$1\"\nfi\ntouch ran; echo started; exec sleep 1d";
-    let target = "[role.n]\nnodes = 3\ncommand = ['sh', '{dir}/node.sh', '{dir}/leaders', '{name}']\n\
-                  ready.log = 'started'\nleader = ['grep', '-q', '^{name}', '{dir}/leaders']";
+    let target = "[role.db]\nnodes = 3\ncommand = ['sh', '{dir}/node.sh', '{dir}/leaders', 'n{n}']\n\
+                  ready.log = 'started'\nleader = ['grep', '-q', '^n{n}', '{dir}/leaders']";
     fs::write(lab.path("node.sh"), node).unwrap();
     fs::write(lab.path("t.toml"), target).unwrap();
     let led_by = |nodes: &str| fs::write(lab.path("leaders"), nodes).unwrap();
     led_by("n1 n3");
-    let schedule = "--schedule=kill:n1 at 1s for 100ms; kill:n3 at 4s for 100ms";
+    let schedule = "--schedule=kill:db-1 at 1s for 100ms; kill:db-3 at 4s for 100ms";
     expect(
         &lab.run(&["-t", "t.toml", "--rate=5", "--time-limit=4200ms", schedule]),
         3,
         "it led",
     );
     let issue = fs::read_to_string(lab.latest().join("issue.md")).unwrap();
-    assert!(issue.contains("kill the leader, n3"), "{issue}");
+    assert!(issue.contains("kill the leader, db-3"), "{issue}");
     led_by("n2 n1");
     let replay = faultbench(&lab, "replay latest --json");
     let victims = [0, 1].map(|at| replay.json()["faults"][at]["what"].clone());
-    assert_eq!(victims, ["kill n2", "kill n1"], "{replay}");
+    assert_eq!(victims, ["kill db-2", "kill db-1"], "{replay}");
     Ok(())
 }
 

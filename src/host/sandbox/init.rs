@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{ForkResult, Pid, fork, setsid};
 
 use super::report::Report;
+use super::served::Served;
 use super::signals::Signals;
 use super::{Entered, adopt_orphans};
 use crate::host::mark::Mark;
@@ -25,10 +26,15 @@ pub(super) fn run(
     report: OwnedFd,
     signals: &Signals,
 ) -> Entered {
-    let ready = match mark {
-        None => die_with_outer(Signal::SIGKILL, alive).and_then(|()| set_up()),
-        // Use a catchable signal, because init must kill the other processes before it exits.
-        Some(_) => die_with_outer(Signal::SIGCHLD, alive).and_then(|()| adopt_orphans()),
+    let ready = hear_of_outer_exit(alive).and_then(|()| match mark {
+        None => set_up(),
+        Some(_) => adopt_orphans(),
+    });
+    // Without namespaces, the run mounts nothing.
+    let inherited = mark.is_none().then(Served::now);
+    let clean_up = || {
+        mark.iter().for_each(|it| it.kill_all());
+        inherited.iter().for_each(Served::abort_later_ones);
     };
     let controller = ready.and_then(|()| {
         // SAFETY: init is single-threaded, so the child may run any code.
@@ -45,7 +51,7 @@ pub(super) fn run(
         }
         Ok(ForkResult::Parent { child }) => {
             Report::Ready.send(&report);
-            supervise(child, mark.as_ref(), alive, &report, signals)
+            supervise(child, &clean_up, alive, &report, signals)
         }
         Err(refused) => {
             Report::Refused(refused).send(&report);
@@ -54,10 +60,10 @@ pub(super) fn run(
     }
 }
 
-/// Asks the kernel to send `signal` to init when the outer process exits.
-fn die_with_outer(signal: Signal, alive: &OwnedFd) -> Result<(), Refused> {
+/// Asks for a signal when the outer process exits. It can be caught, since init must clean up.
+fn hear_of_outer_exit(alive: &OwnedFd) -> Result<(), Refused> {
     let meaning = "cannot ensure that the run stops when faultbench exits";
-    prctl::set_pdeathsig(signal)
+    prctl::set_pdeathsig(Signal::SIGCHLD)
         .map_err(|errno| Refused::new("prctl(PR_SET_PDEATHSIG)", errno, meaning))?;
     // The outer process may already be dead. getppid(2) cannot tell us, because it always returns 0
     // in PID 1, so check the pipe.
@@ -111,7 +117,7 @@ fn at_end(pipe: &OwnedFd) -> bool {
 /// Forwards signals to the controller and reaps children. Exits when the controller does.
 fn supervise(
     controller: Pid,
-    mark: Option<&Mark>,
+    clean_up: &dyn Fn(),
     alive: &OwnedFd,
     report: &OwnedFd,
     signals: &Signals,
@@ -122,11 +128,11 @@ fn supervise(
                 let ended = reap(controller);
                 if ended.is_none() && at_end(alive) {
                     let _ = kill(controller, Signal::SIGKILL);
-                    mark.inspect(|mark| mark.kill_all());
+                    clean_up();
                     exit(1);
                 }
                 if let Some(ended) = ended {
-                    mark.inspect(|mark| mark.kill_all());
+                    clean_up();
                     end(ended, report);
                 }
             }

@@ -24,7 +24,7 @@ impl Shortfall {
         match self.lack {
             _ if plan.setting.program.is_some() => None,
             _ if !self.missing.is_empty() => self.with_events(plan, spec, before_ms),
-            // A fixed store may refuse the few calls of a shrunk plan, which leaves nothing to check.
+            // A fixed store may refuse the few calls of a shrunk plan, and leave nothing to check.
             Lack::Data | Lack::Calls => vary::with_new_load(vary::later(plan, before_ms)),
             // A fault that has had no effect first gets another chance with the plan's own calls.
             Lack::Fault if self.tries_before > 0 => vary::with_new_load(vary::stretched(plan, 4)),

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use super::aims::Aiming;
-use super::regression::{REPEATS_MIN, Rate};
+use super::rate::{REPEATS_MIN, Rate};
 use crate::backend::{self, RunError};
 use crate::faults::crash_states::Flaw;
 use crate::plan::Plan;

@@ -120,7 +120,8 @@ mod tests {
         fn each_measured_run_has_what_its_case_needs(runs in prop::collection::vec(run(), 1..4)) {
             let needs = Conditions::common_to(runs.iter().cloned());
             prop_assert!(runs.iter().all(|it| needs.missing_in(it).is_empty()));
-            let idle = Conditions { files: Some(needs.other_files.clone()), ..Conditions::default() };
+            let files = Some(needs.other_files.clone());
+            let idle = Conditions { files, ..Conditions::default() };
             prop_assert_eq!(needs.missing_in(&idle).in_words(), needs.in_words());
         }
     }

@@ -2,13 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use super::facts::record_of;
 use crate::faults::node_states::NodeStates;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
 use crate::series::judge::{Conditions, ON_LEADER};
 use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
+
+/// What became of a planned fault. A crash state that fails gets a number of its own.
+pub(crate) fn record_of<'a>(
+    planned: &PlannedFault,
+    results: &'a Results,
+) -> Option<&'a FaultRecord> {
+    let is_its = |it: &&FaultRecord| match planned.fault.action.crash_states() {
+        Some(_) => it.family == planned.fault.family(),
+        None => it.id == planned.id,
+    };
+    results.faults.iter().find(is_its)
+}
 
 pub(crate) fn states_before(planned: &PlannedFault, run: &Results) -> NodeStates {
     let states = record_of(planned, run).map(|it| NodeStates {

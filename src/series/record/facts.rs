@@ -3,7 +3,8 @@
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite::HUNG;
 
-use super::{Record, states_before};
+use super::Record;
+use super::conditions::{record_of, states_before};
 use crate::faults::KILL;
 use crate::faults::crash_states::Flaw;
 use crate::faults::lookup;
@@ -85,18 +86,6 @@ fn was_checked(results: &Results) -> bool {
             has_recovered && verdict.safety != Validity::Unknown && verdict.coverage.ok()
         }
     }
-}
-
-/// What became of a planned fault. A crash state that fails gets a number of its own.
-pub(crate) fn record_of<'a>(
-    planned: &PlannedFault,
-    results: &'a Results,
-) -> Option<&'a FaultRecord> {
-    let is_its = |it: &&FaultRecord| match planned.fault.action.crash_states() {
-        Some(_) => it.family == planned.fault.family(),
-        None => it.id == planned.id,
-    };
-    results.faults.iter().find(is_its)
 }
 
 /// One for each failure with this symptom.
