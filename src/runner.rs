@@ -61,7 +61,7 @@ pub use crate::compat::runner::*;
 use crate::faults::crash_states::StatesTried;
 use crate::faults::membership;
 use crate::faults::testbed::Testbed;
-use crate::faults::trigger::{FileCount, LOAD, RequestCount};
+use crate::faults::trigger::{FileChange, FileCount, LOAD, RequestCount};
 use crate::plan::{Plan, PlanError};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -266,7 +266,7 @@ pub struct RunFacts {
     pub(crate) malformed_ns: Option<i64>,
     /// The nodes' file operations until the end of the load, if a trigger watches files.
     pub file_operations: Vec<FileCount>,
-    pub(crate) changed_files: Option<BTreeMap<String, i64>>,
+    pub(crate) changed_files: Option<BTreeMap<String, FileChange>>,
     pub requests: Vec<RequestCount>,
     /// Each node's recovery time after healing, or the reason it failed to recover.
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,

@@ -102,6 +102,11 @@ impl Request {
         self
     }
 
+    /// Leaves the places open if they are given by name.
+    pub(crate) fn forget_names(&mut self) {
+        self.on.take_if(|it| matches!(it, Places::Named(_)));
+    }
+
     /// Whether the request names nothing but its family.
     pub fn is_open(&self) -> bool {
         self.mode.is_none() && self.action.is_none() && self.on.is_none()

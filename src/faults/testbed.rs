@@ -1,5 +1,6 @@
 //! The interface through which faults act on a cluster.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::ops::AddAssign;
@@ -19,7 +20,7 @@ use crate::faults::link::impositions::Imposed;
 use crate::faults::loss::Discarded;
 use crate::faults::request_fault::HeldRequest;
 use crate::faults::skew::Skew;
-use crate::faults::trigger::{Armed, FileCount, FileEvent, RequestCount, RequestEvent};
+use crate::faults::trigger::{Armed, FileChange, FileCount, FileEvent, RequestCount, RequestEvent};
 use crate::text::names::{Name, counted};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
@@ -356,9 +357,8 @@ pub trait Events: Sync {
     /// From now until the node's next start, its files count for [`Self::changed_files`].
     fn note_serving(&self, _node: NodeId) {}
 
-    /// When each class of files was first created, renamed, truncated or removed. `None` without
-    /// virtual disks.
-    fn changed_files(&self) -> Option<std::collections::BTreeMap<String, std::time::Instant>> {
+    /// By class of files. `None` without virtual disks.
+    fn changed_files(&self) -> Option<BTreeMap<String, FileChange<std::time::Instant>>> {
         None
     }
 }

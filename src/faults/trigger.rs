@@ -135,6 +135,17 @@ pub struct FileCount {
     pub(crate) after_rare: Option<u32>,
 }
 
+/// A serving node has created, renamed, truncated or removed files of one class.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FileChange<Time = i64> {
+    /// When that first happened, on the history's clock.
+    #[serde(rename = "first_ns")]
+    pub first: Time,
+    /// A node was stopped soon after it had created one, and had not renamed or removed it.
+    pub interrupted: bool,
+}
+
 /// How often one class of requests went over a link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

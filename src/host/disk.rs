@@ -9,6 +9,7 @@
 
 mod backing;
 mod cache;
+mod changes;
 mod files;
 mod health;
 mod image;

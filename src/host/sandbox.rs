@@ -9,7 +9,8 @@
 //!
 //! Init exits when the controller exits. The kernel then kills every process left in the PID
 //! namespace (`pid_namespaces(7)`), which releases the run's mounts and network namespaces. The
-//! same cleanup happens whenever the outer process, init or the controller receives SIGKILL.
+//! same cleanup happens whenever the outer process, init or the controller receives SIGKILL. Only a
+//! controller that waits for its own virtual disk also needs the help of init, see `served`.
 //!
 //! On hosts without namespaces, a mark in the environment identifies the run's processes. If the
 //! outer process or init dies, the survivor kills the marked processes.

@@ -27,7 +27,7 @@ pub fn ended(ended: &GateEvent<'_>) -> Option<String> {
         "{style}{judged}{style:#} {}, seed {}{from}: {}: {}",
         escaped(&record.case),
         record.seed,
-        word(record.exit()),
+        word(run.verdict()),
         escaped_lines(match &run.surprise {
             None => &record.sentence,
             Some(surprise) => &surprise.problem,

@@ -13,6 +13,7 @@ use faultbench_checkers::history::sorting::sort_few;
 use super::{explanation, requests};
 use crate::plan::manifest::{COPIES, Manifest};
 use crate::series::gate::markdown::{code, text};
+use crate::series::shrink::example::FAULT_ROW;
 use crate::text::clip::{clipped, escaped};
 use crate::text::file::editable;
 use crate::text::names::counted;
@@ -309,8 +310,17 @@ fn calls(operations: &[Operation], requests: Option<&Requests>) -> String {
     if let Some(requests) = requests {
         return format!("\n{}", requests::block(requests));
     }
+    let mut rows = operations.to_vec();
+    // A table that is too long must not lose the wrong response, or the faults before it.
+    if rows.len() > LINES_MAX {
+        rows.retain(|it| it.wrong || !it.notes.is_empty() || it.process == FAULT_ROW);
+        rows.drain(..rows.len().saturating_sub(LINES_MAX - 1));
+    }
     let mut table = String::new();
-    explanation::write_table(&mut table, operations);
+    explanation::write_table(&mut table, &rows);
+    if rows.len() < operations.len() {
+        table = format!("{}\n… and other operations", table.trim_end());
+    }
     block(
         anstream::adapter::strip_str(&table)
             .to_string()
@@ -322,6 +332,17 @@ fn calls(operations: &[Operation], requests: Option<&Requests>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_table_keeps_its_wrong_response() {
+        let row = |at: u32| Operation {
+            steps: vec![(format!("read key {at}"), "nil".to_owned())],
+            wrong: at == 40,
+            ..Operation::default()
+        };
+        let table = calls(&Vec::from_iter((0..60).map(row)), None);
+        assert!(table.contains("read key 40"), "{table}");
+    }
 
     #[test]
     fn the_text_of_a_store_stays_text() {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::RunContext;
 use crate::faults::testbed::Events;
+use crate::faults::trigger::FileChange;
 use crate::topology::node::NodeId;
 
 impl RunContext {
@@ -24,11 +25,12 @@ impl RunContext {
         }
     }
 
-    pub(super) fn changed_files(&self) -> Option<BTreeMap<String, i64>> {
+    pub(super) fn changed_files(&self) -> Option<BTreeMap<String, FileChange>> {
         let all = self.watched()?.changed_files()?.into_iter();
-        Some(
-            all.map(|(files, first)| (files, self.time_ns(first.into())))
-                .collect(),
-        )
+        let timed = all.map(|(files, FileChange { first, interrupted })| {
+            let first = self.time_ns(first.into());
+            (files, FileChange { first, interrupted })
+        });
+        Some(timed.collect())
     }
 }

@@ -5,6 +5,7 @@ use super::record::{record_of, states_before};
 use crate::backend::{self, Parallelism};
 use crate::faults::effects::Milder;
 use crate::faults::node_states::NodeStates;
+use crate::faults::request::Request;
 use crate::plan::origin::Origin;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
@@ -32,6 +33,15 @@ fn with_states(mut plan: Plan, states: impl Fn(&PlannedFault) -> Option<NodeStat
     if !is_aimed && plan.setting.nodes > 1 && may_move {
         for planned in &mut plan.faults {
             planned.before = states(planned).unwrap_or_default();
+        }
+        // Reports must not name the nodes of the earlier run.
+        if plan.faults.iter().any(|it| !it.before.is_empty()) {
+            let kinds = plan.faults.iter_mut().flat_map(|it| &mut it.kind);
+            kinds
+                .chain(&mut plan.setting.nemesis)
+                .for_each(Request::forget_names);
+            plan.setting.nemesis.dedup();
+            plan.setting.asked.clear();
         }
     }
     plan

@@ -14,7 +14,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
 use crate::faults::crash_states::{self, Flaw, StatesTried};
-use crate::faults::trigger::{FileCount, RequestCount};
+use crate::faults::trigger::{FileChange, FileCount, RequestCount};
 use crate::plan::Setting;
 use crate::runner::disks::{FileClass, Reaction};
 use crate::runner::failures::FailedState;
@@ -96,10 +96,9 @@ pub struct Results {
     /// What the nodes did with their files. Empty unless a fault waited for a file operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub file_operations: Vec<FileCount>,
-    /// When each class of files was first created, renamed, truncated or removed by a node that was
-    /// serving, on the history's clock. Absent unless the plan asks for it and has virtual disks.
+    /// By class of files. Absent unless the plan asks for it and has virtual disks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) changed_files: Option<BTreeMap<String, i64>>,
+    pub(crate) changed_files: Option<BTreeMap<String, FileChange>>,
     /// The requests on the links on which a fault waited for one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<RequestCount>,

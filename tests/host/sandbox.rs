@@ -6,10 +6,13 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
+use faultbench::faults::disk_fault::DiskFault;
+use faultbench::host::disk::{Disk, Rules};
 use faultbench::host::fabric::{Backend, Fabric, FabricChoice};
 use faultbench::host::process::Spawn;
 use faultbench::host::sandbox::{self, Options, ProcessTracking, UserNamespace};
 use faultbench::node::NodeId;
+use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
@@ -37,6 +40,7 @@ pub const TESTS: &[Test] = tests![
     killing_a_plain_users_outer_leaves_nothing =>
         leaves_nothing("cluster", Part::Outer, As::PlainUser),
     without_namespaces_nothing_is_left_either => marked_leaves_nothing(),
+    a_controller_that_waits_for_its_own_disk_ends_too,
     [slow]
     killing_the_outer_at_any_moment_leaves_nothing => at_any_moment("cluster"),
     killing_at_any_moment_leaves_nothing_in_the_kernel => at_any_moment("cluster-kernel"),
@@ -67,12 +71,49 @@ pub const SCENARIOS: &[Scenario] = &[
         cluster(FabricChoice::wanted(Backend::Kernel))
     }),
     ("marked", marked),
+    ("own-disk", wait_for_own_disk),
 ];
 
 fn exit_status_passes_through() -> Outcome {
     let output = harness::output("exit-42", As::Oneself)?;
     assert_eq!(output.status.code(), Some(42), "{}", harness::text(&output));
     assert!(output.stderr.is_empty(), "{}", harness::text(&output));
+    Ok(())
+}
+
+/// Is ready once its disk has taken a request of its own, and has not answered.
+fn wait_for_own_disk() -> i32 {
+    harness::enter();
+    let dir = std::env::temp_dir();
+    mount(
+        Some("tmpfs"),
+        &dir,
+        Some("tmpfs"),
+        MsFlags::empty(),
+        None::<&str>,
+    )
+    .unwrap();
+    let data = dir.join("my data");
+    fs::create_dir(&data).unwrap();
+    let mounted = Disk::mount_with(&data, &dir.join("backing"), Rules::default());
+    let Ok(disk) = mounted.inspect_err(|refused| eprint!("{refused}")) else {
+        return harness::EXIT_REFUSED;
+    };
+    disk.set_fault(Some(DiskFault::Slow(Duration::from_secs(600))));
+    let writer = std::thread::spawn(move || fs::File::create(data.join("file"))?.sync_all());
+    while disk.health().met() == 0 {
+        std::thread::yield_now();
+    }
+    println!("ready");
+    i32::from(writer.join().is_err())
+}
+
+fn a_controller_that_waits_for_its_own_disk_ends_too() -> Outcome {
+    let (outer, mut stdout) = start("own-disk", As::Oneself, "ready")?;
+    drop(outer);
+    let (sender, closed) = std::sync::mpsc::channel();
+    std::thread::spawn(move || sender.send(stdout.read_to_end(&mut Vec::new()).is_ok()));
+    assert_eq!(closed.recv_timeout(Duration::from_secs(60)), Ok(true));
     Ok(())
 }
 

@@ -28,6 +28,7 @@ pub const TESTS: &[Test] = tests![
     a_crash_is_guarded => is_guarded(&CRASH),
     nights_add_up,
     a_rare_failure_is_made_frequent,
+    a_kill_within_a_compaction_finds_a_faster_one,
     brief_kills_of_a_correct_store_are_valid,
 ];
 
@@ -139,6 +140,7 @@ fn a_replay_hits_the_leader_whichever_node_that_is() -> Outcome {
     led_by("n2 n1");
     let replay = faultbench(&lab, "replay latest --json");
     let victims = [0, 1].map(|at| replay.json()["faults"][at]["what"].clone());
+    assert!(!replay.stdout.contains("kill:db-3"), "{replay}");
     assert_eq!(victims, ["kill db-2", "kill db-1"], "{replay}");
     Ok(())
 }
@@ -228,6 +230,24 @@ fn a_rare_failure_is_made_frequent() -> Outcome {
         0,
         "all as expected",
     );
+    Ok(())
+}
+
+fn a_kill_within_a_compaction_finds_a_faster_one() -> Outcome {
+    crate::blame::with_disks()?;
+    let bug = "flaw = 'early-truncate'";
+    let slow = "import time\nPath.rename = lambda *paths: time.sleep(1) or os.rename(*paths)";
+    let lab = project(&format!("{bug}\n{slow}"))?;
+    expect(&one_kill(&lab), 1, "lost");
+    expect(
+        &faultbench(&lab, "gate add --time-limit=30s"),
+        0,
+        "Added the case",
+    );
+    for (lines, code, text) in [(bug, 1, "Lost write"), ("", 0, "all as expected")] {
+        build(&lab, "a", lines);
+        expect(&faultbench(&lab, "gate gate.toml --jobs=3"), code, text);
+    }
     Ok(())
 }
 

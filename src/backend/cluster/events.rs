@@ -15,7 +15,7 @@ use crate::faults::link::Link;
 use crate::faults::request_fault::HeldRequest;
 use crate::faults::testbed::Events;
 use crate::faults::trigger::{
-    Armed, FileCount, FileEvent, Fired, Held, RequestCount, RequestEvent,
+    Armed, FileChange, FileCount, FileEvent, Fired, Held, RequestCount, RequestEvent,
 };
 use crate::text::names::Name;
 use crate::text::pattern::occurs_in;
@@ -103,12 +103,13 @@ impl Events for Cluster {
         self.disks.tripwires(node).inspect(|it| it.note_serving());
     }
 
-    fn changed_files(&self) -> Option<BTreeMap<String, Instant>> {
+    fn changed_files(&self) -> Option<BTreeMap<String, FileChange<Instant>>> {
         let mut all = BTreeMap::new();
         for node in self.topology.nodes() {
-            for (files, at) in self.disks.tripwires(node)?.changed_files() {
-                let first = all.entry(files).or_insert(at);
-                *first = at.min(*first);
+            for (files, own) in self.disks.tripwires(node)?.changed_files() {
+                let known = all.entry(files).or_insert(own);
+                known.first = own.first.min(known.first);
+                known.interrupted |= own.interrupted;
             }
         }
         Some(all)

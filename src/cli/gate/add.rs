@@ -21,6 +21,7 @@ use crate::series::shrink::of_run::{self, ShrinkError};
 use crate::series::shrink::reliable::Variation;
 use crate::series::shrink::reruns::Reruns;
 use crate::series::shrink::search::Goal;
+use crate::series::signals;
 use crate::text::secret::{self, stored};
 use crate::text::shell::typed_path;
 use crate::verdict::results::Results;
@@ -40,7 +41,7 @@ Examples:
 
 Exit codes:
   0    the case was added
-  2    the run did not fail again, so nothing was added
+  2    the run did not fail again, or you pressed Ctrl-C, so nothing was added
   254  the run does not exist or did not fail, or the gate file is invalid")]
 pub struct AddArgs {
     /// A run's directory. After a campaign, `latest` is its first finding
@@ -144,6 +145,10 @@ fn not_added(message: String) -> Failure {
     }
 }
 
+fn interrupted() -> Failure {
+    not_added("interrupted; nothing was added".to_owned())
+}
+
 fn not_shown(symptom: &Symptom, runs: usize) -> Failure {
     not_added(format!(
         "`{symptom}` did not show again in {}, so nothing was added. If the bug is fixed, undo \
@@ -183,6 +188,9 @@ impl AddArgs {
         let (file, mut variations) = (run.smallest_of(position), Vec::new());
         if !file.exists() {
             match shrinking.find_for(Goal::RegressionCase, run.path(), self.time_limit) {
+                _ if signals::interrupts().is_ok_and(|it| it.is_requested()) => {
+                    return Err(interrupted());
+                }
                 Ok(shrunk) => variations = shrunk.variations,
                 Err(error @ ShrinkError::Broken(_)) => return Err(error.into()),
                 Err(ShrinkError::Rare { symptom, runs }) => return Err(not_shown(&symptom, runs)),
@@ -207,7 +215,7 @@ impl AddArgs {
         let best = choosing.best(shrunk, &plan);
         // The next search removes whatever is left.
         let _ = std::fs::remove_dir_all(run.scratch());
-        let best = best?.ok_or_else(|| not_added("interrupted; nothing was added".to_owned()))?;
+        let best = best?.ok_or_else(interrupted)?;
         if best.rate.shown == 0 {
             return Err(not_shown(symptom, choosing.reruns.runs));
         }

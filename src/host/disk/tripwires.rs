@@ -10,8 +10,9 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::faults::trigger::{FileCount, FileEvent, Operation, Side};
-use crate::host::activities::{Activities, CLASSES_MAX};
+use super::changes::Changes;
+use crate::faults::trigger::{FileChange, FileCount, FileEvent, Operation, Side};
+use crate::host::activities::Activities;
 use crate::text::names::Name;
 use crate::text::pattern::{file_class, matches_path};
 
@@ -37,23 +38,7 @@ struct State {
     wires: BTreeMap<u64, Wire>,
     armed: u64,
     activities: Activities<(Operation, String)>,
-    is_serving: bool,
-    changed_files: BTreeMap<String, Instant>,
-}
-
-impl State {
-    fn count(&mut self, operation: Operation, class: String) {
-        let is_of_data = matches!(
-            operation,
-            Operation::Write | Operation::Sync | Operation::Read
-        );
-        if self.is_serving && !is_of_data && self.changed_files.len() < CLASSES_MAX {
-            self.changed_files
-                .entry(class.clone())
-                .or_insert_with(Instant::now);
-        }
-        self.activities.count((operation, class));
-    }
+    changes: Changes,
 }
 
 struct Wire {
@@ -108,7 +93,9 @@ impl Tripwires {
         let mut state = self.0.lock();
         if let Some(path) = paths.first().filter(|_| state.is_running) {
             if side == Side::After {
-                state.count(operation, file_class(path));
+                let class = file_class(path);
+                state.changes.note(operation, &class);
+                state.activities.count((operation, class));
             }
             for wire in state.wires.values_mut() {
                 let event = &wire.event;
@@ -137,17 +124,16 @@ impl Tripwires {
 
     pub fn start(&self) {
         let mut state = self.0.lock();
-        state.is_serving = false;
+        state.changes.is_serving = false;
         state.is_running = true;
     }
 
     pub fn note_serving(&self) {
-        self.0.lock().is_serving = true;
+        self.0.lock().changes.is_serving = true;
     }
 
-    /// When the node first created, renamed, truncated or removed such files while it served.
-    pub fn changed_files(&self) -> BTreeMap<String, Instant> {
-        self.0.lock().changed_files.clone()
+    pub fn changed_files(&self) -> BTreeMap<String, FileChange<Instant>> {
+        self.0.lock().changes.of_data()
     }
 
     /// Holds no more operations until the node [starts](Self::start) again. Returns whether one is
@@ -155,6 +141,7 @@ impl Tripwires {
     pub fn stop(&self) -> bool {
         let mut state = self.0.lock();
         state.is_running = false;
+        state.changes.note_stop();
         state.wires.values().any(|wire| wire.held.is_some())
     }
 

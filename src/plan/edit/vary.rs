@@ -4,6 +4,7 @@
 use super::{at_times, with_faults};
 use crate::faults::effects::Members;
 use crate::faults::selector::NodeSelector;
+use crate::faults::trigger::{Event, Trigger};
 use crate::plan::Plan;
 use crate::plan::burst::Burst;
 use crate::plan::schedule::PlannedFault;
@@ -89,6 +90,23 @@ pub fn at_other_events(plan: &Plan, by: i32) -> Plan {
     let triggers = plan.faults.iter_mut().flat_map(|it| &mut it.when);
     triggers.for_each(|it| it.nth = it.nth.saturating_add_signed(by).max(1));
     plan
+}
+
+/// If the last fault is a timed crash of named nodes, it waits for this event instead, from the end
+/// of the other faults on.
+pub fn with_last_crash_at(plan: &Plan, event: Event) -> Option<Plan> {
+    let mut plan = plan.clone();
+    let (last, others) = plan.faults.split_last_mut()?;
+    let is_fit = is_timed(last)
+        && last.when.is_none()
+        && last.fault.effects().is_crash()
+        && !last.fault.on.is_role();
+    last.when = Some(is_fit.then(|| Trigger::new(event, last.lasts_ms()))?);
+    let free_ms = others.iter().map(PlannedFault::latest_end_ms).max();
+    last.start_ms = last.start_ms.min(free_ms.unwrap_or_default());
+    last.end_ms += CALM_MS;
+    plan.setting.time_limit_ms = plan.setting.time_limit_ms.max(last.end_ms);
+    Some(plan)
 }
 
 pub fn with_more_crash_states(plan: &Plan, factor: u32) -> Plan {

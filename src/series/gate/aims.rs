@@ -6,6 +6,7 @@ use faultbench_checkers::history::sorting::sort_few;
 use super::expect::Surroundings;
 use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Side, Trigger};
 use crate::plan::Plan;
+use crate::plan::edit::vary;
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::record_of;
 use crate::text::pattern::matches_path;
@@ -87,6 +88,14 @@ impl Aiming {
             .then(|| self.aimed_at(&self.trigger.event, u32::MAX))
     }
 
+    /// If the trigger has not fired, its event may only need more writes than it used to.
+    pub fn with_more_load(&self) -> Option<Plan> {
+        let may_come = !self.has_fired && !self.trigger.at_start_up;
+        may_come.then(|| {
+            vary::with_more_load(&vary::stretched(&self.plan, GROWTH_MAX.into()), GROWTH_MAX)
+        })?
+    }
+
     /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.
     pub fn plans(&self, recording: &Results, seeds: usize, then: &Surroundings) -> Vec<Plan> {
         let mut classes = self.recorded(recording);
@@ -143,8 +152,12 @@ impl Aiming {
                 (own, other) => own == other,
             })
         };
-        let is_new =
-            |it: &Recorded| !then.rare.contains(&it.event) && self.can_stand_in(it, &then.routine);
+        let is_new = |it: &Recorded| {
+            // A new file that is only created replaces no other.
+            !matches!(&it.event, Event::File(it) if it.operation == Operation::Create)
+                && !then.rare.contains(&it.event)
+                && self.can_stand_in(it, &then.routine)
+        };
         !then.rare.iter().all(is_left) && !now.iter().any(is_new)
     }
 
@@ -375,6 +388,7 @@ mod tests {
             Vec::from_iter(plans.map(|it| it.faults[0].when.as_ref().unwrap().event.to_string()))
         };
         assert_eq!(aims("rename:./stats"), [""; 0]);
+        assert_eq!(aims("create:./marker rename:./stats"), [""; 0]);
         assert!(!aims("create:./log.new rename:./stats").is_empty());
         let in_place = aims("truncate:./log rename:./stats");
         assert!(

@@ -1,6 +1,6 @@
 //! Decides which runs a gate makes, keeps and shrinks.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,6 +14,7 @@ use super::{class, tries};
 use crate::backend::{self, RunError};
 use crate::plan::Plan;
 use crate::series::journal::Records;
+use crate::series::judge::ON_LEADER;
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::run_dir::RunDir;
@@ -28,6 +29,9 @@ impl Case {
     /// Validates the options, and returns the outline of the first plan.
     pub fn outline(&self) -> Result<Plan, RunError> {
         let plan = self.spec.outline(self.seeds.first())?;
+        self.expectation
+            .check_needs(&plan)
+            .map_err(RunError::Refused)?;
         backend::check_faults(&plan).map(|()| plan)
     }
 
@@ -40,6 +44,28 @@ impl Case {
 }
 
 impl Expectation {
+    /// Test commands ask for their faults as they go, and a random mix depends on the seed.
+    fn check_needs(&self, plan: &Plan) -> Result<(), String> {
+        let is_open = plan.setting.suite.is_some() || plan.setting.mixed && plan.setting.is_drawn();
+        let planned = BTreeSet::from_iter(plan.faults.iter().map(|it| it.fault.family()));
+        let mut needed = self
+            .needs
+            .faults
+            .iter()
+            .map(|it| it.trim_end_matches(ON_LEADER));
+        match needed.find(|it| !is_open && !planned.contains(it)) {
+            Some(it) => Err(format!(
+                "needs.faults has {it:?}; expected one of the plan's faults, {:?}, with or \
+                 without `{ON_LEADER}`",
+                Vec::from_iter(planned)
+            )),
+            None if self.needs.files.iter().flatten().any(String::is_empty) => {
+                Err("needs.files has an empty name; expected one such as \"./wal/*\"".to_owned())
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Lets the plan's run show whether it has had what the case needs.
     pub(super) fn prepared(&self, plan: Plan) -> Plan {
         if self.needs.files.is_some() { watching_files(plan) } else { plan }

@@ -15,6 +15,8 @@ use crate::verdict::{Exit, Symptom};
 
 /// How often a run with bad luck is tried again.
 const RETRIES_MAX: usize = 2;
+/// The kind of result of a run that lacks what its case needs.
+pub(super) const UNMET: &str = "needs";
 
 /// The expected result of a case.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -80,7 +82,7 @@ impl Surprise {
              bring that back, or take it out of the case's `needs` if it is gone for good",
             missing.in_words().unwrap_or_default()
         );
-        Surprise::new(Exit::Coverage, "needs", problem)
+        Surprise::new(Exit::Coverage, UNMET, problem)
     }
 
     /// A run that failed for another reason than a violation.
@@ -147,6 +149,21 @@ impl Expectation {
             .sightings
             .iter()
             .any(|it| it.standing == Standing::Expected)
+    }
+
+    /// Says why a valid run was not held to the files that the case needs.
+    pub(super) fn caveat(&self, run: &Record) -> Option<String> {
+        let has_passed = self.needs.files.is_some() && run.exit() == Exit::Valid;
+        let had = &run.facts.as_ref().filter(|_| has_passed)?.conditions;
+        if had.files.is_none() {
+            let why = "the nodes had no virtual disks; see `faultbench doctor`";
+            return Some(format!("`needs.files` was not checked, because {why}"));
+        }
+        let new = Vec::from_iter(self.needs.renamed_in(had)?);
+        Some(format!(
+            "some of `needs.files` are gone, and {new:?} were taken for their new names; if that \
+             is right, put these into `needs`"
+        ))
     }
 
     /// Whether the case needs no more seeds after this run.

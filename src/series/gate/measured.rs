@@ -8,7 +8,9 @@ use super::aims::Aiming;
 use super::rate::{REPEATS_MIN, Rate};
 use crate::backend::{self, RunError};
 use crate::faults::crash_states::Flaw;
+use crate::faults::trigger::{Event, FileEvent, Operation, Side};
 use crate::plan::Plan;
+use crate::plan::edit::vary;
 use crate::series::judge::Conditions;
 use crate::series::shrink::reliable::{Candidates, Variation};
 use crate::series::shrink::reruns::{Reproduction, Reruns, StopReason};
@@ -24,6 +26,8 @@ const RUNS: u32 = 20;
 const RUNS_MAX: u32 = 60;
 /// If a plan passes more than once in so many runs, a more reliable one is looked for.
 const RUNS_PER_PASS: u32 = 4;
+/// The number of unfinished files at which a crash is aimed on trial.
+const INTERRUPTED_TRIED_MAX: usize = 2;
 
 pub(crate) struct Measured {
     pub plan: Plan,
@@ -32,6 +36,8 @@ pub(crate) struct Measured {
     /// One run that has shown the symptom.
     pub example: Option<Results>,
     conditions: Vec<Conditions>,
+    /// The files that a crash has left unfinished in each failing run.
+    interrupted: Vec<String>,
     /// The faults that have had no effect in some run.
     unobserved: BTreeSet<u32>,
 }
@@ -61,6 +67,7 @@ impl Measured {
             example: None,
             conditions: Vec::new(),
             unobserved: BTreeSet::new(),
+            interrupted: Vec::new(),
         }
     }
 
@@ -105,6 +112,10 @@ impl Measured {
         self.unobserved.extend(unobserved.map(|it| it.id));
         self.rate.runs += 1;
         if run.symptoms.iter().any(|it| run.repeats(it, symptom, flaw)) {
+            let changed = run.changed_files.iter().flatten();
+            let is_common = |file| self.rate.shown == 0 || self.interrupted.contains(file);
+            let own = changed.filter(|(file, it)| it.interrupted && is_common(*file));
+            self.interrupted = own.map(|it| it.0.clone()).collect();
             self.rate.shown += 1;
             self.example = Some(run);
         }
@@ -186,8 +197,36 @@ impl Choosing<'_> {
                 self.measure(&mut best, |_| true)?;
             }
         }
+        if let Some(aimed) = self.with_trigger(&best)? {
+            best = aimed;
+        }
         best.allow_skips();
         Ok((!self.is_interrupted()).then_some(best))
+    }
+
+    /// A crash that comes in the middle of a compaction would miss it in a build of another speed.
+    /// So it waits for the unfinished file to be renamed, if the plan then fails just as well.
+    fn with_trigger(&mut self, timed: &Measured) -> Result<Option<Measured>, RunError> {
+        for files in timed.interrupted.iter().take(INTERRUPTED_TRIED_MAX) {
+            let event = Event::File(FileEvent {
+                side: Side::Before,
+                operation: Operation::Rename,
+                pattern: files.clone(),
+            });
+            let Some(plan) = vary::with_last_crash_at(&timed.plan, event) else {
+                break;
+            };
+            let mut aimed = Measured::of(plan);
+            aimed.plan.setting.lists_changed_files = false;
+            aimed.variations.clone_from(&timed.variations);
+            self.measure(&mut aimed, |it| it.shown == it.runs)?;
+            let always_fails = aimed.rate.shown == aimed.rate.runs
+                && aimed.unobserved.is_subset(&timed.unobserved);
+            if always_fails && aimed.rate.repeats().is_some() {
+                return Ok(Some(aimed));
+            }
+        }
+        Ok(None)
     }
 
     /// A plan whose trigger can be aimed again knows its files from that.

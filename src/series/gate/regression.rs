@@ -126,7 +126,10 @@ impl Addition {
         if let Some(repeated) = &measured.example
             && let Some(aiming) = Aiming::of(&measured.plan, repeated)
         {
-            self.surroundings = aiming.surroundings(failed, repeated);
+            // The failed run has counted events only if it had a trigger itself.
+            let has_counts = !failed.file_operations.is_empty() || !failed.requests.is_empty();
+            let counted = if has_counts { failed } else { repeated };
+            self.surroundings = aiming.surroundings(counted, repeated);
         }
         self.needs = measured.needs();
         self

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::expect::Surprise;
+use super::expect::{Surprise, UNMET};
 use super::file::Case;
 use super::records::Records;
 use crate::series::judge::{self, Standing};
@@ -43,9 +43,9 @@ pub struct CaseOutcome {
     pub missing: Option<Surprise>,
     /// The case is inconclusive, because some runs are unfinished or belong to another shard.
     pub cut_short: bool,
-    /// The case needs changes of files, which some run could not see.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) files_unwatched: bool,
+    /// What its runs could not show of the files that it needs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) caveat: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -70,10 +70,16 @@ impl RunOutcome {
         }
     }
 
+    /// A valid run that lacks what its case needs is not covered.
+    pub(crate) fn verdict(&self) -> Exit {
+        let is_unmet = self.surprise.as_ref().is_some_and(|it| it.kind == UNMET);
+        if is_unmet { Exit::Coverage } else { self.record.exit() }
+    }
+
     /// A regression case can pass although its first run has no verdict.
     fn exit(&self) -> Exit {
         let has_passed = self.surprise.is_none() && self.record.symptoms().is_empty();
-        if has_passed { Exit::Valid } else { self.record.exit() }
+        if has_passed { Exit::Valid } else { self.verdict() }
     }
 
     /// The command that replays the minimized plan, if there is one.
@@ -96,13 +102,8 @@ impl CaseOutcome {
         let cut_short = records.len() < planned || case.is_part;
         let missing = case.expectation.missing(&records).filter(|_| !cut_short);
         let runs = records.iter().map(|record| RunOutcome::of(case, record));
-        let mut facts = records
-            .iter()
-            .filter(|it| it.ok_ops > 0)
-            .flat_map(|it| &it.facts);
         CaseOutcome {
-            files_unwatched: case.expectation.needs.files.is_some()
-                && facts.any(|it| it.conditions.files.is_none()),
+            caveat: records.iter().find_map(|it| case.expectation.caveat(it)),
             name: case.name.clone(),
             spec: case.spec.clone(),
             expected: case.expectation.text(),
@@ -132,15 +133,11 @@ impl CaseOutcome {
         }
         remarks.dedup();
         let is_empty =
-            |it: &RunOutcome| it.exit() != it.record.exit() && it.record.follow_ups.is_empty();
+            |it: &RunOutcome| it.exit() != it.verdict() && it.record.follow_ups.is_empty();
         remarks.extend(self.runs.iter().any(is_empty).then(|| {
             "the store was live; the plan has too few operations to check more".to_owned()
         }));
-        remarks.extend(self.files_unwatched.then(|| {
-            "the files in its `needs` were not checked, because the nodes had no virtual disks; \
-             see `faultbench doctor`"
-                .to_owned()
-        }));
+        remarks.extend(self.caveat.clone());
         let follow_ups = self.runs.iter().flat_map(|it| &it.record.follow_ups);
         let aims = follow_ups
             .filter(|it| it.contrast.is_none() && !it.is_finding())

@@ -227,13 +227,12 @@ impl<'a> Seed<'a> {
             None => results,
         };
         let seeds = self.case.seeds.count().filter(|_| !self.case.is_part);
-        let mut plans = aiming
-            .plans(
-                &recording,
-                seeds.unwrap_or(usize::MAX),
-                &self.case.expectation.surroundings,
-            )
-            .into_iter();
+        let plans = aiming.plans(
+            &recording,
+            seeds.unwrap_or(usize::MAX),
+            &self.case.expectation.surroundings,
+        );
+        let mut plans = aiming.with_more_load().into_iter().chain(plans);
         plans.try_for_each(|plan| self.follow_with(plan, None, |_| ()))
     }
 

@@ -20,12 +20,19 @@ pub struct Conditions {
     /// Another node takes over from a leader that a fault has stopped or cut off.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub election: bool,
-    /// The files that a node creates, renames, truncates or removes while it serves.
+    /// The files with data that a node creates, renames, truncates or removes while it serves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<BTreeSet<String>>,
+    /// Those of `files` for which that happens before the last fault.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub files_before_fault: BTreeSet<String>,
     /// The other such files of the build that had the bug. They cannot replace one of `files`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub other_files: BTreeSet<String>,
+}
+
+fn names(pattern: &str, file: &str) -> bool {
+    pattern == file || matches_path(pattern, file.trim_start_matches("./"))
 }
 
 impl Conditions {
@@ -39,6 +46,7 @@ impl Conditions {
             faults: &all.faults & &run.faults,
             election: all.election && run.election,
             files: all.files.zip(run.files).map(|(all, own)| &all & &own),
+            files_before_fault: &all.files_before_fault & &run.files_before_fault,
             ..all
         });
         let mut common = common.unwrap_or_default();
@@ -53,28 +61,48 @@ impl Conditions {
         common
     }
 
-    /// Those that a run lacks. A file that the build with the bug did not have may be one of these
-    /// under a new name. A run that could not watch files is not asked for them.
+    /// Those that a run lacks. A run that could not watch files is not asked for them.
     pub(crate) fn missing_in(&self, run: &Conditions) -> Conditions {
-        let names = |pattern: &String, file: &String| {
-            pattern == file || matches_path(pattern, file.trim_start_matches("./"))
+        let is_gone = |needed: &&String| {
+            let seen = self.counted_for(needed, run);
+            seen.is_some_and(|all| !all.iter().any(|it| names(needed, it)))
         };
-        let files = self.files.as_ref().zip(run.files.as_ref());
-        let files = files.and_then(|(needed, seen)| {
-            let is_old = |file| needed.union(&self.other_files).any(|it| names(it, file));
-            let gone = needed
-                .iter()
-                .filter(|it| !seen.iter().any(|file| names(it, file)));
-            seen.iter()
-                .all(is_old)
-                .then(|| BTreeSet::from_iter(gone.cloned()))
-        });
+        let gone = BTreeSet::from_iter(self.files.iter().flatten().filter(is_gone).cloned());
         Conditions {
             faults: &self.faults - &run.faults,
             election: self.election && !run.election,
-            files: files.filter(|it| !it.is_empty()),
+            files_before_fault: &gone & &self.files_before_fault,
+            files: Some(gone).filter(|it| !it.is_empty()),
             other_files: BTreeSet::new(),
         }
+    }
+
+    fn counted_for<'a>(&self, needed: &str, run: &'a Conditions) -> Option<&'a BTreeSet<String>> {
+        let all = run.files.as_ref()?;
+        Some(if self.files_before_fault.contains(needed) {
+            &run.files_before_fault
+        } else {
+            all
+        })
+    }
+
+    /// If a run lacks only files, and has a new one for each, these may be their new names.
+    pub(crate) fn renamed_in<'a>(&self, run: &'a Conditions) -> Option<BTreeSet<&'a str>> {
+        let missing = self.missing_in(run);
+        let gone = missing
+            .files
+            .filter(|_| missing.faults.is_empty() && !missing.election)?;
+        let old = self.files.iter().flatten().chain(&self.other_files);
+        let mut new = BTreeSet::new();
+        for file in gone {
+            // A file that only comes too late still has its name.
+            run.files
+                .as_ref()
+                .filter(|all| !all.iter().any(|it| names(&file, it)))?;
+            let mut seen = self.counted_for(&file, run)?.iter();
+            seen.find(|it| !old.clone().any(|old| names(old, it)) && new.insert(it.as_str()))?;
+        }
+        Some(new)
     }
 
     /// `None` if there are none.
@@ -87,8 +115,13 @@ impl Conditions {
         );
         all.extend(self.election.then(|| "an election".to_owned()));
         all.extend(self.files.iter().map(|files| {
+            let when = if files.is_subset(&self.files_before_fault) {
+                " before the last fault"
+            } else {
+                ""
+            };
             let files = Vec::from_iter(files.iter().map(quoted)).join(", ");
-            format!("a compaction or other change of {files}")
+            format!("a compaction or other change of {files}{when}")
         }));
         crate::text::names::joined(&Vec::from_iter(all.iter().map(String::as_str)))
     }
@@ -127,14 +160,24 @@ mod tests {
     }
 
     #[test]
-    fn only_a_new_file_replaces_one_that_is_gone() {
+    fn a_file_must_come_in_time_and_only_a_new_one_can_replace_it() {
         let of = |text: &str| toml::from_str::<Conditions>(text).unwrap();
-        let needs = of("files = ['./snapshot.new', './stats']\nother-files = ['./vote']");
-        let missing = |run| needs.missing_in(&of(run));
-        assert_eq!(
-            missing("files = ['./stats', './vote']"),
-            of("files = ['./snapshot.new']")
-        );
-        assert!(missing("files = ['./stats', './snapshot.tmp']").is_empty());
+        let needs =
+            of("files = ['old', 'log']\nfiles-before-fault = ['old']\nother-files = ['vote']");
+        for (early, late, is_met, is_renamed) in [
+            ("'old'", "'log'", true, false),
+            ("'log'", "'old'", false, false),
+            ("'new'", "'log'", false, true),
+            ("'log'", "'new'", false, false),
+            ("'new', 'log'", "'old'", false, false),
+            ("'vote'", "'log'", false, false),
+            ("'new'", "", false, false),
+        ] {
+            let run = of(&format!(
+                "files = [{early}, {late}]\nfiles-before-fault = [{early}]"
+            ));
+            assert_eq!(needs.missing_in(&run).is_empty(), is_met, "{run:?}");
+            assert_eq!(needs.renamed_in(&run).is_some(), is_renamed, "{run:?}");
+        }
     }
 }

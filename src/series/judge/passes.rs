@@ -215,9 +215,15 @@ fn demand_conditions(runs: &[Run], at: usize, policy: &Policy<'_>, judgement: &m
         .into_iter()
         .chain(aims)
         .any(|it| missing(it).is_empty());
-    if !is_met && judgement.standing_of(at) != Some(Standing::Counts) {
+    let may_retry = runs[at].tries_before < policy.retries_max;
+    // Only once the longer tries have not brought the old names back.
+    let is_renamed = !may_retry
+        && policy
+            .conditions
+            .renamed_in(&runs[at].facts.conditions)
+            .is_some();
+    if !is_met && !is_renamed && judgement.standing_of(at) != Some(Standing::Counts) {
         judgement.gaps.push(Gap::Unmet(missing(&runs[at])));
-        let may_retry = runs[at].tries_before < policy.retries_max;
         let lack = Lack::Fault;
         judgement
             .needs

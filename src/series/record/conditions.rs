@@ -45,20 +45,22 @@ impl Conditions {
         let topology = run.setting.topology();
         let leading = topology.leading();
         let leaders = run.statistics.iter().flat_map(|it| &it.leaders);
-        let mut had = Conditions::default();
+        let (mut had, mut last_fault_ns) = (Conditions::default(), None);
         for fault in run
             .faults
             .iter()
             .filter(|it| it.observed() && it.begin_ns <= Some(until_ns))
         {
             had.faults.insert(fault.family.to_owned());
+            let is_live = !fault.effects().is_after_the_run();
+            last_fault_ns = last_fault_ns.max(fault.begin_ns.filter(|_| is_live));
             let Some(leader) = fault.before.leader else {
                 continue;
             };
             let is_among_few = |nodes: &[NodeId]| {
                 nodes.contains(&leader) && leading.votes_of(nodes) <= leading.minority()
             };
-            let is_hit = is_among_few(&fault.nodes) && !fault.effects().is_after_the_run();
+            let is_hit = is_among_few(&fault.nodes) && is_live;
             had.faults
                 .extend(is_hit.then(|| format!("{}{ON_LEADER}", fault.family)));
             let span = fault.begin_ns..=Some(until_ns);
@@ -71,7 +73,11 @@ impl Conditions {
             let (earlier, later): (BTreeSet<_>, _) = changed
                 .keys()
                 .cloned()
-                .partition(|it| changed[it] <= until_ns);
+                .partition(|it| changed[it].first <= until_ns);
+            let before = earlier
+                .iter()
+                .filter(|it| Some(changed[*it].first) < last_fault_ns);
+            had.files_before_fault = before.cloned().collect();
             (had.files, had.other_files) = (Some(earlier), later);
         }
         had

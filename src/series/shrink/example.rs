@@ -14,6 +14,8 @@ use crate::verdict::results::Results;
 
 /// The maximum number of calls to show in addition to the finding's calls.
 pub const CALLS_MAX: usize = 60;
+/// Stands in the place of the process in the row of a fault.
+pub(crate) const FAULT_ROW: &str = "fault";
 
 /// Adds the run's faults and remaining planned calls to the operations that a finding lists.
 pub fn of(mut finding: Explanation, history: Vec<Op>) -> Explanation {
@@ -80,7 +82,7 @@ fn fault(op: &Op) -> Option<Operation> {
     Some(Operation {
         indices: [op.index; 2],
         begin_ns: op.time,
-        process: "fault".to_owned(),
+        process: FAULT_ROW.to_owned(),
         steps: vec![(field(op, "what")?.to_owned(), event.to_owned())],
         ..Operation::default()
     })

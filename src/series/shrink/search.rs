@@ -183,11 +183,16 @@ fn with_fewer_triggers(whole: &Plan, failed: &Results) -> Vec<Plan> {
         .iter()
         .take(TRIGGERS_ALONE_MAX)
         .map(|it| part(it, true));
-    [part(fired[0], false)]
-        .into_iter()
-        .chain(single)
-        .flatten()
-        .collect()
+    let mut timed = whole.faults.clone();
+    timed.retain(|it| it.when.is_none());
+    [
+        part(fired[0], false),
+        Some(edit::with_faults(whole, &timed)),
+    ]
+    .into_iter()
+    .chain(single)
+    .flatten()
+    .collect()
 }
 
 /// Among many candidates, an unreliable one is sooner or later accepted by luck. If the last plan
