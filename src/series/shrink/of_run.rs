@@ -13,14 +13,14 @@ use super::of_grammar::Summary;
 use super::recorded::Recorded;
 use super::reliable::Variation;
 use super::reruns::{Reproduction, Reruns, Watch};
-use super::search::{Goal, search};
+pub use super::search::ShrinkError;
+use super::search::{Failed, Goal, search};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::host::claim::Claim;
 use crate::plan::origin::AssignedClient;
 use crate::plan::{Plan, edit};
 use crate::series::{Series, again};
-use crate::text::names::counted;
 use crate::verdict::Symptom;
 use crate::verdict::analysis::{Examples, Limits, Request, analyse};
 use crate::verdict::explanation::Explanation;
@@ -67,24 +67,6 @@ impl Shrunk {
     pub(crate) fn file_name(&self) -> &str {
         self.file.rsplit('/').next().unwrap_or_default()
     }
-}
-
-/// Why shrinking produced no plan.
-#[derive(Debug, thiserror::Error)]
-pub enum ShrinkError {
-    /// The run does not exist or has no violation.
-    #[error("{0}")]
-    Unfit(String),
-    #[error("could not reproduce `{symptom}` in {}", counted(*.runs, "run"))]
-    Rare { symptom: Symptom, runs: usize },
-    #[error(
-        "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --time-limit",
-        counted(*.runs, "run")
-    )]
-    TooSoon { symptom: Symptom, runs: usize },
-    /// Runs failed for reasons unrelated to the violation.
-    #[error("{0}")]
-    Broken(String),
 }
 
 /// Shrinks a run's plan within the time limit and saves the result in the run directory. `jobs` is
@@ -167,15 +149,6 @@ pub(crate) fn shrink_symptom(
             .unwrap_or_else(Violation::not_live),
         symptom,
     })
-}
-
-/// The run to shrink.
-pub(super) struct Failed {
-    pub results: Option<Results>,
-    /// With only the findings that have the symptom.
-    pub report: Option<Report>,
-    pub symptom: Symptom,
-    pub recorded: Recorded,
 }
 
 impl Failed {

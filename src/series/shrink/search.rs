@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
+use faultbench_checkers::check::report::Report;
 use faultbench_checkers::history::sorting::sort_few;
 
 use super::ahead::Ahead;
-use super::of_run::{Failed, ShrinkError};
+use super::recorded::Recorded;
 use super::reliable::{Candidates, Variation, last_faults_alone};
 use super::reruns::{Reproduction, Reruns, StopReason};
 use super::trials::Seeding;
@@ -17,6 +18,8 @@ use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
 use crate::series::again;
 use crate::series::record::record_of;
+use crate::text::names::counted;
+use crate::verdict::Symptom;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 
@@ -47,6 +50,33 @@ pub enum Goal {
     /// A person reads it, so it gets as small as the time allows.
     Example,
     RegressionCase,
+}
+
+/// Why shrinking produced no plan.
+#[derive(Debug, thiserror::Error)]
+pub enum ShrinkError {
+    /// The run does not exist or has no violation.
+    #[error("{0}")]
+    Unfit(String),
+    #[error("could not reproduce `{symptom}` in {}", counted(*.runs, "run"))]
+    Rare { symptom: Symptom, runs: usize },
+    #[error(
+        "the search stopped after {}, before it reproduced `{symptom}`; allow more time with --time-limit",
+        counted(*.runs, "run")
+    )]
+    TooSoon { symptom: Symptom, runs: usize },
+    /// Runs failed for reasons unrelated to the violation.
+    #[error("{0}")]
+    Broken(String),
+}
+
+/// The run to shrink.
+pub(super) struct Failed {
+    pub results: Option<Results>,
+    /// With only the findings that have the symptom.
+    pub report: Option<Report>,
+    pub symptom: Symptom,
+    pub recorded: Recorded,
 }
 
 pub(super) struct Found {
