@@ -74,6 +74,7 @@ fn plan() -> Plan {
         disk_model: Default::default(),
         sequel: false,
         skips_restarts: false,
+        lists_changed_files: false,
         bursts: Vec::new(),
         virtual_time: None,
         concurrency: 10,

@@ -183,9 +183,9 @@ impl<'a> Seed<'a> {
     fn retry(&mut self, lack: Lack) -> Option<()> {
         let setting = &self.case.spec.outline(self.ran.record.seed).ok()?.setting;
         let record = &self.ran.record;
-        let gaps = self.case.expectation.judge(record).gaps.into_iter();
-        let missing = gaps.filter_map(|it| if let Gap::Unmet(it) = it { Some(it) } else { None });
-        let missing = missing.last().unwrap_or_default();
+        let mut gaps = self.case.expectation.judge(record).gaps.into_iter();
+        let missing = gaps.find_map(|it| if let Gap::Unmet(it) = it { Some(it) } else { None });
+        let missing = missing.unwrap_or_default();
         let reason = match missing.in_words().filter(|_| !record.is_finding()) {
             Some(words) => format!("{}: it lacked {words}", Exit::Coverage.word()),
             None => record.reason_to_retry(),
