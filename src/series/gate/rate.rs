@@ -36,7 +36,7 @@ impl Rate {
             .unwrap_or(0.0)
     }
 
-    /// The share of builds in which this many runs would all pass despite the bug, at worst.
+    /// The share of gates in which this many runs would all pass despite the bug, at worst.
     pub fn missed(self, repeats: usize) -> f64 {
         (1.0 - self.least()).powf(repeats as f64)
     }
