@@ -370,7 +370,7 @@ impl Plan {
     /// Validates the setting and generates its operations and faults.
     pub fn draw(setting: Setting, timing: &Timing) -> Result<Plan, PlanError> {
         let mut plan = Plan::outline(setting, timing)?;
-        plan.ops = plan.setting.draw_calls()?;
+        plan.ops = plan.setting.draw_calls(0)?;
         Ok(plan)
     }
 

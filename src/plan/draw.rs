@@ -12,26 +12,29 @@ use crate::seed::Seed;
 const REDRAWS_MAX: u32 = 8;
 
 impl Setting {
-    pub(super) fn draw_calls(&self) -> Result<Vec<PlannedOp>, PlanError> {
+    /// The load begins with call number `first` of the workload, unless that has a grammar.
+    pub(super) fn draw_calls(&self, first: u64) -> Result<Vec<PlannedOp>, PlanError> {
         let workload = self.workload()?;
-        if let Some(calls) = self.generated(self.ops())? {
+        if let Some(calls) = self.generated(first + self.ops())? {
             return Ok((0..)
-                .zip(calls)
+                .zip(calls.into_iter().skip(first as usize))
                 .map(|(n, call)| paced(self, n, call))
                 .collect());
         }
         match self.grammar_generator()? {
             Some(generator) => draw_groups(self, &generator),
-            None => Ok(draw_ops(self, &*workload)),
+            None => Ok(draw_ops(self, &*workload, first)),
         }
     }
 }
 
-fn draw_ops(setting: &Setting, workload: &dyn Workload) -> Vec<PlannedOp> {
+fn draw_ops(setting: &Setting, workload: &dyn Workload, first: u64) -> Vec<PlannedOp> {
     let seed = Seed(setting.seed);
     let draw = |n: u64| {
         let call = |stream: &str| {
-            let tree = workload.call(n).new_tree(&mut seed.runner(stream, n));
+            let tree = workload
+                .call(first + n)
+                .new_tree(&mut seed.runner(stream, n));
             tree.expect("workload generators use no filters, so they never reject")
                 .current()
         };

@@ -5,9 +5,9 @@ use super::{at_times, with_faults};
 use crate::faults::effects::Members;
 use crate::faults::selector::NodeSelector;
 use crate::faults::trigger::{Event, Trigger};
-use crate::plan::Plan;
 use crate::plan::burst::Burst;
 use crate::plan::schedule::PlannedFault;
+use crate::plan::{Plan, PlannedOp};
 
 /// The time for a recovery between two rounds of faults, and after the last.
 const CALM_MS: u64 = 1000;
@@ -22,16 +22,35 @@ pub fn is_timed(fault: &PlannedFault) -> bool {
 }
 
 /// Draws calls for the whole time. `None` if the failure needs the very calls that the plan has.
-pub fn with_new_load(mut plan: Plan) -> Option<Plan> {
+pub fn with_new_load(plan: Plan) -> Option<Plan> {
+    with_load_from(plan, 0)
+}
+
+/// The same, but keeps the plan's own calls, for a plan whose odds will not be measured again. The
+/// new calls follow the original load in the workload's sequence, so values stay unique.
+pub fn with_added_load(mut plan: Plan) -> Option<Plan> {
+    let own = std::mem::take(&mut plan.ops);
+    let original = plan.setting.origin.as_ref().map_or(0, |it| it.calls);
+    let mut plan = with_load_from(plan, original.max(own.len() as u64))?;
+    let is_alone = plan.setting.concurrency == 1;
+    plan.ops.extend(own.into_iter().map(|op| PlannedOp {
+        by: op.by.filter(|_| !is_alone),
+        ..op
+    }));
+    plan.ops.sort_by_key(|it| it.at_us);
+    Some(plan)
+}
+
+fn with_load_from(mut plan: Plan, first: u64) -> Option<Plan> {
     let setting = &plan.setting;
     if setting.grammar().is_some() || setting.suite.is_some() || setting.ops() > CALLS_MAX {
         return None;
     }
     plan.ops = setting
         .validate()
-        .and_then(|()| setting.draw_calls())
+        .and_then(|()| setting.draw_calls(first))
         .ok()?;
-    let calls = plan.ops.len() as u64;
+    let calls = first + plan.ops.len() as u64;
     plan.setting
         .origin
         .iter_mut()
@@ -39,13 +58,12 @@ pub fn with_new_load(mut plan: Plan) -> Option<Plan> {
     Some(plan)
 }
 
-/// Multiplies the rate, and doubles the clients.
-pub fn with_more_load(plan: &Plan, factor: u32) -> Option<Plan> {
-    let mut plan = plan.clone();
+/// Multiplies the rate and doubles the clients, for a load that is yet to be drawn.
+pub fn busier(mut plan: Plan, factor: u32) -> Option<Plan> {
     plan.setting.rate_per_s = plan.setting.rate_per_s.checked_mul(factor)?;
     // A workload may be made for a single client.
     plan.setting.concurrency *= plan.setting.concurrency.min(2);
-    with_new_load(plan)
+    Some(plan)
 }
 
 /// Moves the calls, the end and the faults of the load.

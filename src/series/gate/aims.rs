@@ -91,9 +91,8 @@ impl Aiming {
     /// If the trigger has not fired, its event may only need more writes than it used to.
     pub fn with_more_load(&self) -> Option<Plan> {
         let may_come = !self.has_fired && !self.trigger.at_start_up;
-        may_come.then(|| {
-            vary::with_more_load(&vary::stretched(&self.plan, GROWTH_MAX.into()), GROWTH_MAX)
-        })?
+        let longer = may_come.then(|| vary::stretched(&self.plan, GROWTH_MAX.into()))?;
+        vary::with_added_load(vary::busier(longer, GROWTH_MAX)?)
     }
 
     /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.

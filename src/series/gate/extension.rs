@@ -5,7 +5,7 @@ use crate::plan::edit::vary;
 use crate::series::judge::{Conditions, Lack};
 use crate::series::spec::RunSpec;
 
-/// At the second try, a new load begins this long before the faults. At the third, twice as long.
+/// At the second try, an added load begins this long before the faults. At the third, twice as long.
 const LOAD_BEFORE_MS: u64 = 1000;
 /// The most by which a plan is slowed down to give an election its time.
 const STRETCH_MAX: u64 = 32;
@@ -25,9 +25,9 @@ impl Shortfall {
             _ if plan.setting.program.is_some() => None,
             _ if !self.missing.is_empty() => self.with_events(plan, spec, before_ms),
             // A fixed store may refuse the few calls of a shrunk plan, and leave nothing to check.
-            Lack::Data | Lack::Calls => vary::with_new_load(vary::later(plan, before_ms)),
+            Lack::Data | Lack::Calls => vary::with_added_load(vary::later(plan, before_ms)),
             // A fault that has had no effect first gets another chance with the plan's own calls.
-            Lack::Fault if self.tries_before > 0 => vary::with_new_load(vary::stretched(plan, 4)),
+            Lack::Fault if self.tries_before > 0 => vary::with_added_load(vary::stretched(plan, 4)),
             _ => None,
         }
     }
@@ -41,9 +41,8 @@ impl Shortfall {
         let stretch = (wanted_ms << self.tries_before).div_ceil(longest_ms);
         let longer = vary::stretched(plan, stretch.clamp(factor.into(), STRETCH_MAX));
         let files = self.missing.files.as_ref();
-        let loaded =
-            files.and_then(|_| vary::with_more_load(&vary::later(&longer, 2 * before_ms), factor));
-        loaded.or(Some(longer))
+        let busier = files.and_then(|_| vary::busier(vary::later(&longer, 2 * before_ms), factor));
+        busier.and_then(vary::with_added_load).or(Some(longer))
     }
 }
 
@@ -51,6 +50,8 @@ impl Shortfall {
 mod tests {
     use super::*;
     use crate::plan::edit;
+    use crate::plan::origin::{AssignedClient, Origin};
+    use crate::topology::node::NodeId;
 
     #[test]
     fn a_plan_gets_what_its_run_has_lacked() {
@@ -83,5 +84,40 @@ mod tests {
             extended("files = ['a']", Lack::Fault),
             Some((44, 2000..2200))
         );
+    }
+
+    #[test]
+    fn an_added_load_keeps_the_calls_of_the_plan_and_repeats_no_value() {
+        for (clients, missing) in [(1, ""), (4, ""), (4, "files = ['a']")] {
+            let schedule = "--schedule=kill:n1 at 0s for 100ms";
+            let options = ["-wset", "--rate=50", schedule, &format!("-c{clients}")];
+            let spec = RunSpec::parse(&options).unwrap();
+            let whole = spec.plan(1).unwrap();
+            let mut add = whole.ops.iter().find(|it| !it.call.is_read()).cloned();
+            let by = AssignedClient {
+                client: 1,
+                node: NodeId(2),
+            };
+            add.iter_mut().for_each(|it| it.by = Some(by));
+            let mut shrunk = edit::with_ops(&whole, add.as_slice());
+            shrunk.setting.origin = Some(Origin {
+                leader: None,
+                calls: 20,
+            });
+            let shortfall = Shortfall {
+                missing: toml::from_str(missing).unwrap(),
+                lack: Lack::Data,
+                tries_before: 0,
+            };
+            let plan = shortfall.made_up_for(&shrunk, &spec).unwrap();
+            let own = plan.ops.iter().filter(|it| it.call == shrunk.ops[0].call);
+            let own = Vec::from_iter(own.map(|it| (it.by, it.at_us / 1000)));
+            assert_eq!(own.len(), 1);
+            assert_eq!(own[0].0, (clients > 1).then_some(by));
+            assert!(own[0].1 >= plan.faults[0].start_ms);
+            assert!(plan.ops.is_sorted_by_key(|it| it.at_us));
+            let added = plan.ops.len() as u64 - 1;
+            assert_eq!(plan.setting.origin.unwrap().calls, 20 + added);
+        }
     }
 }

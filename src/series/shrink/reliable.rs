@@ -71,7 +71,8 @@ fn variations(plan: &Plan) -> Vec<(Variation, Plan)> {
         Some(vary::with_more_crash_states(plan, FACTOR)),
     )];
     all.extend(last_faults_alone(plan).map(|it| (RepeatedFaults, often(it))));
-    all.push((MoreLoad, vary::with_more_load(plan, FACTOR)));
+    let busier = vary::busier(plan.clone(), FACTOR);
+    all.push((MoreLoad, busier.and_then(vary::with_new_load)));
     if plan.faults.iter().any(vary::is_timed) {
         all.extend([
             (RepeatedFaults, vary::repeated(plan, 2)),
