@@ -103,8 +103,9 @@ impl Request {
     }
 
     /// Leaves the places open if they are given by name.
-    pub(crate) fn forget_names(&mut self) {
+    pub(crate) fn without_names(mut self) -> Request {
         self.on.take_if(|it| matches!(it, Places::Named(_)));
+        self
     }
 
     /// Whether the request names nothing but its family.

@@ -69,9 +69,8 @@ pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
         ..plan.clone()
     };
     let is_used = |asked: &_| {
-        faults
-            .iter()
-            .any(|fault| fault.kind.as_ref() == Some(asked))
+        let mut kinds = faults.iter().flat_map(|fault| &fault.kind);
+        kinds.any(|it| it == asked || it.clone().without_names() == *asked)
     };
     plan.setting.nemesis.retain(is_used);
     plan.setting.sequel &= keeps_check || plan.may_have_sequel();

@@ -34,12 +34,11 @@ fn with_states(mut plan: Plan, states: impl Fn(&PlannedFault) -> Option<NodeStat
         for planned in &mut plan.faults {
             planned.before = states(planned).unwrap_or_default();
         }
-        // Reports must not name the nodes of the earlier run.
+        // Reports must not name the nodes of the earlier run. The faults keep their kinds, so that
+        // one of each must still be observed.
         if plan.faults.iter().any(|it| !it.before.is_empty()) {
-            let kinds = plan.faults.iter_mut().flat_map(|it| &mut it.kind);
-            kinds
-                .chain(&mut plan.setting.nemesis)
-                .for_each(Request::forget_names);
+            let requests = std::mem::take(&mut plan.setting.nemesis).into_iter();
+            plan.setting.nemesis = requests.map(Request::without_names).collect();
             plan.setting.nemesis.dedup();
             plan.setting.asked.clear();
         }

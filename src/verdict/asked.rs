@@ -165,7 +165,7 @@ pub fn faults(part: &mut Part, setting: Option<&Setting>, facts: &RunFacts) {
     let absent = requests.filter(|request| {
         let (kind, family) = (request.to_string(), request.family());
         let mut faults = facts.faults.iter();
-        !faults.any(|fault| fault.kind == kind || fault.kind == family)
+        !faults.any(|fault| fault.is_of_kind(&kind) || fault.kind == family)
     });
     let absent = absent.map(|request| format!("the plan has no fault of kind {request}"));
     part.add(Cause::FaultNotObserved, absent.collect::<Vec<_>>());

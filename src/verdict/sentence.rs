@@ -371,7 +371,7 @@ pub(super) fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> 
     let counts = |it: &FaultRecord| if is_violation { it.was_injected() } else { it.observed() };
     let count = facts.faults.iter().filter(|it| counts(it)).count();
     kinds.retain(|kind| {
-        let mut own = facts.faults.iter().filter(|it| it.kind == *kind);
+        let mut own = facts.faults.iter().filter(|it| it.is_of_kind(kind));
         count == 0 || own.clone().next().is_none() || own.any(counts)
     });
     // A violation may occur while no fault is active, so avoid "under". The finding has the timing.

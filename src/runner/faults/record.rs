@@ -100,6 +100,12 @@ impl FaultRecord {
         self.brief = planned.lasts_ms().max(lasted_ms / 2) < FAILOVER_MS_MIN;
     }
 
+    /// A replay asks for `kill` where its faults have the kind `kill:n1`.
+    pub(crate) fn is_of_kind(&self, kind: &str) -> bool {
+        let rest = self.kind.strip_prefix(kind);
+        rest.is_some_and(|it| it.is_empty() || it.starts_with(':'))
+    }
+
     /// What was injected, with what its victims were, as in `kill the leader, n1`.
     pub(crate) fn in_words(&self, topology: &Topology) -> String {
         let is_on_some = self.nodes.len() < topology.size() && !self.effects().is_after_the_run();
