@@ -16,7 +16,7 @@ mod table;
 
 use crate::verdict::Exit;
 pub use conditions::Conditions;
-pub(crate) use conditions::ON_LEADER;
+pub(crate) use conditions::{ON_LEADER, TIMES, fault_and_times};
 pub(crate) use findings::Finding;
 pub use minimum::Minimum;
 pub(crate) use policy::{Class, EarlierFinding, Guard, Policy};

@@ -14,7 +14,7 @@ use super::{class, tries};
 use crate::backend::{self, RunError};
 use crate::plan::Plan;
 use crate::series::journal::Records;
-use crate::series::judge::ON_LEADER;
+use crate::series::judge::{ON_LEADER, TIMES, fault_and_times};
 use crate::series::record::Record;
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use crate::verdict::run_dir::RunDir;
@@ -48,15 +48,11 @@ impl Expectation {
     fn check_needs(&self, plan: &Plan) -> Result<(), String> {
         let is_open = plan.setting.suite.is_some() || plan.setting.mixed && plan.setting.is_drawn();
         let planned = BTreeSet::from_iter(plan.faults.iter().map(|it| it.fault.family()));
-        let mut needed = self
-            .needs
-            .faults
-            .iter()
-            .map(|it| it.trim_end_matches(ON_LEADER));
+        let mut needed = self.needs.faults.iter().map(|it| fault_and_times(it).0);
         match needed.find(|it| !is_open && !planned.contains(it)) {
             Some(it) => Err(format!(
-                "needs.faults has {it:?}; expected one of the plan's faults, {:?}, with or \
-                 without `{ON_LEADER}`",
+                "needs.faults has {it:?}; expected one of the plan's faults, {:?}, alone or \
+                 followed by `{ON_LEADER}` or by a count such as `{TIMES}2`",
                 Vec::from_iter(planned)
             )),
             None if self.needs.files.iter().flatten().any(String::is_empty) => {

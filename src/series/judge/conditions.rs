@@ -8,13 +8,15 @@ use crate::text::pattern::matches_path;
 
 /// After the name of a fault, this says that it has hit the leader.
 pub(crate) const ON_LEADER: &str = ":leader";
+/// Between the name of a fault and the number of times that it has taken effect, from 2 on.
+pub(crate) const TIMES: &str = " x";
 
 /// What must happen in a run, because the failure has needed it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Conditions {
-    /// The faults that take effect, such as "power" or "kill:leader".
+    /// The faults that take effect, such as "power", "kill:leader", or "kill x2" for two kills.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub faults: BTreeSet<String>,
     /// Another node takes over from a leader that a fault has stopped or cut off.
@@ -35,6 +37,14 @@ fn names(pattern: &str, file: &str) -> bool {
     pattern == file || matches_path(pattern, file.trim_start_matches("./"))
 }
 
+/// The name and the number of times in an entry of `faults`.
+pub(crate) fn fault_and_times(entry: &str) -> (&str, u32) {
+    let parts = entry.rsplit_once(TIMES);
+    let counted = parts.and_then(|(name, times)| Some((name, times.parse().ok()?)));
+    let counted = counted.filter(|it| it.1 > 1);
+    counted.unwrap_or((entry.strip_suffix(ON_LEADER).unwrap_or(entry), 1))
+}
+
 impl Conditions {
     pub(crate) fn is_empty(&self) -> bool {
         *self == Conditions::default()
@@ -51,9 +61,12 @@ impl Conditions {
         });
         let mut common = common.unwrap_or_default();
         let faults = common.faults.clone();
-        common
-            .faults
-            .retain(|it| !faults.contains(&format!("{it}{ON_LEADER}")));
+        common.faults.retain(|it| {
+            let (name, times) = fault_and_times(it);
+            let more = format!("{name}{TIMES}{}", times + 1);
+            !faults.contains(&format!("{it}{ON_LEADER}"))
+                && (it.ends_with(ON_LEADER) || !faults.contains(&more))
+        });
         common.files = common.files.filter(|it| !it.is_empty());
         let seen = runs.flat_map(|it| it.files.into_iter().flatten().chain(it.other_files));
         let is_other = |file: &String| common.files.as_ref().is_some_and(|it| !it.contains(file));
@@ -107,12 +120,11 @@ impl Conditions {
 
     /// `None` if there are none.
     pub(crate) fn in_words(&self) -> Option<String> {
-        let quoted = |it: &String| format!("`{}`", it.escape_debug());
-        let mut all = Vec::from_iter(
-            self.faults
-                .iter()
-                .map(|it| format!("the fault {}", quoted(it))),
-        );
+        let quoted = |it: &str| format!("`{}`", it.escape_debug());
+        let mut all = Vec::from_iter(self.faults.iter().map(|it| match fault_and_times(it) {
+            (_, 1) => format!("the fault {}", quoted(it)),
+            (name, times) => format!("the fault {} {times} times", quoted(name)),
+        }));
         all.extend(self.election.then(|| "an election".to_owned()));
         all.extend(self.files.iter().map(|files| {
             let when = if files.is_subset(&self.files_before_fault) {
@@ -120,7 +132,7 @@ impl Conditions {
             } else {
                 ""
             };
-            let files = Vec::from_iter(files.iter().map(quoted)).join(", ");
+            let files = Vec::from_iter(files.iter().map(|it| quoted(it))).join(", ");
             format!("a compaction or other change of {files}{when}")
         }));
         crate::text::names::joined(&Vec::from_iter(all.iter().map(String::as_str)))
@@ -139,7 +151,7 @@ mod tests {
     }
 
     fn run() -> impl Strategy<Value = Conditions> {
-        let faults = some_of(&["kill", "kill:leader", "power"]);
+        let faults = some_of(&["kill", "kill:leader", "kill x2", "power"]);
         (faults, any::<bool>(), some_of(&["./a", "./b", "./wal/*"])).prop_map(|it| Conditions {
             faults: it.0,
             election: it.1,
@@ -157,6 +169,19 @@ mod tests {
             let idle = Conditions { files, ..Conditions::default() };
             prop_assert_eq!(needs.missing_in(&idle).in_words(), needs.in_words());
         }
+    }
+
+    #[test]
+    fn a_fault_must_come_as_often_as_in_every_measured_run() {
+        let of =
+            |faults: &str| toml::from_str::<Conditions>(&format!("faults = {faults}")).unwrap();
+        let twice = of("['kill', 'kill:leader', 'kill x2']");
+        let more = of("['kill', 'kill:leader', 'kill x2', 'kill x3']");
+        let needs = Conditions::common_to([twice, more.clone()].into_iter());
+        assert_eq!(needs, of("['kill:leader', 'kill x2']"));
+        assert!(needs.missing_in(&more).is_empty());
+        let missing = needs.missing_in(&of("['kill', 'kill:leader']"));
+        assert_eq!(missing.in_words().unwrap(), "the fault `kill` 2 times");
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! Takes from a run's results what its victims were, and which faults and events it has had.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::faults::node_states::NodeStates;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
-use crate::series::judge::{Conditions, ON_LEADER};
+use crate::series::judge::{Conditions, ON_LEADER, TIMES};
 use crate::topology::node::NodeId;
 use crate::verdict::results::Results;
 
@@ -46,6 +46,7 @@ impl Conditions {
         let leading = topology.leading();
         let leaders = run.statistics.iter().flat_map(|it| &it.leaders);
         let (mut had, mut last_fault_ns) = (Conditions::default(), None);
+        let mut counts = BTreeMap::<_, u32>::new();
         for fault in run
             .faults
             .iter()
@@ -53,6 +54,11 @@ impl Conditions {
         {
             had.faults.insert(fault.family.to_owned());
             let is_live = !fault.effects().is_after_the_run();
+            // Only a crash state that fails has a record for each of its crashes.
+            let count = counts.entry(fault.family).or_default();
+            *count += u32::from(is_live);
+            had.faults
+                .extend((*count > 1).then(|| format!("{}{TIMES}{count}", fault.family)));
             last_fault_ns = last_fault_ns.max(fault.begin_ns.filter(|_| is_live));
             let Some(leader) = fault.before.leader else {
                 continue;
