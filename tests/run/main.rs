@@ -125,6 +125,7 @@ fn main() -> std::process::ExitCode {
         families::TESTS,
         manual::TESTS,
         regressions::TESTS,
+        regressions::needs::TESTS,
         requests::TESTS,
         triggers::TESTS,
         bug_reports::TESTS,

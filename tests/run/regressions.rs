@@ -1,5 +1,7 @@
 //! From a finding to a gate, and from one night's campaign to the next.
 
+pub mod needs;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -12,9 +14,6 @@ use crate::trials::{Outcome, Skipped, Test, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     a_violation_is_guarded => is_guarded(&VIOLATION),
-    a_replay_hits_the_leader_whichever_node_that_is,
-    a_case_is_extended_until_its_compaction_comes,
-    a_program_that_has_lost_its_fault_is_not_covered,
     a_known_disk_fault_does_not_excuse_the_restart_after_it,
     a_known_drift_does_not_excuse_the_restart_in_it,
     a_changed_plan_is_not_resumed,
@@ -23,13 +22,9 @@ pub const TESTS: &[Test] = tests![
     shards_make_one_report,
     a_rare_exit_at_start_is_a_finding,
     [nightly]
-    a_trigger_that_no_longer_fits_is_aimed_again,
     a_failure_at_start_up_is_guarded => crate::blame::with_disks().and_then(|_| is_guarded(&AT_START_UP)),
     a_crash_is_guarded => is_guarded(&CRASH),
     nights_add_up,
-    a_rare_failure_is_made_frequent,
-    a_kill_within_a_compaction_finds_a_faster_one,
-    brief_kills_of_a_correct_store_are_valid,
 ];
 
 const STORE: &str = include_str!("../../fixtures/crashes/store.py");
@@ -113,184 +108,6 @@ fn is_guarded(bug: &Bug) -> Outcome {
     fs::rename(lab.path("a"), lab.path("b")).unwrap();
     build(&lab, "b", bug.broken);
     expect(&gate("b"), bug.code, "unexpected result");
-    Ok(())
-}
-
-/// Each restart makes the next node in the file `leaders` the leader. One that was killed while it
-/// led reports a bug.
-fn a_replay_hits_the_leader_whichever_node_that_is() -> Outcome {
-    let lab = Lab::new()?;
-    let node = "if test -e ran; then\n\
-                grep -q \"^$2\" \"$1\" && test $(wc -w <\"$1\") = 1 && echo 'panic: it led'\n\
-                sed -i 's/^n. //' \"$1\"\nfi\ntouch ran; echo started; exec sleep 1d";
-    let target = "[role.db]\nnodes = 3\ncommand = ['sh', '{dir}/node.sh', '{dir}/leaders', 'n{n}']\n\
-                  ready.log = 'started'\nleader = ['grep', '-q', '^n{n}', '{dir}/leaders']";
-    fs::write(lab.path("node.sh"), node).unwrap();
-    fs::write(lab.path("t.toml"), target).unwrap();
-    let led_by = |nodes: &str| fs::write(lab.path("leaders"), nodes).unwrap();
-    led_by("n1 n3");
-    let schedule = "--schedule=kill:db-1 at 1s for 100ms; kill:db-3 at 4s for 100ms";
-    expect(
-        &lab.run(&["-t", "t.toml", "--rate=5", "--time-limit=4200ms", schedule]),
-        3,
-        "it led",
-    );
-    let issue = fs::read_to_string(lab.latest().join("issue.md")).unwrap();
-    assert!(issue.contains("kill the leader, db-3"), "{issue}");
-    led_by("n2 n1");
-    let replay = faultbench(&lab, "replay latest --json");
-    let victims = [0, 1].map(|at| replay.json()["faults"][at]["what"].clone());
-    assert!(!replay.stdout.contains("kill:db-3"), "{replay}");
-    assert_eq!(victims, ["kill db-2", "kill db-1"], "{replay}");
-    Ok(())
-}
-
-fn one_kill(lab: &Lab) -> Ended {
-    let schedule = "--schedule=kill at 700ms for 50ms";
-    lab.run(&["-t", "a/s.toml", "--rate=100", "--time-limit=1s", schedule])
-}
-
-fn a_case_is_extended_until_its_compaction_comes() -> Outcome {
-    crate::blame::with_disks()?;
-    let bug = "SNAPSHOT.exists() and elements.clear()";
-    let lab = project(bug)?;
-    expect(&one_kill(&lab), 1, "lost");
-    expect(
-        &faultbench(&lab, "gate add --time-limit=3s"),
-        0,
-        "`./snapshot.new`",
-    );
-    let issue = fs::read_to_string(lab.latest().join("issue.md")).unwrap();
-    assert!(
-        issue.contains("Its regression case showed it in"),
-        "{issue}"
-    );
-    for (adds, code, text) in [
-        (200, 1, "it lacked a compaction"),
-        (1 << 30, 4, "the bug needs"),
-    ] {
-        build(&lab, "a", &format!("{bug}\nADDS_PER_SNAPSHOT = {adds}"));
-        expect(&faultbench(&lab, "gate gate.toml --fail-fast"), code, text);
-    }
-    Ok(())
-}
-
-fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
-    let lab = project("")?;
-    let test = |text: &str| fs::write(lab.path("test.sh"), text).unwrap();
-    let kill = "faultbench fault start kill; faultbench fault end; faultbench fault wait";
-    test(&format!("{kill}; exit 1"));
-    expect(
-        &faultbench(&lab, "run a/s.toml -- sh test.sh"),
-        1,
-        "test program",
-    );
-    expect(
-        &faultbench(&lab, "gate add --time-limit=3s"),
-        0,
-        "the fault `kill`",
-    );
-    for (text, code, said) in [
-        (kill, 0, "as expected"),
-        ("", 4, "the bug needs the fault `kill`"),
-    ] {
-        test(text);
-        expect(
-            &faultbench(&lab, "gate gate.toml --fail-fast --jobs=3"),
-            code,
-            said,
-        );
-    }
-    Ok(())
-}
-
-/// After the first run, a store must restart four times to show the bug.
-fn a_rare_failure_is_made_frequent() -> Outcome {
-    let lab = project(VIOLATION.broken)?;
-    expect(&one_kill(&lab), 1, "lost");
-    let counts = "with open('starts', 'a') as it: it.write('.')";
-    build(
-        &lab,
-        "a",
-        &format!("{counts}\nPath('starts').stat().st_size > 4 and elements.clear()"),
-    );
-    expect(
-        &faultbench(&lab, "gate add"),
-        0,
-        "more frequent by repeated faults",
-    );
-    expect(
-        &faultbench(&lab, "gate gate.toml"),
-        1,
-        "gate: 1 run, 1 unexpected result",
-    );
-    build(&lab, "a", "");
-    expect(
-        &faultbench(&lab, "gate gate.toml --jobs=3"),
-        0,
-        "all as expected",
-    );
-    Ok(())
-}
-
-fn a_kill_within_a_compaction_finds_a_faster_one() -> Outcome {
-    crate::blame::with_disks()?;
-    let bug = "flaw = 'early-truncate'";
-    let slow = "import time\nPath.rename = lambda *paths: time.sleep(1) or os.rename(*paths)";
-    let lab = project(&format!("{bug}\n{slow}"))?;
-    expect(&one_kill(&lab), 1, "lost");
-    expect(
-        &faultbench(&lab, "gate add --time-limit=30s"),
-        0,
-        "Added the case",
-    );
-    for (lines, code, text) in [(bug, 1, "Lost write"), ("", 0, "all as expected")] {
-        build(&lab, "a", lines);
-        expect(&faultbench(&lab, "gate gate.toml --jobs=3"), code, text);
-    }
-    Ok(())
-}
-
-fn brief_kills_of_a_correct_store_are_valid() -> Outcome {
-    let schedule = "--schedule=kill:leader for 10ms every 1500ms";
-    let run = Lab::new()?.run(&["-n3", "-wset", schedule, "--time-limit=6s", "--rate=100"]);
-    expect(&run, 0, "(kill:leader)");
-    Ok(())
-}
-
-/// The file has another name now, or the count reaches a harmless event.
-fn a_trigger_that_no_longer_fits_is_aimed_again() -> Outcome {
-    crate::blame::with_disks()?;
-    let lab = lab(&["python3"])?;
-    let target = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/store.toml");
-    for (flaw, trigger, code, text) in [
-        (
-            "early-truncate",
-            "after truncate:old-name",
-            1,
-            "aimed at other events",
-        ),
-        (
-            "early-truncate",
-            "after truncate:log #2",
-            1,
-            "aimed at other events",
-        ),
-        (
-            "none",
-            "after truncate:log #2",
-            0,
-            "aimed again from a new recording",
-        ),
-        ("none", "log:old-words", 4, "no longer fires"),
-    ] {
-        let case = format!(
-            "[[case]]\ntarget = '{target}'\nwith.flaw = '{flaw}'\nworkload = 'set'\nrate = 100\n\
-             time-limit = '1s'\nschedule = 'kill when {trigger} for 50ms'\nregression = true"
-        );
-        fs::write(lab.path("gate.toml"), case).unwrap();
-        expect(&faultbench(&lab, "gate gate.toml"), code, text);
-    }
     Ok(())
 }
 
