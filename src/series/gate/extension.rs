@@ -5,7 +5,7 @@ use crate::plan::edit::vary;
 use crate::series::judge::{Conditions, Lack};
 use crate::series::spec::RunSpec;
 
-/// At the second try, an added load begins this long before the faults. At the third, twice as long.
+/// At the second try, added calls begin this long before the faults. At the third, twice as long.
 const LOAD_BEFORE_MS: u64 = 1000;
 /// The most by which a plan is slowed down to give an election its time.
 const STRETCH_MAX: u64 = 32;
