@@ -16,8 +16,8 @@ use crate::series::shrink::reliable::{Candidates, Variation};
 use crate::series::shrink::reruns::{Reproduction, Reruns, StopReason};
 use crate::series::shrink::trials::Seeding;
 use crate::series::{Ending, Job, Keep, Series, again};
-use crate::verdict::Symptom;
 use crate::verdict::results::Results;
+use crate::verdict::{Exit, Symptom};
 
 /// A plan that fails in each of so many runs needs no more than the least number of seeds.
 const RUNS_MIN: u32 = 7;
@@ -105,13 +105,17 @@ impl Measured {
     }
 
     fn note(&mut self, run: Results, symptom: &Symptom, flaw: Option<&Flaw>) {
-        let failed_ns = run.symptoms.iter().filter_map(|it| run.shown_ns(it)).min();
-        self.conditions
-            .push(Conditions::of_run(&run, failed_ns.unwrap_or(i64::MAX)));
+        let is_shown = run.symptoms.iter().any(|it| run.repeats(it, symptom, flaw));
+        // Any other run may have ended before its first fault, and would leave the case no needs.
+        if is_shown || run.verdict.exit() == Exit::Valid {
+            let failed_ns = run.symptoms.iter().filter_map(|it| run.shown_ns(it)).min();
+            self.conditions
+                .push(Conditions::of_run(&run, failed_ns.unwrap_or(i64::MAX)));
+        }
         let unobserved = run.faults.iter().filter(|it| !it.observed());
         self.unobserved.extend(unobserved.map(|it| it.id));
         self.rate.runs += 1;
-        if run.symptoms.iter().any(|it| run.repeats(it, symptom, flaw)) {
+        if is_shown {
             let changed = run.changed_files.iter().flatten();
             let is_common = |file| self.rate.shown == 0 || self.interrupted.contains(file);
             let own = changed.filter(|(file, it)| it.interrupted && is_common(*file));

@@ -24,6 +24,7 @@ pub const TESTS: &[Test] = tests![
     brief_kills_of_a_correct_store_are_valid,
     without_virtual_disks_a_case_says_what_it_cannot_check,
     an_extended_case_keeps_the_call_that_its_bug_needs,
+    a_failed_start_takes_no_need_from_a_case,
 ];
 
 /// Each restart makes the next node in the file `leaders` the leader. One that was killed while it
@@ -154,6 +155,25 @@ fn an_extended_case_keeps_the_call_that_its_bug_needs() -> Outcome {
     Ok(())
 }
 
+/// The store of every fifth run does not start, so some measured run has no kill.
+fn a_failed_start_takes_no_need_from_a_case() -> Outcome {
+    let lab = project(VIOLATION.broken)?;
+    expect(&one_kill(&lab), 1, "lost");
+    fs::copy(
+        lab.latest().join("plan.json"),
+        lab.latest().join("smallest.json"),
+    )
+    .unwrap();
+    let fails = "if not LOG.exists():\n    \
+                 with open(Path(__file__).with_name('runs'), 'a') as it:\n        \
+                 it.write('.'); assert it.tell() % 5";
+    build(&lab, "a", &format!("{}\n{fails}", VIOLATION.broken));
+    let added = faultbench(&lab, "gate add --jobs=1 --time-limit=40s");
+    expect(&added, 0, "the fault `kill`");
+    assert!(fs::metadata(lab.path("a/runs")).unwrap().len() >= 5);
+    Ok(())
+}
+
 fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
     let lab = project("")?;
     let test = |text: &str| fs::write(lab.path("test.sh"), text).unwrap();
@@ -170,6 +190,9 @@ fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
         0,
         "the fault `kill` 2 times",
     );
+    let saved = fs::read_dir(lab.path("plans")).unwrap().next().unwrap();
+    let saved = crate::lab::read_json(&saved.unwrap().path());
+    assert!(saved["setting"]["time_limit_ms"].as_u64() > Some(1000));
     for (text, code, said) in [
         (twice.as_str(), 0, "as expected"),
         (kill, 4, "the bug needs the fault `kill` 2 times"),
