@@ -20,6 +20,7 @@ mod final_reads;
 mod final_updates;
 pub(crate) mod groups;
 mod health;
+mod late_calls;
 mod leadership;
 mod load;
 pub mod overload;

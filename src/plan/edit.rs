@@ -255,10 +255,6 @@ fn at_times(plan: &Plan, moved_us: impl Fn(u64) -> u64) -> Plan {
 
 /// Lowers the time limit so that the plan ends with its last call or fault.
 fn ending_with_its_last_event(mut plan: Plan) -> Plan {
-    // A test program's one call is due at once, so a busy machine would find it too late.
-    if plan.setting.program.is_some() {
-        return plan;
-    }
     let has_calls = |at_ms: u64| plan.ops.iter().any(|it| it.at_us == at_ms * 1000);
     plan.setting.bursts.retain(|it| has_calls(it.at_ms));
     let last_op_ms = plan.ops.iter().map(|op| op.at_us / 1000 + 1).max();

@@ -23,8 +23,7 @@ pub(super) trait CallDriver: Send + Sync {
         None
     }
 
-    /// Learns when the load ends, and whether calls may still begin after that.
-    fn end_load(&self, _at: Instant, _makes_late_calls: bool) {}
+    fn end_load(&self, _: LoadEnd) {}
 
     /// Why no more calls will be made, so that a further fault would test nothing.
     fn why_over(&self) -> Option<&'static str> {
@@ -38,6 +37,15 @@ pub(super) trait CallDriver: Send + Sync {
     fn after_checks<'a>(&'a self, _: &'a RunContext) -> BoxFuture<'a, Option<LateCall>> {
         Box::pin(async { None })
     }
+}
+
+/// When the time of the load is up, and whether calls may still begin after that.
+#[derive(Clone, Copy)]
+pub(super) struct LoadEnd {
+    pub at: Instant,
+    /// The plan is a list of calls without a time limit.
+    pub is_listed: bool,
+    pub needs_all_calls: bool,
 }
 
 pub(super) struct LoadCall<'a> {

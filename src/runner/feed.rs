@@ -1,17 +1,18 @@
 //! Carries out a plan that arrives [step by step](crate::plan::steps).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use faultbench_workloads::Call;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::RunContext;
 use super::faults::{self, FaultRecord, Until};
+use super::late_calls::NeededCalls;
 use super::queue::{DueCalls, Tally};
 use super::stop::{Stopper, stop_pair};
 use super::worker::Worker;
@@ -37,6 +38,7 @@ pub(super) struct Begun {
     /// The number of calls in the plan.
     pub planned: usize,
     pub end: End,
+    pub needed: NeededCalls,
 }
 
 struct Load {
@@ -47,7 +49,9 @@ struct Load {
     planned_leader: Option<NodeId>,
     clients: usize,
     lanes: BTreeMap<Option<AssignedClient>, mpsc::UnboundedSender<Call>>,
-    is_too_late: Arc<AtomicBool>,
+    /// The number of calls without a client of their own.
+    shared: usize,
+    end: Arc<OnceLock<(Instant, NeededCalls)>>,
     past: Arc<Mutex<Past>>,
     /// The end of each fault that has begun.
     ends: Vec<Stopper>,
@@ -69,7 +73,8 @@ pub(super) async fn follow(
         planned_leader: None,
         clients: 0,
         lanes: BTreeMap::new(),
-        is_too_late: Arc::default(),
+        shared: 0,
+        end: Arc::default(),
         past: Arc::default(),
         ends: Vec::new(),
         begun: Begun {
@@ -77,6 +82,7 @@ pub(super) async fn follow(
             faults: JoinSet::new(),
             planned: 0,
             end: End::default(),
+            needed: NeededCalls::None,
         },
     };
     loop {
@@ -91,10 +97,9 @@ pub(super) async fn follow(
             Step::Inject(planned) => load.inject(&planned),
             Step::Heal(n) => load.ends.get(n).iter().for_each(|end| end.request()),
             Step::Reseed(_) => {}
-            Step::End(end) => break load.begun.end = end,
+            Step::End(end) => break load.end(end),
         }
     }
-    (load.is_too_late).store(!load.begun.end.makes_late_calls, Ordering::Relaxed);
     drop(load.lanes);
     let _ = ended.send(load.begun);
     while !stop.is_requested() {
@@ -112,6 +117,14 @@ impl Load {
         self.clients = clients;
     }
 
+    fn end(&mut self, end: End) {
+        let needed = NeededCalls::of(&self.context.plan.setting, end, self.shared, self.clients);
+        (self.begun.end, self.begun.needed) = (end, needed);
+        if !end.makes_late_calls {
+            self.end.get_or_init(|| (Instant::now(), needed));
+        }
+    }
+
     fn actual(&self, node: NodeId) -> NodeId {
         let leaders = self.leader.zip(self.planned_leader);
         leaders.map_or(node, |leaders| swapped(leaders, node))
@@ -122,6 +135,7 @@ impl Load {
             self.open_lane(op.by);
         }
         self.begun.planned += 1;
+        self.shared += usize::from(op.by.is_none());
         // The lane's workers have gone if the history cannot be written.
         let _ = self.lanes[&op.by].send(op.call);
     }
@@ -130,7 +144,8 @@ impl Load {
         let (sender, receiver) = mpsc::unbounded_channel();
         let lane = Arc::new(DueCalls {
             calls: receiver.into(),
-            is_too_late: Arc::clone(&self.is_too_late),
+            is_assigned: by.is_some(),
+            end: Arc::clone(&self.end),
         });
         let servers = self.context.topology.servers();
         let nodes = match by {

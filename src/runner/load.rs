@@ -11,7 +11,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::demands::Open;
+use super::driver::LoadEnd;
 use super::feed::{self, Begun};
+use super::late_calls::NeededCalls;
 use super::queue::{OpQueue, Tally};
 use super::steps::{ProblemKind, RunStep, StepProblem};
 use super::timetable::Timetable;
@@ -63,7 +65,11 @@ pub(super) async fn run(
             }
             false => Instant::now(),
         };
-        context.driver.end_load(end, is_listed);
+        context.driver.end_load(LoadEnd {
+            at: end,
+            is_listed,
+            needs_all_calls: begun.needed == NeededCalls::All,
+        });
         while let Some(done) = begun.workers.join_next().await {
             match done {
                 Ok(worker) => drop(holders.spawn(worker.keep_lock().boxed())),
@@ -128,6 +134,8 @@ async fn end_faults(
 fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, table: &Arc<Timetable>) -> Begun {
     let (plan, setting) = (&context.plan, &context.plan.setting);
     let queue = Arc::new(OpQueue::new(&plan.ops));
+    let shared = plan.ops.iter().filter(|it| it.by.is_none()).count();
+    let needed = NeededCalls::of(setting, plan.end(), shared, setting.concurrency);
     // A `JoinSet` aborts its tasks when dropped.
     let (mut workers, mut faults) = (JoinSet::new(), JoinSet::new());
     for (lane, node) in queue.workers(setting.concurrency, &context.topology) {
@@ -135,7 +143,7 @@ fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, table: &Arc<Timetabl
         let (queue, tally) = (Arc::clone(&queue), Arc::clone(tally));
         let table = Arc::clone(table);
         workers.spawn(async move {
-            worker.work(&queue, lane, &table, &tally).await;
+            worker.work((&queue, lane), (&table, needed), &tally).await;
             worker
         });
     }
@@ -147,6 +155,7 @@ fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, table: &Arc<Timetabl
         faults,
         planned: plan.ops.len(),
         end: plan.end(),
+        needed,
     }
 }
 

@@ -1,13 +1,15 @@
 //! Distributes the planned calls to workers.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use faultbench_workloads::Call;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::Instant;
 
+use super::late_calls::NeededCalls;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
 use crate::topology::Topology;
@@ -64,6 +66,10 @@ impl OpQueue {
         self.lanes.iter().enumerate().flat_map(of).collect()
     }
 
+    pub fn is_assigned(&self, lane: usize) -> bool {
+        self.lanes[lane].by.is_some()
+    }
+
     /// Takes a lane's next call and returns its index in the plan.
     pub fn take(&self, lane: usize) -> Option<usize> {
         let lane = &self.lanes[lane];
@@ -108,16 +114,17 @@ impl Tally {
 }
 
 /// A lane of a plan that arrives [step by step](super::feed). Its workers take the calls in turn.
-pub struct DueCalls {
+pub(super) struct DueCalls {
     pub calls: Mutex<UnboundedReceiver<Call>>,
-    pub is_too_late: Arc<AtomicBool>,
+    pub is_assigned: bool,
+    /// Set when the time of the load is up. A list of calls has no time limit.
+    pub end: Arc<OnceLock<(Instant, NeededCalls)>>,
 }
 
 impl DueCalls {
-    /// `None` once the load has ended.
+    /// `None` once the load has ended and no call waits.
     pub async fn next(&self) -> Option<Call> {
-        let call = self.calls.lock().await.recv().await;
-        call.filter(|_| !self.is_too_late.load(Ordering::Relaxed))
+        self.calls.lock().await.recv().await
     }
 }
 

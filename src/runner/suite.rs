@@ -15,11 +15,11 @@ use parking_lot::Mutex;
 use rand::Rng;
 use serde_json::json;
 use tokio::sync::{RwLock, watch};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{sleep, sleep_until};
 
 use super::RunContext;
 use super::client::{Client, TestRun};
-use super::driver::{CallDriver, LateCall, LoadCall};
+use super::driver::{CallDriver, LateCall, LoadCall, LoadEnd};
 use super::health::HealthChecks;
 use super::recorder::Caller;
 use crate::plan::{PlanError, Setting};
@@ -65,8 +65,8 @@ impl CallDriver for Commands {
         Some(Box::pin(run_planned(context, self, call)))
     }
 
-    fn end_load(&self, at: Instant, makes_late_calls: bool) {
-        self.turns.end.send_replace(Some((at, makes_late_calls)));
+    fn end_load(&self, end: LoadEnd) {
+        self.turns.end.send_replace(Some(end));
     }
 
     fn why_over(&self) -> Option<&'static str> {
@@ -85,8 +85,7 @@ impl CallDriver for Commands {
 struct Turns {
     /// Parallel drivers share it, and the other drivers have it alone.
     drivers: RwLock<()>,
-    /// When the load ends, and whether commands may still begin after that.
-    end: watch::Sender<Option<(Instant, bool)>>,
+    end: watch::Sender<Option<LoadEnd>>,
     /// The commands that have passed at some time, and those that were killed.
     passed: Mutex<BTreeSet<&'static str>>,
     killed: Mutex<BTreeSet<&'static str>>,
@@ -94,21 +93,22 @@ struct Turns {
 }
 
 impl Turns {
-    /// Resolves when the load has ended. Returns whether commands may still begin.
-    async fn until_end(&self) -> bool {
+    /// Resolves when the load has ended.
+    async fn until_end(&self) -> LoadEnd {
         let known = self
             .end
             .subscribe()
             .wait_for(Option::is_some)
             .await
             .map(|it| *it);
-        let (at, makes_late_calls) = known.ok().flatten().expect("the sender is alive");
-        sleep_until(at).await;
-        makes_late_calls
+        let end = known.ok().flatten().expect("the sender is alive");
+        sleep_until(end.at).await;
+        end
     }
 
     async fn until_too_late(&self) {
-        if self.until_end().await {
+        let end = self.until_end().await;
+        if end.is_listed || end.needs_all_calls {
             std::future::pending().await
         }
     }
@@ -146,7 +146,8 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
             Some(None) => std::future::pending().await,
             Some(Some(ms)) => sleep(Duration::from_millis(ms)).await,
             // Without a time limit, the load has no end to cut a command short.
-            None => sleep(if turns.until_end().await { setting.op_timeout() } else { more }).await,
+            None if turns.until_end().await.is_listed => sleep(setting.op_timeout()).await,
+            None => sleep(more).await,
         }
         note(context, TIMED_OUT, call.f());
     };

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use super::RunContext;
 use super::client::{Client, Silence, numbered};
 use super::driver::LoadCall;
+use super::late_calls::{LateCalls, NeededCalls};
 use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
 use super::steps::{ProblemKind, StepProblem};
@@ -414,16 +415,23 @@ impl Worker {
     }
 
     /// Makes the calls in one lane of the queue, each at its planned time, until the load ends.
-    pub async fn work(&mut self, queue: &OpQueue, lane: usize, table: &Timetable, tally: &Tally) {
+    pub(super) async fn work(
+        &mut self,
+        (queue, lane): (&OpQueue, usize),
+        (table, needed): (&Timetable, NeededCalls),
+        tally: &Tally,
+    ) {
         let context = Arc::clone(&self.context);
         let limit = context.plan.setting.time_limit();
+        let mut late = LateCalls::new(&context.plan.setting, queue.is_assigned(lane));
         while let Some(n) = queue.take(lane) {
             let planned = &context.plan.ops[n];
             let time = Duration::from_micros(planned.at_us);
             let due = self.wait_for(table.instant(time, &context.stop)).await;
             let is_late = Instant::now() >= due;
             let waits = !is_late || self.holds.is_some();
-            let is_over = |it: &Worker| Instant::now() >= table.latest(limit) || it.must_stop();
+            let is_over =
+                |it: &Worker| it.must_stop() || !late.goes_on(table.latest(limit), needed, tally);
             if (waits && !self.until(due).await) || (is_late && is_over(self)) {
                 return;
             }
@@ -441,16 +449,27 @@ impl Worker {
                     continue;
                 }
             }
-            self.call_as_planned(&planned.call, tally).await;
+            self.call_in_turn(&planned.call, &mut late, tally).await;
         }
     }
 
     /// Makes the calls of a lane as they arrive, until the load ends.
     pub(super) async fn work_as_fed(&mut self, lane: &DueCalls, tally: &Tally) {
+        let mut late = LateCalls::new(&self.context.plan.setting, lane.is_assigned);
         while let Some(call) = self.wait_for(lane.next()).await
             && !self.must_stop()
+            && (lane.end.get()).is_none_or(|(end, needed)| late.goes_on(*end, *needed, tally))
         {
-            self.call_as_planned(&call, tally).await;
+            self.call_in_turn(&call, &mut late, tally).await;
+        }
+    }
+
+    async fn call_in_turn(&mut self, call: &Call, late: &mut LateCalls, tally: &Tally) {
+        // An unknown outcome ends the process.
+        let process = self.caller.process;
+        self.call_as_planned(call, tally).await;
+        if self.caller.process == process {
+            late.note_answer();
         }
     }
 

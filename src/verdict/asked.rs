@@ -32,7 +32,7 @@ pub fn length(part: &mut Part, facts: &RunFacts) {
     part.add(Cause::Interrupted, problem);
 }
 
-/// Each call of a grammar's shrunk plan, since its bug needs them all.
+/// Each call of a shrunk plan, since its bug needs them all.
 pub(super) fn each_call(facts: &RunFacts) -> Option<String> {
     let problem = "this shrunk plan needs all its calls, but one was not served, or needs clocks \
                    that are not held; see the history and `faultbench doctor`";

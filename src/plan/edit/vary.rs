@@ -5,9 +5,9 @@ use super::{at_times, with_faults};
 use crate::faults::effects::Members;
 use crate::faults::selector::NodeSelector;
 use crate::faults::trigger::{Event, Trigger};
+use crate::plan::Plan;
 use crate::plan::burst::Burst;
 use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, PlannedOp};
 
 /// The time for a recovery between two rounds of faults, and after the last.
 const CALM_MS: u64 = 1000;
@@ -32,11 +32,12 @@ pub fn with_added_load(mut plan: Plan) -> Option<Plan> {
     let own = std::mem::take(&mut plan.ops);
     let original = plan.setting.origin.as_ref().map_or(0, |it| it.calls);
     let mut plan = with_load_from(plan, original.max(own.len() as u64))?;
-    let is_alone = plan.setting.concurrency == 1;
-    plan.ops.extend(own.into_iter().map(|op| PlannedOp {
-        by: op.by.filter(|_| !is_alone),
-        ..op
-    }));
+    let owner = own.iter().find_map(|op| op.by);
+    plan.ops.extend(own);
+    // A workload may be made for a single client.
+    if plan.setting.concurrency == 1 {
+        plan.ops.iter_mut().for_each(|op| op.by = owner);
+    }
     plan.ops.sort_by_key(|it| it.at_us);
     Some(plan)
 }

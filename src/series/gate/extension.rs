@@ -113,7 +113,8 @@ mod tests {
             let own = plan.ops.iter().filter(|it| it.call == shrunk.ops[0].call);
             let own = Vec::from_iter(own.map(|it| (it.by, it.at_us / 1000)));
             assert_eq!(own.len(), 1);
-            assert_eq!(own[0].0, (clients > 1).then_some(by));
+            assert_eq!(own[0].0, Some(by));
+            assert_eq!(plan.ops.iter().all(|it| it.by == Some(by)), clients == 1);
             assert!(own[0].1 >= plan.faults[0].start_ms);
             assert!(plan.ops.is_sorted_by_key(|it| it.at_us));
             let added = plan.ops.len() as u64 - 1;

@@ -1,7 +1,7 @@
 //! The law of complete runs: whichever step is interrupted, dropped or broken, the run is not
 //! valid, and neither is a gate that resumes or merges it. All but the node is the real code.
 
-mod node;
+pub(super) mod node;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

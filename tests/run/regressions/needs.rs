@@ -190,9 +190,6 @@ fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
         0,
         "the fault `kill` 2 times",
     );
-    let saved = fs::read_dir(lab.path("plans")).unwrap().next().unwrap();
-    let saved = crate::lab::read_json(&saved.unwrap().path());
-    assert!(saved["setting"]["time_limit_ms"].as_u64() > Some(1000));
     for (text, code, said) in [
         (twice.as_str(), 0, "as expected"),
         (kill, 4, "the bug needs the fault `kill` 2 times"),

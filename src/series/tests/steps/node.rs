@@ -51,6 +51,8 @@ pub enum Disturbance {
     /// So many requests of this one's kind fail.
     Refuse(usize),
     RefuseUntilRestart,
+    /// No request of this one's kind is answered any more.
+    Hang,
 }
 
 #[derive(Clone)]
@@ -64,6 +66,8 @@ struct Shared {
     requests: Mutex<Vec<Request>>,
     elements: Mutex<Vec<i64>>,
 }
+
+const HANGS: &str = "hangs";
 
 fn unused<T>() -> Result<T, String> {
     Err("the node in memory lacks this".to_owned())
@@ -98,6 +102,7 @@ impl Node {
         match disturbance {
             Disturbance::Interrupt => self.0.user.request(),
             Disturbance::Abandon => self.0.abandoned.notify_one(),
+            Disturbance::Hang => return Err(HANGS.to_owned()),
             Disturbance::Refuse(times) if count(request) > times => {}
             Disturbance::RefuseUntilRestart if count(Request::Restart) > 0 => {}
             Disturbance::Refuse(_) | Disturbance::RefuseUntilRestart => {
@@ -114,6 +119,9 @@ impl Node {
     ) -> BoxFuture<'_, Result<T, String>> {
         Box::pin(async move {
             let taken = self.take(request);
+            if taken.as_ref().is_err_and(|why| why == HANGS) {
+                std::future::pending::<()>().await;
+            }
             tokio::time::sleep(Duration::from_millis(1)).await;
             taken.map(|()| value)
         })
