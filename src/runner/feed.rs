@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::RunContext;
 use super::faults::{self, FaultRecord, Until};
-use super::late_calls::NeededCalls;
+use super::needed_calls::NeededCalls;
 use super::queue::{DueCalls, Tally};
 use super::stop::{Stopper, stop_pair};
 use super::worker::Worker;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::demands::Open;
 use super::driver::LoadEnd;
 use super::feed::{self, Begun};
-use super::late_calls::NeededCalls;
+use super::needed_calls::NeededCalls;
 use super::queue::{OpQueue, Tally};
 use super::steps::{ProblemKind, RunStep, StepProblem};
 use super::timetable::Timetable;

@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::Instant;
 
-use super::late_calls::NeededCalls;
+use super::needed_calls::NeededCalls;
 use crate::plan::PlannedOp;
 use crate::plan::origin::AssignedClient;
 use crate::topology::Topology;

@@ -4,6 +4,7 @@
 //! effect later, so the worker continues with a new process id and connection, as in Jepsen.
 
 pub(super) mod grammar;
+mod load;
 mod stuck_client;
 
 use std::sync::Arc;
@@ -13,18 +14,12 @@ use faultbench_checkers::Value;
 use faultbench_workloads::closing::Element;
 use faultbench_workloads::{Call, Failure, Outcome};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::time::Instant;
 
 use super::RunContext;
 use super::client::{Client, Silence, numbered};
-use super::driver::LoadCall;
-use super::late_calls::{LateCalls, NeededCalls};
-use super::queue::{DueCalls, OpQueue, Tally};
 use super::recorder::Caller;
 use super::steps::{ProblemKind, StepProblem};
-use super::timetable::{Halt, Timetable};
-use crate::plan::burst;
 use crate::topology::node::NodeId;
 use stuck_client::Failing;
 
@@ -412,90 +407,6 @@ impl Worker {
     /// would look like a violation.
     pub async fn keep_lock(mut self) {
         while self.holds.is_some() && self.until(Instant::now() + RETRY_PAUSE).await {}
-    }
-
-    /// Makes the calls in one lane of the queue, each at its planned time, until the load ends.
-    pub(super) async fn work(
-        &mut self,
-        (queue, lane): (&OpQueue, usize),
-        (table, needed): (&Timetable, NeededCalls),
-        tally: &Tally,
-    ) {
-        let context = Arc::clone(&self.context);
-        let limit = context.plan.setting.time_limit();
-        let mut late = LateCalls::new(&context.plan.setting, queue.is_assigned(lane));
-        while let Some(n) = queue.take(lane) {
-            let planned = &context.plan.ops[n];
-            let time = Duration::from_micros(planned.at_us);
-            let due = self.wait_for(table.instant(time, &context.stop)).await;
-            let is_late = Instant::now() >= due;
-            let waits = !is_late || self.holds.is_some();
-            let is_over =
-                |it: &Worker| it.must_stop() || !late.goes_on(table.latest(limit), needed, tally);
-            if (waits && !self.until(due).await) || (is_late && is_over(self)) {
-                return;
-            }
-            if let Some(halt) = table.halt_at(time) {
-                if n == halt.last_call {
-                    let took = Halt::time_since(due);
-                    let took_ms = took.as_millis() as u64;
-                    let event = json!({ "at_ms": planned.at_us / 1000, "took_ms": took_ms });
-                    context.recorder.events().write(burst::EVENT, &event);
-                    // Only now, so that the history has the event before all that waits for it.
-                    halt.end(took);
-                }
-                if Halt::is_overdue(due) {
-                    tally.note_left_out();
-                    continue;
-                }
-            }
-            self.call_in_turn(&planned.call, &mut late, tally).await;
-        }
-    }
-
-    /// Makes the calls of a lane as they arrive, until the load ends.
-    pub(super) async fn work_as_fed(&mut self, lane: &DueCalls, tally: &Tally) {
-        let mut late = LateCalls::new(&self.context.plan.setting, lane.is_assigned);
-        while let Some(call) = self.wait_for(lane.next()).await
-            && !self.must_stop()
-            && (lane.end.get()).is_none_or(|(end, needed)| late.goes_on(*end, *needed, tally))
-        {
-            self.call_in_turn(&call, &mut late, tally).await;
-        }
-    }
-
-    async fn call_in_turn(&mut self, call: &Call, late: &mut LateCalls, tally: &Tally) {
-        // An unknown outcome ends the process.
-        let process = self.caller.process;
-        self.call_as_planned(call, tally).await;
-        if self.caller.process == process {
-            late.note_answer();
-        }
-    }
-
-    async fn call_as_planned(&mut self, call: &Call, tally: &Tally) {
-        if let Call::Grammar { call } = call
-            && let Some(groups) = &Arc::clone(&self.context).groups
-        {
-            return Box::pin(self.call_on_group(groups, call, tally)).await;
-        }
-        let planned = LoadCall {
-            call,
-            process: &mut self.caller.process,
-            tally,
-        };
-        if let Some(made) = self.context.driver.call(&self.context, planned) {
-            return made.await;
-        }
-        let holds_one = self.holds.is_some() && matches!(call, Call::Acquire { .. });
-        if holds_one || self.lacks(call) {
-            return tally.note_left_out();
-        }
-        tally.note_issued();
-        if self.call(call).await.is_ok() {
-            tally.note_succeeded();
-        }
-        self.replace_if_stuck().await;
     }
 }
 
