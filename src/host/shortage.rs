@@ -2,13 +2,14 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 use parking_lot::Mutex;
 
+use super::cgroup::Cgroups;
 use super::refused::Refused;
 
 /// A process has one cluster at a time, so this needs no owner.
@@ -46,40 +47,16 @@ pub struct LimitEvents {
 
 impl LimitEvents {
     pub fn so_far() -> LimitEvents {
-        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        LimitEvents::of(&groups, Path::new("/sys/fs/cgroup"))
+        LimitEvents::of(&Cgroups::own())
     }
 
-    fn of(groups: &str, root: &Path) -> LimitEvents {
-        let count = |files: &[&str], key: &str| {
-            let paths =
-                directories(groups, root).flat_map(|dir| files.iter().map(move |it| dir.join(it)));
-            let mut texts = paths.flat_map(fs::read_to_string);
-            texts
-                .find_map(|text| {
-                    text.lines()
-                        .find_map(|it| it.strip_prefix(key)?.parse().ok())
-                })
-                .unwrap_or(0)
-        };
+    fn of(groups: &Cgroups) -> LimitEvents {
+        let count = |files: &[&str], key| groups.count(files, key).unwrap_or(0);
         LimitEvents {
             oom_kills: count(&["memory.events", "memory.oom_control"], "oom_kill "),
             refused_forks: count(&["pids.events"], "max "),
         }
     }
-}
-
-/// Each group of `/proc/self/cgroup`, followed by those above it. A group may lack a controller,
-/// and a container may see its own group as the root.
-fn directories(groups: &str, root: &Path) -> impl Iterator<Item = PathBuf> {
-    let groups = groups
-        .lines()
-        .filter_map(|it| it.split_once(':')?.1.split_once(":/"));
-    groups.flat_map(move |(controller, path)| {
-        Path::new(path)
-            .ancestors()
-            .map(move |it| root.join(controller).join(it))
-    })
 }
 
 /// Room on a file system.
@@ -141,7 +118,10 @@ mod tests {
             (first, "memory/job/memory.oom_control", "pids/pids.events"),
         ] {
             let root = tempfile::tempdir().unwrap();
-            assert_eq!(LimitEvents::of(groups, root.path()), LimitEvents::default());
+            assert_eq!(
+                LimitEvents::of(&Cgroups::at(groups, root.path())),
+                LimitEvents::default()
+            );
             for (file, text) in [
                 ("memory.events", "oom_kill 9\n"),
                 (memory, "max 7\noom_kill_disable 0\noom_kill 2\n"),
@@ -151,7 +131,7 @@ mod tests {
                 fs::create_dir_all(file.parent().unwrap()).unwrap();
                 fs::write(file, text).unwrap();
             }
-            let events = LimitEvents::of(groups, root.path());
+            let events = LimitEvents::of(&Cgroups::at(groups, root.path()));
             assert_eq!((events.oom_kills, events.refused_forks), (2, 3), "{groups}");
         }
     }
