@@ -18,7 +18,7 @@ jobs:
           - builds interface properties laws fuzz
           - tests s3
           - packages disk file_systems selftest kubernetes slurm
-          - databases probes
+          - databases key_value probes
           - engine containers
           - arm
           - mutants
@@ -30,7 +30,11 @@ jobs:
     # The script installs Debian's packages, and the tests create namespaces.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init --volume /var/lib/docker
+      # The Kubernetes cluster keeps its images in /tmp, which must not be an overlay.
+      options: --privileged --init --cgroupns host --volume /var/lib/docker --volume /tmp
+    env:
+      # The usual socket leads to the runner's engine, which cannot see this container's files.
+      DOCKER_HOST: unix:///run/own-docker.sock
     steps:
       - uses: actions/checkout@v5
         with:
@@ -45,12 +49,16 @@ jobs:
         run: |
           apt-get update
           apt-get install --yes --no-install-recommends docker.io
-          setsid dockerd >/tmp/dockerd.log 2>&1 &
+          setsid dockerd --host "$DOCKER_HOST" >/tmp/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info; do sleep 1; done'
       - run: ci/nightly.sh ${{ matrix.checks }}
+      # An artifact cannot have names with characters such as a colon.
+      - name: Pack the unexpected runs
+        if: failure()
+        run: mkdir -p store && tar -czf store.tar.gz --exclude .secrets store
       - name: Keep the unexpected runs
         if: failure()
         uses: actions/upload-artifact@v6
         with:
           name: store-${{ strategy.job-index }}
-          path: store
+          path: store.tar.gz
