@@ -210,14 +210,13 @@ check_regressions() {
     /usr/bin/python3 benches/mutants/regressions.py faultbench
 }
 
-# The Kubernetes job matches the newest API schema.
+# Gates and campaigns on a real Kubernetes give the same results as local ones.
 check_kubernetes() {
-    install_packages etcd-server
+    install_packages busybox-static containerd containernetworking-plugins etcd-server iproute2 openssl \
+        python3 runc
+    install_from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
     use_release
-    python3 -m venv target/schemas
-    target/schemas/bin/pip install --quiet --disable-pip-version-check kubernetes-validate
-    faultbench gate ci/nightly.toml --time-limit 8h --on kubernetes --print |
-        target/schemas/bin/kubernetes-validate --strict -
+    PATH=$PATH:$PWD/target/kubernetes/bin ci/kubernetes/cluster.sh ci/kubernetes/check.py
 }
 
 # A gate on Slurm gives the same result as a local one, even if a node is killed.

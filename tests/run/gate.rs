@@ -96,7 +96,7 @@ fn shards_merge_into_one_verdict() -> Outcome {
 /// A fake cluster with two pods. Each pod runs its shard when its log is requested.
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
-create*) cat > created; echo configmap/gate; echo job.batch/gate ;;
+create*) cat >> created; echo job.batch/gate ;;
 "get --output=json job gate") echo '{"status": {"conditions": [{"type": "Complete", "status": "True"}]}}' ;;
 "get --output=json pods"*) echo '{"items": [
     {"metadata": {"name": "pod-1"}, "status": {"phase": "Succeeded"}},
@@ -132,7 +132,7 @@ fn pod_journals_are_read_from_logs() -> Outcome {
     assert_eq!(ended.code, Some(0), "{ended}");
     assert!(ended.stderr.contains("[2/2] as expected"), "{ended}");
     let created = fs::read_to_string(lab.path("created")).unwrap();
-    assert!(created.contains("--shard $part/2"), "{created}");
+    assert!(created.contains(r#""completions": 2"#), "{created}");
     Ok(())
 }
 

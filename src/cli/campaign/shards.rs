@@ -44,6 +44,7 @@ pub(super) fn submit(
         store: home.store.display().to_string(),
         folder: home.folder.clone(),
         resources: args.on.resources.clone(),
+        time_limit: Some(args.time_limit),
         began_s: on::now_s(),
     };
     let Some(described) = args.on.described(engine, &job)? else {
@@ -55,7 +56,10 @@ pub(super) fn submit(
         .prepare(&cases(&planned), None, args.resume)
         .map_err(broken)?;
     home.claim(selection)?;
-    let running = Running::begin(engine, &described, &job, args.resume)?;
+    let running = match Running::earlier(engine, &job).filter(|_| args.resume) {
+        Some(earlier) => earlier,
+        None => Running::submit(engine, &described, &job)?,
+    };
     if !output.quiet {
         running.announce();
     }
@@ -66,11 +70,11 @@ pub(super) fn submit(
         status.set(Exit::tally(&exits));
     })?;
     drop(status);
-    let mut campaign = sum_up(selection, home, job.resources.count())?;
+    let mut campaign = sum_up(selection, home, running.shards())?;
     campaign.command = command::of(selection, Some(args));
     present(&campaign, selection, home, &args.files, output.json)?;
     running.report_incomplete_shards(|it| campaign.silent_shards.contains(it));
-    Ok(campaign.exit())
+    running.exit_if_open_ended(campaign.exit())
 }
 
 /// The brief that the parts share; `None` if they are of a gate.

@@ -14,7 +14,7 @@ use crate::series::gate::summary::{GateEvent, RunOutcome, Summary};
 use crate::series::record::Record;
 use crate::verdict::Exit;
 
-/// Submits the gate, or reattaches to its running job, and waits for the verdict.
+/// Submits the gate, or reattaches to its earlier job, and waits for the verdict.
 pub fn carry_out(
     args: &GateArgs,
     engine: &dyn Engine,
@@ -28,25 +28,7 @@ pub fn carry_out(
         let problem = "an open-ended gate needs --time-limit when used with --on";
         return Err(Failure::usage(problem));
     }
-    let name = file.file_stem().unwrap_or_default().to_string_lossy();
-    let store = &*matrix.output.series.store;
-    let known = args
-        .known
-        .known_file
-        .iter()
-        .map(|it| format!("--known={}", it.display()));
-    let job = Job {
-        name: name.into_owned(),
-        work: Work::Gate,
-        file: file.display().to_string(),
-        text,
-        program: on::program()?,
-        args: matrix.worker_args().into_iter().chain(known).collect(),
-        store: store.display().to_string(),
-        folder: Folder::of_file(store, file),
-        resources: args.on.resources.or(&gate.on),
-        began_s: on::now_s(),
-    };
+    let job = job(args, file, text, gate)?;
     let Some(described) = args.on.described(engine, &job)? else {
         return Ok(Exit::Valid);
     };
@@ -54,14 +36,20 @@ pub fn carry_out(
     job.folder.claim(file).map_err(broken)?;
     let _held = job.folder.hold_for_job().map_err(broken)?;
     let prepared = job.folder.prepare(&gate.cases, None, matrix.resume);
-    let known = prepared.and_then(|()| Reader::all(&job.folder));
-    let known = Summary::of(&gate.cases, &known.map_err(broken)?);
-    if known.complete() && !is_endless {
-        // Nothing is left to submit.
-        matrix.print(&known, &WORDS)?;
-        return Ok(known.exit());
-    }
-    let running = Running::begin(engine, &described, &job, matrix.resume)?;
+    prepared.map_err(broken)?;
+    let running = match Running::earlier(engine, &job).filter(|_| matrix.resume) {
+        Some(earlier) if is_endless || !earlier.is_over()? => earlier,
+        ended => {
+            ended.map_or(Ok(()), |it| it.follow(drop))?;
+            let known = Summary::of(&gate.cases, &Reader::all(&job.folder).map_err(broken)?);
+            if known.complete() && !is_endless {
+                // Nothing is left to submit.
+                matrix.print(&known, &WORDS)?;
+                return Ok(known.exit());
+            }
+            Running::submit(engine, &described, &job)?
+        }
+    };
     if !matrix.output.series.quiet {
         running.announce();
     }
@@ -74,7 +62,34 @@ pub fn carry_out(
     let summary = Summary::of(&gate.cases, &records);
     matrix.print(&summary, &WORDS)?;
     running.report_incomplete_shards(|part| ended_early(&part.of(gate.cases.clone()), &records));
-    Ok(summary.exit())
+    match is_endless {
+        true => running.exit_if_open_ended(summary.exit()),
+        false => Ok(summary.exit()),
+    }
+}
+
+fn job(args: &GateArgs, file: &Path, text: String, gate: &Gate) -> Result<Job, Failure> {
+    let matrix = &args.matrix;
+    let name = file.file_stem().unwrap_or_default().to_string_lossy();
+    let store = &*matrix.output.series.store;
+    let known = args
+        .known
+        .known_file
+        .iter()
+        .map(|it| format!("--known={}", it.display()));
+    Ok(Job {
+        name: name.into_owned(),
+        work: Work::Gate,
+        file: file.display().to_string(),
+        text,
+        program: on::program()?,
+        args: matrix.worker_args().into_iter().chain(known).collect(),
+        store: store.display().to_string(),
+        folder: Folder::of_file(store, file),
+        resources: args.on.resources.or(&gate.on),
+        time_limit: matrix.time_limit,
+        began_s: on::now_s(),
+    })
 }
 
 /// Whether a shard has unfinished runs. A shard with only open-ended seed ranges counts as finished

@@ -8,6 +8,7 @@ pub mod slurm;
 
 use std::io::{self, Write};
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
 use super::journal::Folder;
 use super::resources::Resources;
@@ -49,8 +50,30 @@ pub struct Job {
     pub store: String,
     pub folder: Folder,
     pub resources: Resources,
+    /// The workers' `--time-limit`.
+    pub time_limit: Option<Duration>,
     /// Submission time in Unix seconds, which distinguishes jobs of the same gate.
     pub began_s: u64,
+}
+
+/// What keeps a job from its work.
+#[derive(Debug, Default)]
+pub struct Progress {
+    pub obstacles: Vec<Obstacle>,
+    /// No worker has started, and waiting will not change that.
+    pub cannot_start: bool,
+    /// Why workers have ended against their will.
+    pub losses: Vec<String>,
+}
+
+/// Why a worker has not started.
+#[derive(Debug)]
+pub struct Obstacle {
+    pub cause: String,
+    /// What the user can do. It also tells the kinds of obstacle apart.
+    pub advice: &'static str,
+    /// It does not go away by itself.
+    pub is_lasting: bool,
 }
 
 /// A scheduler that runs a [`Job`].
@@ -67,13 +90,31 @@ pub trait Engine {
     /// Whether all of the job's tasks have ended.
     fn is_over(&self, id: &str) -> Result<bool, String>;
 
-    /// Downloads the workers' journals, unless they are already in a shared directory.
-    fn fetch(&self, id: &str, folder: &Folder) -> Result<(), String>;
+    /// Downloads the workers' journals and saved runs, unless they are in a shared directory.
+    /// Returns notes for the user.
+    fn fetch(&self, _id: &str, _job: &Job) -> Result<Vec<String>, String> {
+        Ok(Vec::new())
+    }
+
+    fn progress(&self, _id: &str) -> Result<Progress, String> {
+        Ok(Progress::default())
+    }
+
+    /// False if some of a shard's results may not have reached this machine.
+    fn has_all_results(&self, _id: &str, _folder: &Folder, _part: usize) -> bool {
+        true
+    }
 
     /// The output of a shard's workers, including retries. Shards are numbered from 1.
     fn log(&self, id: &str, folder: &Folder, part: usize) -> Result<String, String>;
 
+    /// The command that cancels the job.
     fn cancel(&self, id: &str) -> String;
+
+    /// Takes back a job that cannot start, and says what has become of it.
+    fn withdraw(&self, id: &str) -> String {
+        format!("Cancel the job with `{}`", self.cancel(id))
+    }
 }
 
 /// Runs an engine's command-line tool and returns its standard output.
@@ -110,11 +151,10 @@ fn ask(program: &str, args: &[&str], input: &str) -> Result<String, String> {
 mod tests {
     use std::path::Path;
 
-    use super::kubernetes::Kubernetes;
     use super::slurm::Slurm;
     use super::*;
 
-    fn job(resources: Resources) -> Job {
+    pub(super) fn job(resources: Resources) -> Job {
         Job {
             name: "Every night".into(),
             work: Work::Gate,
@@ -125,6 +165,7 @@ mod tests {
             store: "store".into(),
             folder: Folder::of(Path::new("store"), "every-night"),
             resources,
+            time_limit: None,
             began_s: 7,
         }
     }
@@ -135,8 +176,10 @@ mod tests {
             workers: Some(3),
             ..Resources::default()
         };
-        let of_file: Resources =
-            toml::from_str("workers = 9\nmemory = '4G'\nsbatch = ['--partition=long']").unwrap();
+        let of_file: Resources = toml::from_str(
+            "workers = 9\nmemory = '4G'\ndeadline = '90s'\nsbatch = ['--partition=long']",
+        )
+        .unwrap();
         let script = Slurm.describe(&job(given.or(&of_file))).unwrap();
         let expected = "\
 #!/bin/sh
@@ -146,47 +189,11 @@ mod tests {
 #SBATCH --open-mode=append
 #SBATCH '--output=store/gate/every-night/worker-%a.log'
 #SBATCH --mem=4G
+#SBATCH --time=2
 #SBATCH --partition=long
 exec /opt/faultbench gate 'ci/every night.toml' --resume --unjudged --store=store \
 --shard \"$SLURM_ARRAY_TASK_ID/3\"
 ";
         assert_eq!(script, expected);
-    }
-
-    #[test]
-    fn kubernetes_fits_long_names_and_retries_each_shard() {
-        let job = Job {
-            name: "long".repeat(20),
-            began_s: 1_800_000_000,
-            ..job(toml::from_str("image = 'bench'").unwrap())
-        };
-        let stream = Kubernetes.describe(&job).unwrap();
-        let job: serde_json::Value = stream.rsplit("---\n").next().unwrap().parse().unwrap();
-        assert_eq!(
-            job["metadata"]["name"].as_str().unwrap().len() + "-99999".len(),
-            63
-        );
-        assert_eq!(job["spec"]["backoffLimitPerIndex"], 3);
-    }
-
-    #[test]
-    fn kubernetes_requires_an_image_and_gets_a_valid_name() {
-        let refusal = Kubernetes.describe(&job(Resources::default())).unwrap_err();
-        assert!(refusal.contains("--worker-image NAME"), "{refusal}");
-        let resources = Resources {
-            image: Some("bench:1".into()),
-            memory: Some("4G".into()),
-            ..Resources::default()
-        };
-        let stream = Kubernetes.describe(&job(resources)).unwrap();
-        let job = stream.rsplit("---\n").next().unwrap();
-        let job: serde_json::Value = serde_json::from_str(job).unwrap();
-        assert_eq!(job["metadata"]["name"], "faultbench-every-night-7");
-        assert_eq!(job["spec"]["completions"], 4);
-        let worker = &job["spec"]["template"]["spec"]["containers"][0];
-        assert_eq!(
-            worker["resources"]["limits"],
-            serde_json::json!({"memory": "4G"})
-        );
     }
 }

@@ -1,5 +1,7 @@
 //! Resources for the workers of `--on`.
 
+use std::time::Duration;
+
 use clap::Args;
 use serde::Deserialize;
 
@@ -24,6 +26,15 @@ pub struct Resources {
     #[arg(long, value_name = "SIZE", requires = "on")]
     pub memory: Option<String>,
 
+    /// Stop the workers after this time [default: on Kubernetes, a day plus twice the time limit]
+    #[arg(long, value_name = "TIME", requires = "on", value_parser = crate::text::duration::parse)]
+    #[serde(deserialize_with = "crate::text::duration::deserialize")]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "Option<crate::text::duration::Time>")
+    )]
+    pub deadline: Option<Duration>,
+
     /// Container image for Kubernetes workers, with faultbench on PATH and the databases installed
     #[arg(
         id = "worker-image",
@@ -32,6 +43,15 @@ pub struct Resources {
         requires = "on"
     )]
     pub image: Option<String>,
+
+    /// The user id of Kubernetes workers [default: 65534, or the image's with --privileged]
+    #[arg(
+        id = "worker-user",
+        long = "worker-user",
+        value_name = "ID",
+        requires = "on"
+    )]
+    pub user: Option<u32>,
 
     /// An extra option for `sbatch`, such as --sbatch=--partition=long
     #[arg(
@@ -59,6 +79,8 @@ impl Resources {
             workers: ours.workers.or(others.workers),
             cpus: ours.cpus.or(others.cpus),
             memory: ours.memory.or_else(|| others.memory.clone()),
+            deadline: ours.deadline.or(others.deadline),
+            user: ours.user.or(others.user),
             image: ours.image.or_else(|| others.image.clone()),
             sbatch: [others.sbatch.clone(), ours.sbatch].concat(),
             privileged: ours.privileged || others.privileged,

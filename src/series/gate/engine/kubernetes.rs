@@ -1,33 +1,30 @@
 //! Kubernetes: an Indexed Job with one pod per shard.
 //!
-//! Pods share no directory with this machine. A pod prints each journal record as it is added, and
-//! prints the whole journal again before exiting. We copy the records from the pod's log, so that
-//! they outlive the pod.
+//! Pods share no directory with this machine. A pod prints its records and saved runs, and we copy
+//! them from its log, so that they outlive the pod.
 
-use std::collections::HashSet;
-use std::path::Path;
+mod manifest;
+mod obstacles;
+mod results;
+
+use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
-use std::{fs, io};
 
 use serde_json::{Value, json};
 
-use super::{Engine, Job, ask};
+use super::{Engine, Job, Progress, ask};
 use crate::series::gate::journal::Folder;
-use crate::series::record::Record;
-use crate::text::shell::quote;
-
-/// How many times a shard is retried after its pod is lost.
-const RETRIES: u32 = 3;
+use obstacles::items;
 
 /// How often to copy the journal of a running pod.
 const COPY_EVERY: Duration = Duration::from_secs(5);
+/// A copy repeats this many seconds of the log, because the last one has taken some time.
+const OVERLAP_S: u64 = 60;
 
-/// A pod's host name, `faultbench-GATE-SECONDS-INDEX`, is limited to 63 characters.
-const GATE_NAME_CHARS_MAX: usize = 63 - "faultbench--1234567890-99999".len();
-
-/// Mount points for the gate file and the runs.
-const GATE: &str = "/gate";
-const STORE: &str = "/store";
+/// Separates the objects of a YAML stream.
+const SEPARATOR: &str = "---\n";
+const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 
 pub struct Kubernetes;
 
@@ -36,155 +33,151 @@ impl Engine for Kubernetes {
         "kubernetes"
     }
 
-    /// A YAML stream for `kubectl create`: the gate file and the job that mounts it.
+    /// A YAML stream for `kubectl create`: the job's files, and the job that mounts them.
     fn describe(&self, job: &Job) -> Result<String, String> {
-        let resources = &job.resources;
-        let image = resources.image.as_ref().ok_or(
-            "a Kubernetes worker needs an image: pass --worker-image NAME, or set `image` under \
-             [on] in a gate file. To build an image, use ci/Containerfile",
-        )?;
-        let name = format!("faultbench-{}-{}", label(&job.name), job.began_s);
-        let limits = [
-            ("cpu", resources.cpus.map(|cpus| cpus.to_string())),
-            ("memory", resources.memory.clone()),
-        ];
-        let limits: Value = limits
-            .into_iter()
-            .filter_map(|(what, size)| Some((what.to_owned(), Value::from(size?))))
-            .collect();
-        let kept = match &resources.claim {
-            Some(claim) => json!({"name": "store", "persistentVolumeClaim": {"claimName": claim}}),
-            None => json!({"name": "store", "emptyDir": {}}),
-        };
-        let pod = json!({
-            "restartPolicy": "Never",
-            "containers": [{
-                "name": "worker",
-                "image": image,
-                "command": ["sh", "-c", script(job, &name)],
-                "env": [{
-                    "name": "JOB_UID",
-                    "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['controller-uid']"}}
-                }],
-                "resources": {"requests": limits, "limits": limits},
-                "securityContext": {"privileged": resources.privileged},
-                "volumeMounts": [
-                    {"name": "gate", "mountPath": GATE},
-                    {"name": "store", "mountPath": STORE}
-                ]
-            }],
-            "volumes": [{"name": "gate", "configMap": {"name": name}}, kept]
-        });
-        let count = resources.count();
-        let file = json!({
-            "apiVersion": "v1",
-            "kind": "ConfigMap",
-            "metadata": {"name": name},
-            "data": {job.work.file_name(): job.text}
-        });
-        let job = json!({
-            "apiVersion": "batch/v1",
-            "kind": "Job",
-            "metadata": {"name": name},
-            "spec": {
-                "completionMode": "Indexed",
-                "completions": count,
-                "parallelism": count,
-                "backoffLimitPerIndex": RETRIES,
-                // A fallback for Kubernetes before 1.29, which ignores the per-index limit.
-                "backoffLimit": (RETRIES as usize + 1) * count,
-                "template": {"spec": pod}
-            }
-        });
+        let [files, job] = manifest::objects(job)?;
         // JSON is valid YAML. The leading `---` stops kubectl from parsing the stream as JSON.
-        Ok(format!("---\n{file:#}\n---\n{job:#}\n"))
+        Ok(format!("{SEPARATOR}{files:#}\n{SEPARATOR}{job:#}\n"))
     }
 
+    /// Creates the job first, so that it can own the ConfigMap, which is then deleted with it.
     fn submit(&self, described: &str) -> Result<String, String> {
-        // Do a dry run first, so that a rejected job does not leave its ConfigMap behind.
-        let create = |option| ask("kubectl", &["create", option, "--filename=-"], described);
-        create("--dry-run=server")?;
-        let made = create("--output=name")?;
-        let job = made
-            .lines()
-            .find_map(|line| line.strip_prefix("job.batch/"));
-        let job = job.ok_or_else(|| format!("kubectl created no job; it printed {made:?}"))?;
-        Ok(job.to_owned())
+        let create = |option, text| ask("kubectl", &["create", option, "--filename=-"], text);
+        create("--dry-run=server", described)?;
+        let stream = described.strip_prefix(SEPARATOR).unwrap_or(described);
+        let (files, job) = (stream.split_once(&format!("\n{SEPARATOR}")))
+            .ok_or("expected a ConfigMap and a Job")?;
+        let mut files: Value = files.parse().map_err(|error| format!("{error}"))?;
+        let made = create("--output=name", job)?;
+        let id = made.lines().find_map(|it| it.strip_prefix("job.batch/"));
+        let id = id.ok_or_else(|| format!("kubectl created no job; it printed {made:?}"))?;
+        let owned = get(&["job", id]).and_then(|job| {
+            let uid = &job["metadata"]["uid"];
+            files["metadata"]["ownerReferences"] =
+                json!([{"apiVersion": "batch/v1", "kind": "Job", "name": id, "uid": uid}]);
+            ask("kubectl", &["create", "--filename=-"], &files.to_string())
+        });
+        match owned {
+            Ok(_) => Ok(id.to_owned()),
+            Err(problem) => Err(format!("{problem}. {}", self.withdraw(id))),
+        }
     }
 
     fn is_over(&self, id: &str) -> Result<bool, String> {
-        let job = get(&["job", id])?;
-        let conditions = job["status"]["conditions"].as_array();
-        let ends = |condition: &Value| {
-            condition["status"] == "True"
-                && (condition["type"] == "Complete" || condition["type"] == "Failed")
+        let Some(job) = job(id)? else {
+            return Ok(true);
         };
-        Ok(conditions.is_some_and(|conditions| conditions.iter().any(ends)))
+        let mut conditions = job["status"]["conditions"].as_array().into_iter().flatten();
+        Ok(conditions.any(|it| {
+            it["status"] == "True" && (it["type"] == "Complete" || it["type"] == "Failed")
+        }))
     }
 
-    fn fetch(&self, id: &str, folder: &Folder) -> Result<(), String> {
-        let pods = get(&["pods", &format!("--selector=job-name={id}")])?;
-        for pod in pods["items"].as_array().into_iter().flatten() {
-            let phase = &pod["status"]["phase"];
-            let Some(name) = pod["metadata"]["name"].as_str() else {
-                continue;
-            };
-            let journal = folder.path().join(format!("{name}.jsonl"));
-            let has_ended = phase == "Succeeded" || phase == "Failed";
-            let complete = journal.with_extension("complete");
-            let age = fs::metadata(&journal)
-                .and_then(|file| file.modified())
-                .ok()
-                .and_then(|at| at.elapsed().ok());
-            let is_due = phase == "Running" && age.is_none_or(|age| age >= COPY_EVERY);
-            if !(has_ended || is_due) || journal.exists() && complete.exists() {
-                continue;
-            }
-            let log = match ask("kubectl", &["logs", name], "") {
-                Ok(log) => log,
-                Err(problem) if phase == "Succeeded" => return Err(problem),
-                // An evicted pod has no log. Its replacement repeats the missing runs.
-                Err(_) => continue,
-            };
-            let copied = copy_records(&log, &journal)
-                .and_then(|()| if has_ended { fs::write(complete, "") } else { Ok(()) });
-            copied.map_err(|error| format!("{}: {error}", journal.display()))?;
+    fn fetch(&self, id: &str, job: &Job) -> Result<Vec<String>, String> {
+        let mut notes = Vec::new();
+        for pod in items(&pods(id)?) {
+            let partial = fetch_from(pod, id, job)?;
+            notes.extend(partial.iter().map(|dir| {
+                format!(
+                    "{} lacks files that did not fit into its pod's log; with --claim, the volume \
+                     has all of them",
+                    dir.display()
+                )
+            }));
         }
-        Ok(())
+        Ok(notes)
+    }
+
+    fn progress(&self, id: &str) -> Result<Progress, String> {
+        let Some(job) = job(id)? else {
+            return Ok(Progress {
+                losses: vec![format!("the job {id} has been deleted")],
+                ..Progress::default()
+            });
+        };
+        // Not every user may read events.
+        let warnings = || get(&["events", "--field-selector=type=Warning"]).unwrap_or_default();
+        Ok(obstacles::progress(&job, &pods(id)?, warnings))
+    }
+
+    fn has_all_results(&self, id: &str, folder: &Folder, part: usize) -> bool {
+        whole_mark(id, folder, part).exists()
     }
 
     fn log(&self, id: &str, _folder: &Folder, part: usize) -> Result<String, String> {
-        let index = part - 1;
-        let pods =
-            format!("--selector=job-name={id},batch.kubernetes.io/job-completion-index={index}");
+        let pods = format!("--selector=job-name={id},{INDEX}={}", part - 1);
         let log = ask("kubectl", &["logs", &pods, "--tail=-1"], "")?;
-        let others = log.lines().filter(|line| !is_record(line));
-        Ok(others.map(|line| format!("{line}\n")).collect())
+        let output = log.lines().filter(|line| results::is_output(line));
+        Ok(output.map(|line| format!("{line}\n")).collect())
     }
 
     fn cancel(&self, id: &str) -> String {
         format!("kubectl delete job {id}")
     }
+
+    fn withdraw(&self, id: &str) -> String {
+        match ask("kubectl", &["delete", "job", id], "") {
+            Ok(_) => "The job has been deleted".to_owned(),
+            Err(problem) => format!("The job is still there: {problem}"),
+        }
+    }
 }
 
-/// Appends the log's new records to the journal, so that earlier records survive log rotation.
-fn copy_records(log: &str, journal: &Path) -> io::Result<()> {
-    let old = if journal.exists() { fs::read_to_string(journal)? } else { String::new() };
-    let mut known: HashSet<&str> = old.lines().collect();
-    let new = log
-        .lines()
-        .filter(|line| known.insert(line) && is_record(line));
-    let all: String = old
-        .lines()
-        .chain(new)
-        .flat_map(|line| [line, "\n"])
-        .collect();
-    // Write atomically, so that an interruption cannot leave half a record.
-    crate::text::file::replace(journal, all)
+/// Copies a pod's results if that is due. Once it has ended, returns its runs that lack files.
+fn fetch_from(pod: &Value, id: &str, job: &Job) -> Result<Vec<PathBuf>, String> {
+    let (metadata, phase) = (&pod["metadata"], &pod["status"]["phase"]);
+    let name = metadata["name"].as_str().unwrap_or_default();
+    let journal = job.folder.path().join(format!("{name}.jsonl"));
+    let has_ended = phase == "Succeeded" || phase == "Failed";
+    let complete = journal.with_extension("complete");
+    let modified = fs::metadata(&journal).and_then(|file| file.modified());
+    let age = modified.ok().and_then(|at| at.elapsed().ok());
+    let is_going = !metadata["deletionTimestamp"].is_null();
+    let is_due = phase == "Running" && (is_going || age.is_none_or(|age| age >= COPY_EVERY));
+    if !(has_ended || is_due) || journal.exists() && complete.exists() {
+        return Ok(Vec::new());
+    }
+    let since = age.filter(|_| !has_ended);
+    let since = since.map(|age| format!("--since={}s", age.as_secs() + OVERLAP_S));
+    let args = Vec::from_iter(["logs", name].into_iter().chain(since.as_deref()));
+    let log = match ask("kubectl", &args, "") {
+        Ok(log) => log,
+        Err(problem) if phase == "Succeeded" => return Err(problem),
+        // An evicted pod has no log. Its replacement repeats the missing runs.
+        Err(_) => return Ok(Vec::new()),
+    };
+    let copy = || {
+        let copied = results::copy(&log, &journal, &fs::canonicalize(&job.store)?)?;
+        // The pods of earlier versions have no label, and do not print their end.
+        let is_whole = copied.is_whole || metadata["labels"][manifest::LABEL.0].is_null();
+        let index = metadata["annotations"][INDEX].as_str();
+        let index = index.and_then(|it| it.parse::<usize>().ok());
+        if let Some(index) = index.filter(|_| is_whole && phase == "Succeeded") {
+            fs::write(whole_mark(id, &job.folder, index + 1), "")?;
+        }
+        match has_ended {
+            true => fs::write(complete, "").map(|()| copied.partial),
+            false => Ok(Vec::new()),
+        }
+    };
+    copy().map_err(|error| format!("cannot copy the results of the pod {name}: {error}"))
 }
 
-fn is_record(line: &str) -> bool {
-    serde_json::from_slice::<Record>(line.as_bytes()).is_ok()
+/// This file exists once a shard has succeeded, and all its records are here.
+fn whole_mark(id: &str, folder: &Folder, part: usize) -> PathBuf {
+    folder.path().join(format!("{id}.shard-{part}"))
+}
+
+/// `None` if the job has been deleted.
+fn job(id: &str) -> Result<Option<Value>, String> {
+    match get(&["job", id]) {
+        Err(problem) if problem.contains("(NotFound): jobs") => Ok(None),
+        job => job.map(Some),
+    }
+}
+
+fn pods(id: &str) -> Result<Value, String> {
+    get(&["pods", &format!("--selector=job-name={id}")])
 }
 
 fn get(what: &[&str]) -> Result<Value, String> {
@@ -192,43 +185,5 @@ fn get(what: &[&str]) -> Result<Value, String> {
     serde_json::from_str(&text).map_err(|error| format!("kubectl get {}: {error}", what.join(" ")))
 }
 
-/// Builds a pod's shell script. A replacement pod resumes the shard if the store is on a volume.
-/// A volume outlives its jobs, so each job has its own directory, even if its name is used again.
-fn script(job: &Job, name: &str) -> String {
-    let args: Vec<String> = job.args.iter().map(|word| quote(word)).collect();
-    let count = job.resources.count();
-    let command = job.work.command();
-    let file = job.work.file_name();
-    format!(
-        r#"part=$((JOB_COMPLETION_INDEX + 1))
-store={STORE}/{name}${{JOB_UID:+-$JOB_UID}}/$part
-journal() {{ cat $store/gate/*/*.jsonl 2>/dev/null; }}
-printed=0
-while sleep 1; do
-    lines=$(journal | wc -l)
-    journal | head -n $lines | tail -n +$((printed + 1))
-    printed=$lines
-done &
-faultbench {command} {GATE}/{file} --resume {} --store $store --shard $part/{count}
-code=$?
-kill $!
-echo
-journal
-exit $code
-"#,
-        args.join(" ")
-    )
-}
-
-/// Converts `name` to a valid Kubernetes name.
-fn label(name: &str) -> String {
-    let allowed = |c: char| {
-        if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' }
-    };
-    let name: String = name
-        .chars()
-        .map(allowed)
-        .take(GATE_NAME_CHARS_MAX)
-        .collect();
-    name.trim_matches('-').to_owned()
-}
+#[cfg(test)]
+mod tests;

@@ -28,6 +28,10 @@ impl Engine for Slurm {
         ];
         options.extend(resources.cpus.map(|cpus| format!("--cpus-per-task={cpus}")));
         options.extend(resources.memory.iter().map(|size| format!("--mem={size}")));
+        let minutes = resources
+            .deadline
+            .map(|it| it.as_secs().div_ceil(60).max(1));
+        options.extend(minutes.map(|minutes| format!("--time={minutes}")));
         options.extend(resources.sbatch.iter().cloned());
         let options = options
             .iter()
@@ -61,11 +65,6 @@ impl Engine for Slurm {
             Err(problem) if problem.contains("Invalid job id") => Ok(true),
             Err(problem) => Err(problem),
         }
-    }
-
-    /// Does nothing, because all Slurm nodes share the `--store` directory.
-    fn fetch(&self, _id: &str, _folder: &Folder) -> Result<(), String> {
-        Ok(())
     }
 
     fn log(&self, _id: &str, folder: &Folder, part: usize) -> Result<String, String> {
