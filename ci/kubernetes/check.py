@@ -39,7 +39,7 @@ PLANTED = ["--", "--bug=split-transfer", "--nodes=3"]
 
 
 def kubectl(*args: str, text: str | None = None) -> str:
-    return subprocess.run(["kubectl", *args], input=text, text=True, stdout=subprocess.PIPE, check=True).stdout
+    return subprocess.check_output(["kubectl", *args], input=text, text=True)
 
 
 def objects(kinds: str) -> list[Any]:
@@ -198,7 +198,8 @@ def assert_refused(cause: str, *args: str) -> None:
 
 
 def check_image() -> None:
-    assert_refused("cannot get the image `localhost/typo`", "--on=kubernetes", "--worker-image=localhost/typo")
+    image = "localhost/typo"
+    assert_refused(f"cannot get the image `{image}`", "--on=kubernetes", f"--worker-image={image}")
 
 
 def check_quota() -> None:

@@ -34,6 +34,7 @@ if [ -z "${CLUSTER_DIR:-}" ]; then
     CLUSTER_DIR=$(mktemp -d)
     export CLUSTER_DIR
     mapfile -t groups < <(own_cgroups | sed "s|\$|/faultbench-cluster-$$|")
+    # shellcheck disable=SC2317  # The trap calls it.
     remove() {
         # The kernel needs a moment to end the processes of the namespace.
         for _ in $(seq 100); do
