@@ -143,10 +143,11 @@ def check_claim() -> None:
     os.chmod(volume, 0o777)
     spec = {"accessModes": ["ReadWriteMany"], "storageClassName": ""}
     size = {"storage": "1Gi"}
-    for kind, more in [
-        ("PersistentVolume", {"capacity": size, "hostPath": {"path": os.path.abspath(volume)}}),
-        ("PersistentVolumeClaim", {"resources": {"requests": size}}),
-    ]:
+    kinds: dict[str, Any] = {
+        "PersistentVolume": {"capacity": size, "hostPath": {"path": os.path.abspath(volume)}},
+        "PersistentVolumeClaim": {"resources": {"requests": size}},
+    }
+    for kind, more in kinds.items():
         manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "runs"}, "spec": spec | more}
         kubectl("create", "--filename=-", text=json.dumps(manifest))
     detach(gate(BROKEN + CORRECT, *ON, "--claim=runs"))
