@@ -5,6 +5,8 @@ mod random;
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -26,6 +28,8 @@ pub const TESTS: &[Test] = tests![
     a_power_cut_keeps_what_was_synced_and_invents_nothing => harness::succeeds("any-cut", As::Oneself),
     removing_while_listing_leaves_nothing_behind => harness::succeeds("sweep", As::Oneself),
     sync_and_syncfs_are_seen => harness::succeeds("syncfs", As::Oneself),
+    msync_syncs_only_its_range => harness::succeeds("msync", As::Oneself),
+    direct_io_needs_alignment => harness::succeeds("direct", As::Oneself),
     a_lost_attribute_is_a_loss => harness::succeeds("attribute", As::Oneself),
     a_refused_write_cannot_be_read => harness::succeeds("refused", As::Oneself),
     a_failed_sync_drops_its_pages => harness::succeeds("failed-sync", As::Oneself),
@@ -42,6 +46,8 @@ pub const SCENARIOS: &[Scenario] = &[
     ("any-cut", random::cut_anywhere),
     ("sweep", sweep),
     ("syncfs", syncfs),
+    ("msync", msync),
+    ("direct", direct),
     ("attribute", attribute),
     ("refused", refused),
     ("failed-sync", failed_sync),
@@ -224,6 +230,61 @@ fn syncfs() -> i32 {
         ["sync -f /proc", "sync -f .", "sync"].map(kept_after),
         [false, true, true]
     );
+    0
+}
+
+fn msync() -> i32 {
+    /// The largest size of a page.
+    const PART: usize = 1 << 16;
+    let on = OnDisk::mount();
+    let path = on.data.join("db");
+    fs::write(&path, vec![b'o'; 4 * PART]).unwrap();
+    on.disk.sync_all().unwrap();
+    let file = fs::File::options().read(true).write(true).open(&path);
+    let file = file.unwrap();
+    (0..20).for_each(|_| file.sync_data().unwrap());
+    file.write_all_at(b"w", 0).unwrap();
+    let (access, fd) = (libc::PROT_READ | libc::PROT_WRITE, file.as_raw_fd());
+    // SAFETY: the map has the last three parts of the file, and all accesses are within it.
+    unsafe {
+        let anywhere = std::ptr::null_mut();
+        let map = libc::mmap(
+            anywhere,
+            3 * PART,
+            access,
+            libc::MAP_SHARED,
+            fd,
+            PART as i64,
+        );
+        assert_ne!(map, libc::MAP_FAILED);
+        (0..3).for_each(|part| map.cast::<u8>().add(part * PART).write(b'm'));
+        assert_eq!(libc::msync(map.add(PART), 1, libc::MS_SYNC), 0);
+        libc::munmap(map, 3 * PART);
+    }
+    drop(file);
+    on.disk.lose_power(None).unwrap();
+    let firsts = Vec::from_iter(fs::read(path).unwrap().into_iter().step_by(PART));
+    assert_eq!(String::from_utf8_lossy(&firsts), "oomo");
+    0
+}
+
+fn direct() -> i32 {
+    let on = OnDisk::mount();
+    let write = "dd if=/dev/zero of=db oflag=direct,seek_bytes conv=notrunc count=1";
+    on.run(&format!("{write} bs=1024 seek=512; printf end >>db"));
+    for misaligned in [
+        &format!("{write} bs=100"),
+        &format!("{write} bs=512 seek=8"),
+        "dd if=db of=/dev/null iflag=direct bs=100",
+    ] {
+        let said = on.run(&format!("! LC_ALL=C {misaligned} 2>&1"));
+        assert!(said.contains("Invalid argument"), "{misaligned}: {said}");
+    }
+    assert_eq!(on.run("dd if=db iflag=direct bs=512 | wc -c"), "1539\n");
+    // Half of this write is no whole number of sectors.
+    on.disk
+        .set_fault(Some(DiskFault::Once(Failure::ShortWrite)));
+    on.run(&format!("{write} bs=1536"));
     0
 }
 

@@ -2,6 +2,8 @@
 //! backing directory. The kernel handles caching, locks and permissions.
 
 mod calls;
+mod direct;
+mod maps;
 mod replies;
 mod writes;
 
@@ -40,6 +42,7 @@ pub struct Files {
     shared: Arc<Shared>,
     listings: Arc<Mutex<Listings>>,
     synchronous: Arc<Mutex<writes::Synchronous>>,
+    plain_syncs: Arc<Mutex<maps::PlainSyncs>>,
     /// Whether the kernel can map a file whose reads go around its cache.
     maps_uncached_files: bool,
 }
@@ -139,6 +142,7 @@ impl Files {
             shared,
             listings: Arc::default(),
             synchronous: Arc::default(),
+            plain_syncs: Arc::default(),
             maps_uncached_files: false,
         }
     }

@@ -20,10 +20,8 @@ use std::ops::Range;
 #[cfg(test)]
 pub use choice::Choice;
 pub use choice::{Choose, Shape, Subject};
-#[cfg(test)]
-pub use contents::SECTOR_BYTES;
 use contents::{Contents, Cut};
-pub use contents::{Edit, PAGE_BYTES, Repair};
+pub use contents::{Edit, PAGE_BYTES, Repair, SECTOR_BYTES};
 use dropped::Dropped;
 pub use journal::{Attribute, Entry, Link, Relink};
 use journal::{Commit, Journal};
@@ -87,7 +85,7 @@ pub struct Synced {
     pub file: Inode,
     /// `fdatasync`, or a write with `O_DSYNC`.
     pub is_data: bool,
-    /// Of a write with `O_SYNC` or `O_DSYNC`.
+    /// Of `msync`, or of a write with `O_SYNC` or `O_DSYNC`. It may reach beyond the file's end.
     pub range: Option<Range<u64>>,
 }
 

@@ -5,6 +5,7 @@
 //! model's choices that leave the same files.
 
 mod device;
+mod direct;
 mod explanation;
 mod full;
 mod program;
@@ -25,6 +26,7 @@ use program::Program;
 const CUTS_PER_PROGRAM: usize = 12;
 const ALL: &str = "all";
 const UNEXPLAINED: &str = "not allowed by the model";
+const BESIDE_RANGE: &str = "`msync` has left out a page beside its range";
 /// Its manual rules that out under `auto_da_alloc`.
 const BROKEN_PROMISE: &str = "ext4 has lost data of a file that replaced another";
 
@@ -107,10 +109,11 @@ impl Heard {
 /// The number of cuts for each row of the table.
 type Tally = BTreeMap<&'static str, usize>;
 
-fn compare(seed: u64, device: &Device, tally: &mut Tally) {
+fn compare(seed: u64, draw: fn(&mut ChaCha8Rng) -> Program, device: &Device, tally: &mut Tally) {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-    let program = Program::draw(rng);
+    let program = draw(rng);
     let heard = hear(&program);
+    let with_longer_syncs = program.with_longer_syncs().as_ref().map(hear);
     let recording = device.record(&program);
     for _ in 0..CUTS_PER_PROGRAM {
         let cut = recording.cut(rng.random());
@@ -129,7 +132,7 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
                 device.kind,
             )
         });
-        let rules = match (&usual, &strict) {
+        let mut rules = match (&usual, &strict) {
             (Some(usual), Some(_)) => usual.rules.clone(),
             (None, Some(strict)) if device.kind == FileSystem::Ext4 && strict.has_renamed_loss => {
                 [BROKEN_PROMISE].into()
@@ -142,30 +145,46 @@ fn compare(seed: u64, device: &Device, tally: &mut Tally) {
             outln!("{kind:?}, seed {seed}, after {finished} calls of\n{program}left {files}");
             outln!("{rules:?}; strict-power allows it: {}\n", strict.is_some());
         }
+        let needs_ranges = with_longer_syncs.as_ref().is_some_and(|it| {
+            let explained = it.explain(finished, &left, Rules::default(), device.kind);
+            usual.is_some() && explained.is_none()
+        });
+        rules.extend(needs_ranges.then_some(BESIDE_RANGE));
         for rule in rules {
             *tally.entry(rule).or_default() += 1;
         }
     }
 }
 
-#[test]
-#[ignore = "slow: run with `-- --ignored`"]
-fn the_model_allows_what_real_file_systems_leave_and_each_rule_has_a_witness() {
+/// Prints the table. The model must allow every cut, and some cut must need each of the `rules`.
+fn compare_all(draw: fn(&mut ChaCha8Rng) -> Program, rules: &[&'static str]) {
     if !is_possible() {
         return;
     }
     let [ext4, xfs] = FileSystem::ALL.map(|kind| {
         let device = Device::new(kind);
         let mut tally = Tally::default();
-        seeds().for_each(|seed| compare(seed, &device, &mut tally));
+        seeds().for_each(|seed| compare(seed, draw, &device, &mut tally));
         tally
     });
-    let counts = |row| [&ext4, &xfs].map(|it| it.get(row).copied().unwrap_or(0));
+    let counts = |row: &str| [&ext4, &xfs].map(|it| it.get(row).copied().unwrap_or(0));
     outln!("| Cuts | ext4 | XFS |\n|---|--:|--:|");
-    for row in [ALL, UNEXPLAINED, BROKEN_PROMISE].into_iter().chain(RULES) {
+    for row in [ALL, UNEXPLAINED, BROKEN_PROMISE].iter().chain(rules) {
         outln!("| {row} | {} | {} |", counts(row)[0], counts(row)[1]);
     }
     assert_eq!(counts(UNEXPLAINED), [0, 0]);
-    let without_witness = RULES.into_iter().find(|it| counts(it) == [0, 0]);
+    let without_witness = rules.iter().find(|it| counts(it) == [0, 0]);
     assert_eq!(without_witness, None);
+}
+
+#[test]
+#[ignore = "slow: run with `-- --ignored`"]
+fn the_model_allows_what_real_file_systems_leave_and_each_rule_has_a_witness() {
+    compare_all(Program::draw, &RULES);
+}
+
+#[test]
+#[ignore = "slow: run with `-- --ignored`"]
+fn msync_syncs_only_its_range_as_on_real_file_systems() {
+    compare_all(Program::draw_mapped, &[BESIDE_RANGE]);
 }

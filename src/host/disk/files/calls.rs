@@ -265,6 +265,7 @@ impl Filesystem for Files {
         reply: ReplyEmpty,
     ) {
         self.shared.backing.lock().close(Inode(ino.0));
+        self.plain_syncs.lock().forget(Inode(ino.0));
         reply.ok();
     }
 
@@ -275,14 +276,16 @@ impl Filesystem for Files {
         _: FileHandle,
         offset: u64,
         bytes: u32,
-        _: OpenFlags,
+        flags: OpenFlags,
         owner: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let file = Inode(ino.0);
+        let (file, range) = (Inode(ino.0), offset..offset + u64::from(bytes));
+        if let Err(error) = self.check_read(file, &range, flags.0) {
+            return reply.error(error.into());
+        }
         // Only a read that goes around the cache has an owner.
         if self.is_direct() && owner.is_none() {
-            let range = offset..offset + u64::from(bytes);
             self.shared.cache.note_fill(file, range);
         }
         let path = self

@@ -8,7 +8,7 @@ use std::thread;
 use fuser::WriteFlags;
 use nix::unistd::syncfs;
 
-use super::{Call, Files, Room};
+use super::{Call, Files, Room, direct, maps};
 use crate::faults::trigger::Operation;
 use crate::host::disk::backing::Backing;
 use crate::host::disk::health::{Effect, FileOp};
@@ -64,6 +64,12 @@ impl Files {
             thread,
         } = write;
         let range = offset..offset + data.len() as u64;
+        // The node has made such a write through a memory map, and a kill cannot take it back.
+        let is_mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
+        let unit = if is_mapped { 1 } else { self.unit(open_flags) };
+        if let Err(error) = direct::check(&range, unit) {
+            return reply(Err(error));
+        }
         let mut call = Call {
             room: Room::For {
                 file,
@@ -71,18 +77,19 @@ impl Files {
             },
             ..self.on_file(Operation::Write, FileOp::Write, file)
         };
-        // The node has made such a write through a memory map, and a kill cannot take it back.
-        let is_mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
         if is_mapped {
+            self.plain_syncs.lock().forget(file);
             call.paths.clear();
             call.op = FileOp::WriteBack;
         }
         let work = move |host: &mut Backing, effect| {
-            match effect {
-                Effect::Short => data.truncate(data.len().div_ceil(2)),
-                Effect::First(bytes) => data.truncate(bytes as usize),
-                _ => {}
-            }
+            let bytes = match effect {
+                Effect::Short => data.len().div_ceil(2),
+                Effect::First(bytes) => bytes as usize,
+                _ => data.len(),
+            };
+            // The node must be able to write the rest.
+            data.truncate(bytes.next_multiple_of(unit as usize));
             if flags.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID) {
                 host.drop_privileges(file)?;
             }
@@ -92,24 +99,23 @@ impl Files {
             return self.watched(call, work, reply);
         }
         let files = self.clone();
+        let finish = move |written: io::Result<u32>| match written {
+            Ok(bytes) if open_flags & libc::O_DSYNC != 0 => {
+                let range = offset..offset + u64::from(bytes);
+                if files.is_direct() {
+                    let is_data = open_flags & libc::O_SYNC != libc::O_SYNC;
+                    let reply = move |synced: io::Result<()>| reply(synced.map(|()| bytes));
+                    files.sync_file(file, is_data, Some(range), reply);
+                } else {
+                    files.synchronous.lock().note(file, thread, range);
+                    reply(written);
+                }
+            }
+            _ => reply(written),
+        };
+        let files = self.clone();
         self.watched(call, work, move |written| {
-            files
-                .clone()
-                .keep_cache_true(file, range, written, move |written| match written {
-                    Ok(bytes) if open_flags & libc::O_DSYNC != 0 => {
-                        let range = offset..offset + u64::from(bytes);
-                        if files.is_direct() {
-                            let is_data = open_flags & libc::O_SYNC != libc::O_SYNC;
-                            files.sync_file(file, is_data, Some(range), move |it| {
-                                reply(it.map(|()| bytes))
-                            });
-                        } else {
-                            files.synchronous.lock().note(file, thread, range);
-                            reply(written);
-                        }
-                    }
-                    _ => reply(written),
-                });
+            files.keep_cache_true(file, range, written, finish)
         });
     }
 
@@ -147,7 +153,17 @@ impl Files {
         reply: impl FnOnce(io::Result<()>) + Send + 'static,
     ) {
         let range = self.synchronous.lock().take(file, thread);
-        self.sync_file(file, is_data, range, reply);
+        if range.is_some() || !is_data || !self.plain_syncs.lock().count(file) {
+            return self.sync_file(file, is_data, range, reply);
+        }
+        let files = self.clone();
+        thread::spawn(move || {
+            let range = maps::synced_range(thread, file);
+            if range.is_some() {
+                files.plain_syncs.lock().forget(file);
+            }
+            files.sync_file(file, is_data, range, reply);
+        });
     }
 
     fn sync_file(

@@ -283,18 +283,24 @@ impl Contents {
             self.reason = Reason::NotSynced;
         }
         let steps = self.steps.len();
-        let synced = pages(range);
+        let size = self.steps.last().map_or(0, |it| it.edit.size_after());
+        let synced = pages(&(range.start..range.end.min(size)));
         let is_meant = |it: &&Step| {
             let own = pages(&it.edit.range);
             it.edit.is_resize() || own.start < synced.end && synced.start < own.end
         };
-        let new = self.steps[self.floor.steps..].iter().rev();
-        let is_resized = new.clone().any(|it| it.edit.is_resize());
-        let until = new.filter(is_meant).find_map(Step::needs_until);
+        let mut new = self.steps[self.floor.steps..].iter();
+        let is_resized = new.any(|it| it.edit.is_resize());
+        let meant = self.steps.iter().rev().filter(is_meant);
+        let until = meant.clone().find_map(Step::needs_until);
+        // Pages that nobody has written need no size.
+        let writes = meant.take_while(|it| !it.edit.is_resize());
+        let needed = writes.map(|it| it.edit.range.end.min(range.end)).max();
+        let kept = if is_resized { 0 } else { self.floor.size };
         self.synced_pages.extend(synced.map(|page| (page, steps)));
         self.floor = Floor {
             steps,
-            size: range.end.max(if is_resized { 0 } else { self.floor.size }),
+            size: kept.max(needed.unwrap_or(0)),
         };
         until.unwrap_or(0)
     }

@@ -285,6 +285,26 @@ fn a_synchronous_write_leaves_the_other_pages_alone() {
 }
 
 #[test]
+fn a_sync_of_a_range_keeps_only_the_size_that_its_writes_need() {
+    let synced = |pages: Range<u64>| {
+        let mut disk = Memory::with_old(USUAL, 1);
+        disk.write("f", 0, b'B', 2);
+        disk.write("f", 3 * PAGE, b'C', 1);
+        let file = disk.open("f");
+        disk.model.record(Change::Sync(Synced {
+            file,
+            is_data: true,
+            range: Some(pages.start * PAGE_BYTES..pages.end * PAGE_BYTES),
+        }));
+        disk.clean()
+    };
+    assert_eq!(synced(0..2), "f=B2");
+    assert_eq!(synced(1..2), "f=A1");
+    assert_eq!(synced(9..1 << 40), "f=A1");
+    assert_eq!(synced(0..1 << 40), "f=B2,.12286,C1");
+}
+
+#[test]
 fn posix_loses_any_name_and_tears_a_sector() {
     let mut disk = Memory::new(STRICT);
     disk.open("a");

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io;
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
@@ -30,6 +31,8 @@ pub enum Call {
         offset: u64,
         bytes: u64,
     },
+    /// `msync` of these pages, as far as the file has them.
+    SyncMapped(Range<u64>),
     Resize(u64),
     Allocate(u64),
     Rename(&'static str),
@@ -49,12 +52,14 @@ pub enum Call {
     Commit,
 }
 
+#[derive(Clone)]
 pub struct Program {
     /// Of the files that are durable at the start.
     sizes: Vec<u64>,
     steps: Vec<Step>,
 }
 
+#[derive(Clone)]
 struct Step {
     name: &'static str,
     call: Call,
@@ -122,6 +127,21 @@ impl Call {
         }
     }
 
+    /// Has `msync` in place of most other syncs.
+    fn draw_mapped(rng: &mut ChaCha8Rng) -> Call {
+        match Call::draw(rng) {
+            Call::SyncData | Call::SyncDirectory | Call::WriteBack { .. } => {
+                let first = rng.random_range(0..4);
+                Call::SyncMapped(first..first + rng.random_range(1..3))
+            }
+            Call::Rename(_) | Call::Remove => Call::WriteMapped {
+                offset: offset(rng),
+                bytes: size(rng),
+            },
+            call => call,
+        }
+    }
+
     /// Returns the file if it was opened.
     pub fn make(&self, top: &Path, name: &str, byte: u8) -> io::Result<Option<File>> {
         let path = top.join(name);
@@ -155,6 +175,14 @@ impl Call {
                     map[offset as usize..size.min(offset + bytes) as usize].fill(byte)
                 });
             }
+            Call::SyncMapped(ref pages) if pages.start * PAGE < size => with_map(&file, |map| {
+                let part =
+                    &mut map[(pages.start * PAGE) as usize..size.min(pages.end * PAGE) as usize];
+                // SAFETY: The call does not change the memory.
+                let result =
+                    unsafe { libc::msync(part.as_mut_ptr().cast(), part.len(), libc::MS_SYNC) };
+                assert_eq!(result, 0);
+            }),
             Call::Resize(size) => file.set_len(size)?,
             Call::Allocate(size) => fallocate(&file, FallocateFlags::empty(), 0, size as i64)?,
             Call::Chmod => {
@@ -201,13 +229,21 @@ pub fn with_map<T>(file: &File, work: impl FnOnce(&mut [u8]) -> T) -> T {
 
 impl Program {
     pub fn draw(rng: &mut ChaCha8Rng) -> Program {
+        Program::of(rng, Call::draw)
+    }
+
+    pub fn draw_mapped(rng: &mut ChaCha8Rng) -> Program {
+        Program::of(rng, Call::draw_mapped)
+    }
+
+    fn of(rng: &mut ChaCha8Rng, draw: fn(&mut ChaCha8Rng) -> Call) -> Program {
         let sizes = (0..2).map(|_| size(rng)).collect();
         // Calls on one file have more to do with each other.
         let mut name = NAMES[0];
         let mut steps = Vec::new();
         for _ in 0..rng.random_range(8..26) {
             name = if rng.random_ratio(2, 5) { NAMES.choose(rng).unwrap() } else { name };
-            let call = Call::draw(rng);
+            let call = draw(rng);
             let next = if let Call::Rename(to) = call { to } else { name };
             steps.push(Step {
                 name,
@@ -222,6 +258,18 @@ impl Program {
             closes: true,
         });
         Program { sizes, steps }
+    }
+
+    /// The same program, if each `msync` reached the end of its file. `None` if it has no `msync`.
+    pub fn with_longer_syncs(&self) -> Option<Program> {
+        let (mut program, mut is_changed) = (self.clone(), false);
+        for step in &mut program.steps {
+            if let Call::SyncMapped(pages) = &mut step.call {
+                pages.end = u32::MAX.into();
+                is_changed = true;
+            }
+        }
+        is_changed.then_some(program)
     }
 
     pub fn prepare(&self, mount: &Path) {
