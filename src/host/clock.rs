@@ -1,14 +1,13 @@
 //! Fake wall clocks. Each node's time of day can be offset, sped up or slowed down without touching
 //! the host's clock. This works on unmodified programs and needs no privileges.
 //!
-//! Programs read the time through the vDSO, which they locate through an entry in the auxiliary
-//! vector (`vdso(7)`). On each exec, we point that entry at our copy of the vDSO. The copy reads
-//! the real clock and applies the skew stored in a shared memory page. Changing the clock therefore
-//! takes only one write to that page.
+//! Programs read the time through the vDSO (`vdso(7)`). On each exec, we lead the clock symbols in
+//! that process's vDSO to our own functions. These read the real clock and apply the skew stored in
+//! a shared memory page. Changing the clock therefore takes only one write to that page.
 //!
 //! Some system calls also read the time or wait for a wall clock deadline. A seccomp filter
 //! redirects these calls to a SIGSYS handler. The handler and our clock functions form the *shim*,
-//! a piece of machine code mapped next to the copy. The `image` and `shim` modules build both,
+//! a piece of machine code mapped next to the page. `shim`, `vdso` and `image` prepare all this,
 //! `filter` selects the calls to trap, and `watch` and `execution` intercept every exec.
 //!
 //! The fake clock does not apply to file timestamps, the CPU's time stamp counter, CLOCK_MONOTONIC,
@@ -26,6 +25,7 @@ mod real_time_only;
 mod remote;
 pub(super) mod shim;
 mod tracee;
+mod vdso;
 #[cfg(has_virtual_time)]
 pub mod virtual_time;
 mod watch;
@@ -52,7 +52,7 @@ const NODE_S_MIN: i64 = 631_152_000;
 const NODE_S_MAX: i64 = 7_258_118_400;
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// Holds the vDSO copy shared by all clocks of a run.
+/// Holds the image shared by all clocks of a run.
 #[derive(Debug)]
 pub struct Keeper {
     image: Arc<Image>,

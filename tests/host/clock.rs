@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -32,6 +33,7 @@ pub const TESTS: &[Test] = tests![
     works_with_python => needs("python3", "clock-python"),
     works_with_redis => needs("redis-server", "clock-redis"),
     works_with_etcd => needs("etcd", "clock-etcd"),
+    works_with_sanitizers => harness::succeeds("clock-sanitizers", As::Oneself),
     works_with_static_go => needs(GO_PROGRAM, "clock-go"),
 ];
 
@@ -44,6 +46,7 @@ pub const SCENARIOS: &[Scenario] = &[
     ("clock-redis", redis),
     ("clock-etcd", etcd),
     ("clock-go", go),
+    ("clock-sanitizers", sanitizers),
 ];
 
 /// What `ci/arm.sh` builds from `clock/reporter.go`.
@@ -252,6 +255,7 @@ fn programs() -> i32 {
     let run_all = |state: &str| {
         for scenario in [
             "clock-program-asks",
+            "clock-program-finds-the-vdso",
             "clock-program-waits",
             "clock-program-blocks-signals",
         ] {
@@ -317,24 +321,43 @@ for _ in sys.stdin:
     thread.join(10)
     print(reported[0], flush=True)
 ";
-    let mut python = TimeReporter::start(&clock, &["python3", "-c", answers]);
+    follows_jumps(&clock, &["python3", "-c", answers])
+}
+
+fn follows_jumps(clock: &Clock, command: &[&str]) -> i32 {
+    let mut reporter = TimeReporter::start(clock, command);
     for offset in [0, HOUR, -HOUR] {
         clock.reset();
         clock.jump(offset);
-        python.is_ahead(offset);
+        reporter.is_ahead(offset);
+    }
+    0
+}
+
+/// A sanitizer refuses to start if the process has memory where it expects none.
+fn sanitizers() -> i32 {
+    let clock = clock();
+    let dir = tempfile::tempdir().unwrap();
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/host/clock/threads.c");
+    for sanitizer in ["thread", "address"] {
+        let program = dir.path().join(sanitizer);
+        let option = format!("-fsanitize={sanitizer}");
+        let mut build = Command::new("cc");
+        build
+            .args([&option, "-pthread", source, "-o"])
+            .arg(&program);
+        let works = |it: &mut Command| it.output().is_ok_and(|it| it.status.success());
+        if !works(&mut build) || !works(&mut Command::new(&program)) {
+            eprint!("`cc {option}` makes no working program here");
+            return harness::EXIT_REFUSED;
+        }
+        follows_jumps(&clock, &[program.to_str().unwrap()]);
     }
     0
 }
 
 fn go() -> i32 {
-    let clock = clock();
-    let mut go = TimeReporter::start(&clock, &[GO_PROGRAM]);
-    for offset in [0, HOUR, -HOUR] {
-        clock.reset();
-        clock.jump(offset);
-        go.is_ahead(offset);
-    }
-    0
+    follows_jumps(&clock(), &[GO_PROGRAM])
 }
 
 fn redis() -> i32 {

@@ -2,8 +2,8 @@
 //!
 //! While seccomp blocks the thread that called exec, we attach with ptrace. The exec then proceeds,
 //! and the new program stops. We inject system calls that map the shim, map the clock page and
-//! install the SIGSYS handler. Finally, we point the program's vDSO entry at our copy and detach.
-//! The program's code is not modified.
+//! install the SIGSYS handler. Finally, we lead the program's vDSO to the shim and detach.
+//! The program's own code is not modified.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
@@ -136,11 +136,11 @@ fn install_clock(tracee: &mut Tracee, image: &Image) -> Result<Executed, Refused
     let read = |error: io::Error| Refused::io(&path, &error, MEANING);
     let memory = OpenOptions::new().read(true).write(true).open(&path);
     let memory = memory.map_err(read)?;
-    let (slot, vdso) = find_vdso(&memory, remote.stack_pointer()).map_err(read)?;
+    let vdso = find_vdso(&memory, remote.stack_pointer()).map_err(read)?;
     map(&mut remote, image, vdso, &memory)?;
-    memory
-        .write_all_at(&image.address().to_le_bytes(), slot)
-        .map_err(read)?;
+    image
+        .redirect(&remote, vdso)
+        .map_err(|errno| failed("ptrace(PTRACE_POKEDATA) of the vDSO", errno))?;
     remote
         .give_back()
         .map_err(|errno| failed("ptrace", errno))?;
@@ -185,9 +185,9 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
     Ok(())
 }
 
-/// Returns the location and value of the vDSO entry in the auxiliary vector. The initial stack
+/// Returns the address of the vDSO from the auxiliary vector. The initial stack
 /// holds argc, the arguments, 0, the environment, 0, and then type-value pairs.
-pub(super) fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u64)> {
+pub(super) fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<u64> {
     let mut stack = BufReader::new(memory);
     stack.seek(SeekFrom::Start(stack_pointer))?;
     let mut next = || {
@@ -196,18 +196,14 @@ pub(super) fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<(u64, u
         Ok::<_, io::Error>(u64::from_le_bytes(word))
     };
     let arguments = next()?;
-    let mut words = arguments + 2;
     for _ in 0..=arguments {
         next()?;
     }
-    while next()? != 0 {
-        words += 1;
-    }
+    while next()? != 0 {}
     loop {
         let (kind, value) = (next()?, next()?);
-        words += 2;
         match kind {
-            libc::AT_SYSINFO_EHDR => return Ok((stack_pointer + words * 8, value)),
+            libc::AT_SYSINFO_EHDR => return Ok(value),
             libc::AT_NULL => {
                 let none = "the program has no vDSO";
                 return Err(io::Error::new(io::ErrorKind::NotFound, none));

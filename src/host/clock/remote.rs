@@ -39,6 +39,10 @@ impl<'a> Remote<'a> {
         processor::stack_pointer(&self.registers)
     }
 
+    pub(super) fn write(&self, address: u64, word: u64) -> Result<(), Errno> {
+        self.tracee.write(address, word)
+    }
+
     /// Runs a system call using the instruction at `instruction`. Fails with the call's
     /// errno, or with `ESRCH` if the process is gone.
     pub(super) fn call(

@@ -84,6 +84,11 @@ impl Tracee {
         processor::set_registers(self.pid, registers)
     }
 
+    /// Writes to the tracee's memory, even if that is read-only.
+    pub(super) fn write(&self, address: u64, word: u64) -> Result<(), Errno> {
+        self.request(libc::PTRACE_POKEDATA, address as usize, word as usize)
+    }
+
     /// The tracee's signal mask.
     pub(super) fn blocked(&self) -> Result<u64, Errno> {
         let mut set = 0_u64;

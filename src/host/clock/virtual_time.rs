@@ -2,7 +2,7 @@
 //!
 //! Three parts keep a program's timers consistent with this clock:
 //!
-//! - `counter` replaces the vDSO, so that wall clock and monotonic reads use the shared clock.
+//! - `counter` answers the vDSO's wall clock and monotonic reads from the shared clock.
 //! - `calls` and `thread` remove the timeout from each blocking system call, and end the call when
 //!   the shared clock reaches the deadline. They use seccomp and ptrace.
 //! - `tree` reads /proc to find out whether every thread is blocked.

@@ -33,6 +33,13 @@ pub const PAGE_BYTES_MAX: u64 = 65_536;
 /// below Go's.
 pub const UNUSED_ADDRESS: u64 = 0xe_0000_0000;
 
+/// The machine code of a function that continues at `address`.
+pub fn jump_to(address: u64) -> Vec<u8> {
+    // `bti c`, `ldr x16, .+12`, `br x16`, and a gap before the address.
+    let code = [0xd503_245f, 0x5800_0070, 0xd61f_0200, 0].map(u32::to_le_bytes);
+    [code.as_flattened(), &address.to_le_bytes()].concat()
+}
+
 /// Reads or writes a tracee's registers. Returns how many bytes of them the tracee has.
 fn transfer(
     request: c_uint,

@@ -30,13 +30,20 @@ pub const SYSCALL: &[u8] = &[0x0f, 0x05];
 pub const INSTRUCTION_ALIGNMENT_BYTES: usize = 1;
 pub const VDSO_PREFIX: &[u8] = b"__vdso_";
 pub const PAGE_BYTES_MAX: u64 = 4096;
-/// The start of 4 GiB that kernels, loaders, the JVM and sanitizers leave unused.
-pub const UNUSED_ADDRESS: u64 = 0x5480_0000_0000;
+/// The start of 4 GiB that kernels, loaders, the JVM and sanitizers leave unused. ThreadSanitizer
+/// accepts them, because they lie just below the place of a position-independent program.
+pub const UNUSED_ADDRESS: u64 = 0x5540_0000_0000;
 
 /// The value of the `cs` register in 64-bit programs.
 const USER_CS: u64 = 0x33;
 /// The kernel's own codes for a call that a signal has interrupted (`linux/errno.h`).
 const RESTARTS: RangeInclusive<i64> = 512..=516;
+
+/// The machine code of a function that continues at `address`.
+pub fn jump_to(address: u64) -> Vec<u8> {
+    let (endbr64, movabs_rax, jmp_rax) = ([0xf3, 0x0f, 0x1e, 0xfa], [0x48, 0xb8], [0xff, 0xe0]);
+    [&endbr64[..], &movabs_rax, &address.to_le_bytes(), &jmp_rax].concat()
+}
 
 pub fn registers(tracee: i32) -> Result<user_regs_struct, Errno> {
     // SAFETY: the structure holds only integers, so zero is valid. The request fills it in.

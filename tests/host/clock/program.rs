@@ -14,6 +14,7 @@ use crate::harness::Scenario;
 
 pub const SCENARIOS: &[Scenario] = &[
     ("clock-program-asks", asks),
+    ("clock-program-finds-the-vdso", finds_the_vdso),
     ("clock-program-waits", waits),
     ("clock-program-blocks-signals", blocks_signals),
     ("clock-program-executes-in-a-thread", executes_in_a_thread),
@@ -96,6 +97,41 @@ fn asks() -> i32 {
     // SAFETY: time(3) takes a null pointer.
     let off = unsafe { libc::time(null_mut()) }.abs_diff(now().as_secs() as i64);
     assert!(off <= 1, "time(3) is {off} s off");
+    0
+}
+
+/// Does as `rustix::time`: asks the kernel for the vDSO, and takes only a function within it.
+fn finds_the_vdso() -> i32 {
+    let vector = std::fs::read("/proc/self/auxv").unwrap();
+    let words = Vec::from_iter(
+        vector
+            .as_chunks()
+            .0
+            .iter()
+            .map(|it| u64::from_ne_bytes(*it)),
+    );
+    let entry = words.chunks(2).find(|it| it[0] == libc::AT_SYSINFO_EHDR);
+    let start = entry.unwrap()[1] as usize;
+    let mut time = timespec(Duration::ZERO);
+    // SAFETY: the kernel has mapped an ELF file at `start`, and the function has this type.
+    unsafe {
+        let header = &*(start as *const libc::Elf64_Ehdr);
+        let first = (start + header.e_phoff as usize) as *const libc::Elf64_Phdr;
+        let segments = std::slice::from_raw_parts(first, header.e_phnum.into());
+        let loaded = segments.iter().find(|it| it.p_type == libc::PT_LOAD);
+        let vdso = libc::dlopen(
+            c"linux-vdso.so.1".as_ptr(),
+            libc::RTLD_LAZY | libc::RTLD_NOLOAD,
+        );
+        let names = [c"__vdso_clock_gettime", c"__kernel_clock_gettime"];
+        let mut found = names.iter().map(|it| libc::dlsym(vdso, it.as_ptr()));
+        let function = found.find(|it| !it.is_null()).unwrap();
+        assert!((start..start + loaded.unwrap().p_memsz as usize).contains(&function.addr()));
+        let read: extern "C" fn(libc::clockid_t, &mut libc::timespec) -> i32 =
+            std::mem::transmute(function);
+        assert_eq!(read(libc::CLOCK_REALTIME, &mut time), 0);
+    }
+    assert!(duration(&time).abs_diff(now()) < Duration::from_secs(60));
     0
 }
 

@@ -1,9 +1,11 @@
 // Answers each line with the time in nanoseconds. Before each answer, signals arrive while the
-// program reads the clock, and just as it unblocks them. Go treats both cases specially on Arm.
+// program reads the clock or random bytes through the vDSO, and just as it unblocks them. Go treats
+// these cases specially on Arm.
 package main
 
 import (
 	"bufio"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/signal"
@@ -26,13 +28,14 @@ func main() {
 	go func() {
 		runtime.LockOSThread()
 		reader <- syscall.Gettid()
-		for {
+		for bytes := make([]byte, 256); ; {
 			time.Now()
+			rand.Read(bytes)
 		}
 	}()
 	other := <-reader
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		for round := 0; round < 20; round++ {
+		for round := 0; round < 100; round++ {
 			syscall.Tgkill(os.Getpid(), other, syscall.SIGUSR1)
 			<-signals
 			setMask(1 << (syscall.SIGUSR1 - 1))

@@ -65,7 +65,7 @@ unsafe extern "C" {
     static faultbench_virtual_time: u8;
 }
 
-/// A vDSO that reads the counter.
+/// A shim that reads the counter.
 pub fn image() -> Result<Image, Refused> {
     let length = offset(&raw const faultbench_virtual_shim_end);
     // SAFETY: the two symbols enclose a part of our own code, which is readable and never changes.

@@ -28,7 +28,8 @@ pub fn clock(
     let mut remote = Remote::borrow(tracee)?.ok_or_else(|| io::Error::other("a 32-bit program"))?;
     let path = format!("/proc/{}/mem", remote.pid());
     let memory = OpenOptions::new().read(true).write(true).open(path)?;
-    let (slot, vdso) = find_vdso(&memory, remote.stack_pointer())?;
+    let vdso = find_vdso(&memory, remote.stack_pointer())?;
+    image.redirect(&remote, vdso)?;
     let mut call = |number, arguments| remote.call(image.syscall_in(vdso), number, arguments);
 
     // One more page after the image holds the arguments of the calls below.
@@ -41,7 +42,6 @@ pub fn clock(
         [SHIM, length, writable, private, u64::MAX, 0],
     )?;
     memory.write_all_at(&image.for_vdso(vdso), SHIM)?;
-    memory.write_all_at(&image.address().to_le_bytes(), slot)?;
 
     memory.write_all_at(counter.path().as_bytes(), arguments)?;
     let fd = call(libc::SYS_open, [arguments, libc::O_RDWR as u64, 0, 0, 0, 0])?;

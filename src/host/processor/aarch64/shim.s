@@ -145,10 +145,6 @@ faultbench_clock_gettimeofday:
     b       .Lscale
 2:  ret
 
-// Go takes the page of the entry points for the vDSO. If a signal arrives there outside a call of
-// the vDSO, Go does not find its goroutine, and aborts. So .Lresume must lie in another page.
-.skip {PAGE_BYTES_MAX}
-
 // ---- System calls the filter (clock/filter.rs) turned into SIGSYS ----
 
 // Offsets of the program's registers in the ucontext_t.
