@@ -13,10 +13,12 @@ triple=aarch64-unknown-linux-gnu
 TIME_LIMIT=90m
 
 install_tools() {
-    install_packages cpio gcc-aarch64-linux-gnu golang-go kmod libc6-dev-arm64-cross mmdebstrap \
+    install_packages cpio gcc-aarch64-linux-gnu kmod libc6-dev-arm64-cross mmdebstrap \
         python3-venv qemu-system-arm qemu-user-static
     # This is also the oldest Rust that faultbench supports.
     install_from_conda arm-rust --no-deps {rust,rust-std-x86_64-unknown-linux-gnu,rust-std-$triple}=1.90.0
+    # Only Go 1.24 and Linux 6.12 or later take random bytes from the vDSO.
+    install_from_conda arm-go --no-deps go=1.26
 }
 
 # Unpacks Debian's packages, and leaves out what a virtual machine without devices does not need.
@@ -27,10 +29,10 @@ make_root() {
     mkdir -p "$work"
     mmdebstrap --variant=extract --architectures=arm64 \
         --include=bash,busybox-static,coreutils,dash,etcd-server,findutils,grep,iproute2,kmod,libc-bin \
-        --include=linux-image-arm64,mount,python3,redis-server,sed,tar,util-linux bookworm "$root"
+        --include=linux-image-6.12-arm64,mount,python3,redis-server,sed,tar,util-linux bookworm "$root"
     mv "$root"/boot/vmlinuz-* "$work/kernel"
     rm -rf "${root:?}"/{boot,usr/share/{doc,locale,man},usr/lib/linux-image-*,lib/modules/*/kernel/sound}
-    find "$root"/lib/modules/*/kernel/drivers -type f ! -name tun.ko ! -name veth.ko -delete
+    find "$root"/lib/modules/*/kernel/drivers -type f ! -name 'tun.ko*' ! -name 'veth.ko*' -delete
     depmod --basedir "$root" "$(ls "$root/lib/modules")"
     (cd "$root" && find . | cpio --quiet --create --format=newc) >"$work/system.partial"
     mv "$work/system.partial" "$work/system.cpio"
@@ -43,7 +45,7 @@ build() (
     cargo test --locked --profile dist --target $triple --features databases --test host --test run --no-run \
         --message-format json-render-diagnostics >"$work/tests.json"
     PROCESSOR=aarch64 DIST=$work/packages ci/release.sh
-    CGO_ENABLED=0 GOARCH=arm64 go build -o "$work/go-time-reporter" tests/host/clock/reporter.go
+    CGO_ENABLED=0 GOARCH=arm64 target/arm-go/bin/go build -o "$work/go-time-reporter" tests/host/clock/reporter.go
 )
 
 # The tests know the paths of the program and of the fixtures, so the guest has them at the same place.

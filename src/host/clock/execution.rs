@@ -185,8 +185,8 @@ fn map(remote: &mut Remote, image: &Image, vdso: u64, memory: &File) -> Result<(
     Ok(())
 }
 
-/// Returns the address of the vDSO from the auxiliary vector. The initial stack
-/// holds argc, the arguments, 0, the environment, 0, and then type-value pairs.
+/// Returns the address of the vDSO from the auxiliary vector. The initial stack holds argc,
+/// the arguments, 0, the environment, 0, and then type-value pairs.
 pub(super) fn find_vdso(memory: &File, stack_pointer: u64) -> io::Result<u64> {
     let mut stack = BufReader::new(memory);
     stack.seek(SeekFrom::Start(stack_pointer))?;

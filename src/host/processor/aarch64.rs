@@ -29,9 +29,9 @@ pub const INSTRUCTION_ALIGNMENT_BYTES: usize = 4;
 pub const VDSO_PREFIX: &[u8] = b"__kernel_";
 /// Kernels are built for pages of 4, 16 or 64 KiB.
 pub const PAGE_BYTES_MAX: u64 = 65_536;
-/// The start of 4 GiB that exist even with 39-bit addresses. They lie above the JVM's heap and
-/// below Go's.
-pub const UNUSED_ADDRESS: u64 = 0xe_0000_0000;
+/// The start of 4 GiB that exist even with 39-bit addresses. They lie below Go's heap, and within
+/// the 8 GiB that the ThreadSanitizer of GCC 12 leaves to a program.
+pub const UNUSED_ADDRESS: u64 = 0x1_0000_0000;
 
 /// The machine code of a function that continues at `address`.
 pub fn jump_to(address: u64) -> Vec<u8> {
