@@ -1,5 +1,6 @@
 # Example for GitLab CI: four jobs each run a shard of gate.toml, and a fifth gives the verdict.
 # Build the image with `ci/release.sh --image` and push it to your registry.
+# Power cuts, disk faults and containers need a runner with `privileged = true`.
 stages: [runs, verdict]
 
 default:

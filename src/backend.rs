@@ -35,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use crate::faults::trigger::{Event, Trigger};
 use crate::host::fabric::{CaptureMode, FabricChoice};
 use crate::host::sandbox::{self, ProcessTracking, UserNamespace};
+use crate::plan::images::Ids;
 use crate::plan::{Plan, PlanError, Setting};
 use crate::runner::stop::Stop;
 use crate::runner::{Progress, Silent};
@@ -187,6 +188,9 @@ pub struct Options {
     /// The sandbox maps the user's ranges of ids. This follows from the plans.
     #[serde(skip)]
     pub maps_id_range: bool,
+    /// The `user` of a process on this machine. This follows from the plans too.
+    #[serde(skip)]
+    pub user: Option<String>,
     pub twice: Twice,
     /// Lets runs in virtual time share the beginnings of their plans.
     #[serde(skip)]
@@ -232,6 +236,7 @@ impl Default for Options {
             keeper: None,
             fabric: None,
             maps_id_range: false,
+            user: None,
             twice: Twice::Never,
             forks: None,
             abandoned: None,
@@ -309,6 +314,12 @@ pub fn check(plan: &Plan) -> Result<&'static dyn Backend, RunError> {
 }
 
 impl Options {
+    /// Notes what the sandbox needs for plans like these.
+    pub(crate) fn suit(&mut self, plans: &[Plan]) {
+        self.maps_id_range = plans.iter().any(|it| it.setting.ids == Some(Ids::Range));
+        self.user = plans.iter().find_map(|it| local::user(&it.setting));
+    }
+
     /// Fails if an option was requested that has no effect on any of these backends.
     pub fn check(&self, backends: &[&dyn Backend]) -> Result<(), RunError> {
         let refuse = |problem: &str| Err(RunError::Refused(problem.to_owned()));
@@ -337,6 +348,9 @@ pub fn enter(backend: &dyn Backend, options: &mut Options) -> Result<(), RunErro
     let Some(kept_by) = backend.sandbox(options)? else {
         return Ok(());
     };
+    if let Some(user) = &options.user {
+        local::stop_being_root(user).map_err(RunError::Harness)?;
+    }
     let sandbox = sandbox::Options {
         kept_by,
         user_namespace: match options.maps_id_range {

@@ -131,6 +131,23 @@ fn best_fabric() -> Result<FabricChoice, String> {
     Ok(FabricChoice { backend, why })
 }
 
+/// The first `user` that a process of this machine asks for.
+pub(super) fn user(setting: &Setting) -> Option<String> {
+    let is_local = super::of(setting).name() == Local.name();
+    let target = is_local.then(|| targets::build(setting))?.ok()?;
+    let processes = target.description.all_processes();
+    let mut on_host = processes.filter(|(node, _)| target.description.container(*node).is_none());
+    on_host.find_map(|(_, process)| process.user.clone())
+}
+
+/// Becomes `user`, if that is the only way to start a program that refuses to run as root.
+pub(super) fn stop_being_root(user: &str) -> Result<(), String> {
+    match abilities::is_stuck_as_root().map_err(|error| error.to_string())? {
+        true => crate::host::process::become_user(user),
+        false => Ok(()),
+    }
+}
+
 /// Records a run. The process must be the controller of a sandbox.
 pub(super) fn record(
     plan: Plan,

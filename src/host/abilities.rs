@@ -70,6 +70,28 @@ impl Abilities {
         self.has(trial::SANDBOX) && fabric
     }
 
+    /// What runs have to do without on this host, each with its cause and remedy.
+    pub fn limits(&self) -> Vec<(&'static str, &str)> {
+        let remedy = |name: &str| {
+            let mut abilities = self.abilities.iter();
+            match &abilities.find(|it| it.name == name)?.state {
+                State::No { why, way_round } if way_round.is_empty() => Some(why.as_str()),
+                State::No { way_round, .. } => Some(way_round.as_str()),
+                _ => None,
+            }
+        };
+        let with = |lack, name| Some((lack, remedy(name)?));
+        let namespaces = "Containers, power cuts, disk faults and some network faults do not work";
+        let listener = "Clock faults do not work, and a failure after a power cut is `unknown`";
+        let disks = match self.has_namespaces() {
+            true => with("Power cuts and disk faults do not work", read::FUSE_DEVICE),
+            false => with(namespaces, trial::SANDBOX).or(with(namespaces, trial::FABRIC_PACKET)),
+        };
+        let clocks = with(listener, trial::LISTENER);
+        let clocks = clocks.or(with("Clock faults do not work", trial::CLOCK));
+        disks.into_iter().chain(clocks).collect()
+    }
+
     pub fn has(&self, name: &str) -> bool {
         let mut abilities = self.abilities.iter();
         abilities.any(|ability| ability.name == name && !ability.state.is_no())
@@ -80,6 +102,15 @@ impl Abilities {
 pub fn missing_for_namespaces() -> Result<Option<String>, SandboxError> {
     require_single_thread()?;
     Ok(trial::isolation().err())
+}
+
+/// Whether we are root, and cannot make a program appear to run as another [`User`]. Fails in a
+/// multi-threaded process.
+///
+/// [`User`]: crate::host::process::User
+pub(crate) fn is_stuck_as_root() -> Result<bool, SandboxError> {
+    require_single_thread()?;
+    Ok(nix::unistd::geteuid().is_root() && !trial::can_pretend())
 }
 
 /// Probes the host, which takes tens of milliseconds. `store` is the directory for runs and need

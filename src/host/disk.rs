@@ -112,9 +112,11 @@ impl Disk {
             shared: Arc::new(shared),
             session,
         };
-        disk.attach().map_err(|error| Refused {
-            way_round: format!("make {DEVICE} readable and writable for the user, or run as root"),
-            ..Refused::io(&format!("mount({DEVICE})"), &error, meaning)
+        disk.attach().map_err(|error| {
+            match File::options().read(true).write(true).open(DEVICE) {
+                Err(closed) => Refused::device(DEVICE, &closed, meaning),
+                Ok(_) => Refused::io(&format!("mount({DEVICE})"), &error, meaning),
+            }
         })?;
         Ok(disk)
     }

@@ -16,7 +16,7 @@ use nix::sys::socket::{
 };
 
 use crate::host::refused::Refused;
-pub(super) use interceptors::{Intercepted, Interceptor, Interceptors, is_available};
+pub(super) use interceptors::{Intercepted, Interceptor, Interceptors, check, is_available};
 
 #[derive(Debug)]
 pub(super) struct Listener(OwnedFd);
@@ -132,18 +132,8 @@ impl Listener {
             // SAFETY: `recvmsg` just created this descriptor, so we own it.
             return Some(Ok(Listener(unsafe { OwnedFd::from_raw_fd(fd) })));
         }
-        sent.then(|| {
-            Err(Refused {
-                way_round: "a container may forbid seccomp or have its own seccomp listener: run \
-                            outside the container, or as root on Linux 5.9 or later"
-                    .to_owned(),
-                ..Refused::new(
-                    "seccomp(SECCOMP_SET_MODE_FILTER)",
-                    Errno::from_raw(i32::from_ne_bytes(errno)),
-                    meaning,
-                )
-            })
-        })
+        let errno = Errno::from_raw(i32::from_ne_bytes(errno));
+        sent.then(|| Err(Refused::listening(errno, meaning)))
     }
 
     /// Waits for the next call. Returns `None` once all processes in the tree have exited.

@@ -1,7 +1,11 @@
 //! Errors for failed system calls, with their consequence and a workaround.
 
+mod obstacles;
+
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
+
+use obstacles::Host;
 
 /// A failed system call. It is serializable so that child processes can report it to their parent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -30,7 +34,7 @@ impl Refused {
     /// Creates an error for a call that needs a namespace, or the capabilities granted in one.
     pub fn namespaces(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
-            way_round: namespace_workaround(errno, sysctl),
+            way_round: Host::own().for_namespaces(call, errno),
             ..Refused::new(call, errno, meaning)
         }
     }
@@ -38,8 +42,25 @@ impl Refused {
     /// Creates an error for a `ptrace(2)` call.
     pub fn tracing(call: &str, errno: Errno, meaning: &str) -> Refused {
         Refused {
-            way_round: ptrace_workaround(sysctl("kernel.yama.ptrace_scope")),
+            way_round: ptrace_workaround(Host::own().sysctl("kernel.yama.ptrace_scope")),
             ..Refused::new(call, errno, meaning)
+        }
+    }
+
+    /// Creates an error for a seccomp filter with a listener.
+    pub(super) fn listening(errno: Errno, meaning: &str) -> Refused {
+        Refused {
+            way_round: Host::own().for_listener(errno),
+            ..Refused::new("seccomp(SECCOMP_SET_MODE_FILTER)", errno, meaning)
+        }
+    }
+
+    /// Creates an error for a device that cannot be opened.
+    pub(super) fn device(path: &str, error: &std::io::Error, meaning: &str) -> Refused {
+        let refused = Refused::io(&format!("open({path})"), error, meaning);
+        Refused {
+            way_round: Host::own().for_device(path, Errno::from_raw(refused.errno)),
+            ..refused
         }
     }
 
@@ -80,96 +101,12 @@ fn ptrace_workaround(scope: Option<i64>) -> String {
     }
 }
 
-/// Reads a sysctl; `None` if the kernel does not have it.
-fn sysctl(name: &str) -> Option<i64> {
-    let path = format!("/proc/sys/{}", name.replace('.', "/"));
-    std::fs::read_to_string(path).ok()?.trim().parse().ok()
-}
-
-const APPARMOR: &str = "kernel.apparmor_restrict_unprivileged_userns";
-
-/// Ubuntu allows user namespaces to a program whose profile asks for them.
-fn apparmor_workaround(program: &std::path::Path) -> String {
-    let profile = format!(
-        "abi <abi/4.0>, profile faultbench-local {program:?} flags=(unconfined) {{ userns, }}"
-    );
-    format!(
-        "Ubuntu's AppArmor limits user namespaces: install faultbench's .deb, or allow this program \
-         with `echo {} | sudo tee /etc/apparmor.d/faultbench-local | sudo apparmor_parser -r`, or \
-         allow all with `sudo sysctl -w {APPARMOR}=0`, or run as root",
-        crate::text::shell::quote(&profile)
-    )
-}
-
-/// The workaround for a namespace failure, based on the settings that `sysctl` reads.
-fn namespace_workaround(errno: Errno, sysctl: impl Fn(&str) -> Option<i64>) -> String {
-    if sysctl(APPARMOR) == Some(1) {
-        return apparmor_workaround(&std::env::current_exe().unwrap_or_default());
-    }
-    let closed = [
-        (
-            "kernel.unprivileged_userns_clone",
-            0,
-            1,
-            "Debian's restriction",
-        ),
-        (
-            "user.max_user_namespaces",
-            0,
-            15_000,
-            "the limit of user namespaces",
-        ),
-        (
-            "user.max_net_namespaces",
-            0,
-            15_000,
-            "the limit of network namespaces",
-        ),
-        (
-            "user.max_pid_namespaces",
-            0,
-            15_000,
-            "the limit of pid namespaces",
-        ),
-    ];
-    for (name, shut, open, what) in closed {
-        if sysctl(name) == Some(shut) {
-            return format!("{name} is {shut} ({what}): `sysctl -w {name}={open}`, or run as root");
-        }
-    }
-    match errno {
-        Errno::ENOSPC | Errno::EUSERS => {
-            "a namespace limit was reached: raise user.max_*_namespaces".to_owned()
-        }
-        Errno::EINVAL | Errno::ENOSYS => {
-            "this kernel was built without the required namespaces (CONFIG_USER_NS, CONFIG_PID_NS, \
-             CONFIG_NET_NS)"
-                .to_owned()
-        }
-        Errno::EPERM | Errno::EACCES => {
-            "a container's seccomp profile or masked /proc can forbid this: start the container \
-             with `--privileged`, or `--cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt \
-             seccomp=unconfined --security-opt apparmor=unconfined --security-opt \
-             systempaths=unconfined`; outside a container, run as root"
-                .to_owned()
-        }
-        _ => general_workaround(errno).to_owned(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn names_the_call_errno_and_sysctl() {
-        let way = namespace_workaround(Errno::EPERM, |name| {
-            (name == "kernel.unprivileged_userns_clone").then_some(0)
-        });
-        assert!(
-            way.contains("sysctl -w kernel.unprivileged_userns_clone=1"),
-            "{way}"
-        );
+    fn names_the_call_and_errno() {
         let refused = Refused::new("unshare(CLONE_NEWUSER)", Errno::EPERM, "no user namespace");
         let text = refused.to_string();
         assert!(
@@ -179,29 +116,9 @@ mod tests {
     }
 
     #[test]
-    fn ubuntus_limit_gets_a_profile_for_this_program() {
-        let way = namespace_workaround(Errno::EACCES, |name| (name == APPARMOR).then_some(1));
-        let program = std::env::current_exe().unwrap();
-        assert!(
-            way.contains(&format!("{program:?} flags=(unconfined) {{ userns, }}")),
-            "{way}"
-        );
-    }
-
-    #[test]
     fn workaround_depends_on_ptrace_scope() {
         assert!(ptrace_workaround(Some(2)).contains("sysctl -w kernel.yama.ptrace_scope=1"));
         assert!(ptrace_workaround(Some(3)).contains("boot"));
         assert_eq!(ptrace_workaround(Some(1)), ptrace_workaround(None));
-    }
-
-    #[test]
-    fn permissive_sysctls_are_not_blamed() {
-        let way = namespace_workaround(Errno::EPERM, |name| match name {
-            "kernel.apparmor_restrict_unprivileged_userns" => Some(0),
-            "user.max_user_namespaces" => Some(1000),
-            _ => None,
-        });
-        assert!(way.contains("seccomp"), "{way}");
     }
 }

@@ -15,7 +15,11 @@ pub fn text(found: &Abilities) -> String {
         .max()
         .unwrap_or(0);
     for ability in &found.abilities {
+        let mut all = found.abilities.iter();
+        let first = all.find(|it| it.state == ability.state).unwrap_or(ability);
+        let as_before = format!("for the same reason as {}", first.name);
         let (style, mark, notes): (_, _, Vec<&str>) = match &ability.state {
+            State::No { .. } if first.name != ability.name => (BAD, "no", vec![&as_before]),
             State::Yes { detail } => (GOOD, "yes", vec![detail]),
             State::Partial { why, way_round } => (DOUBT, "partly", vec![why, way_round]),
             State::No { why, way_round } => (BAD, "no", vec![why, way_round]),
@@ -47,5 +51,8 @@ pub fn text(found: &Abilities) -> String {
         )
     };
     let _ = writeln!(out, "{can}");
+    for (lack, remedy) in found.limits() {
+        let _ = writeln!(out, "{DOUBT}{lack}{DOUBT:#}; {remedy}");
+    }
     out
 }

@@ -17,7 +17,6 @@ use super::{known, signals, worker};
 use crate::backend::lifecycle::{Judged, Running};
 use crate::backend::{self, Backend, Options, Parallelism, RunError};
 use crate::plan::Plan;
-use crate::plan::images::Ids;
 use crate::runner::stop::{Stop, Stopper, stop_pair};
 use crate::text::log;
 use crate::verdict::results::Results;
@@ -82,7 +81,7 @@ impl Series {
         let jobs = jobs.unwrap_or_else(|| if real.is_empty() { cores() } else { 1 });
         // A process can enter only one sandbox, and a sandbox holds one cluster at a time.
         if let (1, [backend]) = (jobs, &real[..]) {
-            options.maps_id_range = like.iter().any(|it| it.setting.ids == Some(Ids::Range));
+            options.suit(like);
             backend::enter(*backend, &mut options)?;
             return Series::of(&backends, options, None);
         }

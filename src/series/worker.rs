@@ -18,7 +18,6 @@ use super::signals;
 use crate::backend::lifecycle::{Judged, Running};
 use crate::backend::{self, Options, RunError, outcome};
 use crate::plan::Plan;
-use crate::plan::images::Ids;
 use crate::runner::stop::{Stop, stop_pair};
 use crate::text::json;
 use crate::text::log;
@@ -129,7 +128,7 @@ fn work(dir: RunDir, mut options: Options) -> Result<(), RunError> {
     prctl::set_pdeathsig(Signal::SIGKILL).map_err(|error| RunError::Harness(error.to_string()))?;
     let plan = Plan::load(&dir.plan()).map_err(RunError::Refused)?;
     options.store = dir.path().to_owned();
-    options.maps_id_range = plan.setting.ids == Some(Ids::Range);
+    options.suit(std::slice::from_ref(&plan));
     backend::enter(backend::of(&plan.setting), &mut options)?;
     options.log = log::init_worker(options.verbose);
     let (stopper, stop) = stop_pair();

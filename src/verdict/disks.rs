@@ -24,7 +24,7 @@ pub fn doubt(facts: &RunFacts, topology: &Topology, is_violation: bool) -> Optio
         } else if defects.misses_syncs && has_lost {
             Some(format!(
                 "{disk} lost data that `sync` or `syncfs` may have saved, and this host does not let \
-                 faultbench see those system calls. Run where seccomp listeners are allowed"
+                 faultbench see those system calls. `faultbench doctor` says how to allow that"
             ))
         } else {
             let refused = defects.refused.as_ref().filter(|_| !is_violation)?;

@@ -20,6 +20,8 @@ mod cluster_states;
 #[cfg(target_os = "linux")]
 mod compare;
 #[cfg(target_os = "linux")]
+mod confined;
+#[cfg(target_os = "linux")]
 mod containers;
 #[cfg(target_os = "linux")]
 mod disks;
@@ -98,6 +100,9 @@ mod virtual_time;
 
 #[cfg(target_os = "linux")]
 fn main() -> std::process::ExitCode {
+    if std::env::args().nth(1).as_deref() == Some(confined::BELOW_A_LISTENER) {
+        return confined::run_below_a_listener();
+    }
     if std::env::args().any(|arg| arg == starts::SERVE_IN_SILENCE) {
         starts::serve_in_silence();
     }
@@ -143,6 +148,7 @@ fn main() -> std::process::ExitCode {
         real::api::TESTS,
         signals::TESTS,
         blame::TESTS,
+        confined::TESTS,
         campaign::TESTS,
         caveats::TESTS,
         maintenance::TESTS,

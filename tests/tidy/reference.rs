@@ -24,6 +24,7 @@ const READ: &[(&str, &str)] = &[
     ("TMPDIR", "The directory for temporary files."),
     ("XDG_CACHE_HOME", "Holds the cache `faultbench/`, with images, client programs and the kernel."),
     ("HOME", "Without `XDG_CACHE_HOME`, the cache is in `$HOME/.cache`."),
+    ("KUBERNETES_SERVICE_HOST", "If it is set, the remedy for a refused feature is one for a pod."),
 ];
 
 const TESTS: &str = "test programs, and test commands outside containers";

@@ -8,7 +8,10 @@ use nix::sys::utsname::uname;
 use nix::unistd::geteuid;
 
 use super::{Ability, State};
+use crate::host::refused::Refused;
 use crate::host::uml;
+
+pub(super) const FUSE_DEVICE: &str = "fuse-device";
 
 /// With less free space than this, a run of a few minutes may fill the disk.
 const STORE_FREE_BYTES_MIN: u64 = 1 << 30;
@@ -38,7 +41,7 @@ pub(super) fn all(store: &Path) -> Vec<Ability> {
             "--network-mode user over TUN devices",
             device("/dev/net/tun"),
         ),
-        ability("fuse-device", "disk faults", device("/dev/fuse")),
+        ability(FUSE_DEVICE, "disk faults", device("/dev/fuse")),
         ability(
             "virtual-time",
             "repeatable runs with --virtual",
@@ -127,10 +130,12 @@ fn cores() -> State {
 }
 
 fn device(path: &str) -> State {
-    let way_round = format!("make {path} readable and writable, or run as root");
     match OpenOptions::new().read(true).write(true).open(path) {
         Ok(_) => State::yes(),
-        Err(error) => no(format!("{path}: {error}"), &way_round),
+        Err(error) => {
+            let way_round = Refused::device(path, &error, "").way_round;
+            no(format!("{path}: {error}"), &way_round)
+        }
     }
 }
 

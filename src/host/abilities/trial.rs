@@ -13,7 +13,8 @@ use super::{Ability, State};
 use crate::faults::link::conditions::Conditions;
 use crate::host::clock::{Clock, Keeper};
 use crate::host::fabric::{Backend, Fabric, FabricChoice, FabricError};
-use crate::host::process::{ProcessError, Spawn, try_clock};
+use crate::host::listener;
+use crate::host::process::{ProcessError, Spawn, User, try_clock};
 use crate::host::refused::Refused;
 use crate::host::sandbox::{self, Options, SandboxError, user};
 use crate::topology::node::NodeId;
@@ -23,6 +24,8 @@ pub(super) const FABRIC_TUN: &str = "fabric-tun";
 pub(super) const FABRIC_PACKET: &str = "fabric-packet-socket";
 const FABRIC_KERNEL: &str = "fabric-kernel";
 pub(super) const FABRIC_LOOPBACK: &str = "fabric-loopback";
+pub(super) const CLOCK: &str = "clock";
+pub(super) const LISTENER: &str = "seccomp-listener";
 
 /// Timeout in seconds, enforced by SIGALRM. A trial can hang, for example on a dead network mount.
 const TRIAL_S_MAX: u32 = 5;
@@ -90,7 +93,7 @@ struct Trial {
     run: fn() -> TrialResult,
 }
 
-const TRIALS: [Trial; 10] = [
+const TRIALS: [Trial; 11] = [
     Trial {
         name: SANDBOX,
         about: "ensuring that no process outlives a run",
@@ -118,7 +121,12 @@ const TRIALS: [Trial; 10] = [
         run: loopback,
     },
     Trial {
-        name: "clock",
+        name: LISTENER,
+        about: "clock faults, --network-mode loopback, and seeing `sync` and `syncfs` on virtual disks",
+        run: || Ok(listener::check()?),
+    },
+    Trial {
+        name: CLOCK,
         about: "clock faults: a fake wall clock per node",
         run: clock,
     },
@@ -205,6 +213,15 @@ pub(super) fn isolation() -> Result<(), String> {
             if way_round.is_empty() { why } else { format!("{why}; {way_round}") }
         },
     )
+}
+
+/// Whether root can make a program appear to run as another user.
+pub(super) fn can_pretend() -> bool {
+    let trial = || {
+        let entered = User::of(1, 1).enter();
+        Ok(entered.map_err(|error| Refused::io("unshare", &error, "no user namespace"))?)
+    };
+    in_child(trial).is_ok()
 }
 
 /// Starts a no-op program with a fake clock.

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF, c_long, sock_filter};
+use nix::errno::Errno;
 
 use super::{Call, Installer, Listener, channel, filter};
 use crate::host::bpf::{end, jump, load};
@@ -113,14 +114,19 @@ fn program(calls: &[c_long]) -> Vec<sock_filter> {
     program
 }
 
-/// Whether the host lets us intercept calls. The trial has its own thread, because a thread cannot
-/// get rid of a filter.
+/// Fails unless the host lets us intercept calls. The trial has its own thread, because a thread
+/// cannot get rid of a filter.
+pub(in crate::host) fn check() -> Result<(), Refused> {
+    static TRIED: OnceLock<Result<(), Errno>> = OnceLock::new();
+    let trial = || filter(&program(&[])).and_then(nix::unistd::close);
+    let tried = TRIED.get_or_init(|| {
+        let thread = thread::Builder::new().spawn(trial);
+        let ended = thread.ok().and_then(|it| it.join().ok());
+        ended.unwrap_or(Err(Errno::EAGAIN))
+    });
+    tried.map_err(|errno| Refused::listening(errno, MEANING))
+}
+
 pub(in crate::host) fn is_available() -> bool {
-    static IS_AVAILABLE: OnceLock<bool> = OnceLock::new();
-    let trial = || filter(&program(&[])).and_then(nix::unistd::close).is_ok();
-    *IS_AVAILABLE.get_or_init(|| {
-        thread::Builder::new()
-            .spawn(trial)
-            .is_ok_and(|it| it.join().unwrap_or(false))
-    })
+    check().is_ok()
 }

@@ -3,11 +3,17 @@
 //! The program runs in a user namespace where our uid appears as another user's uid
 //! (`user_namespaces(7)`). We still own the program's files, and the program can access our files.
 //! This also works for an unprivileged user, who is root inside the sandbox.
+//!
+//! Root in a container often has no user namespaces. The whole run then becomes the other user,
+//! because without CAP_SYS_PTRACE we could not reach into the processes of another user.
 
 use std::io;
 
 use nix::errno::Errno;
+use nix::sys::prctl;
 use nix::unistd;
+
+use crate::host::refused::Refused;
 
 /// The user that a program appears to run as.
 #[derive(Debug, Clone)]
@@ -22,9 +28,7 @@ impl User {
         if !unistd::geteuid().is_root() {
             return Ok(None);
         }
-        let found = unistd::User::from_name(name).ok().flatten();
-        let missing = || format!("there is no user {name:?} on this machine");
-        let user = found.ok_or_else(missing)?;
+        let user = find(name)?;
         Ok(Some(User::of(user.uid.as_raw(), user.gid.as_raw())))
     }
 
@@ -54,4 +58,67 @@ impl User {
         }
         Ok(())
     }
+}
+
+fn find(name: &str) -> Result<unistd::User, String> {
+    let found = unistd::User::from_name(name).ok().flatten();
+    found.ok_or_else(|| format!("there is no user {name:?} on this machine"))
+}
+
+/// Turns root into this user for good. The process and its programs keep root's capabilities, and
+/// so their access to root's files. The process must have a single thread.
+pub(crate) fn become_user(name: &str) -> Result<(), String> {
+    let user = find(name)?;
+    let refused = |errno| Refused {
+        way_round: format!(
+            "start faultbench as a plain user, in Docker with `--user {}`",
+            user.uid
+        ),
+        ..Refused::new(
+            "switching users",
+            errno,
+            &format!(
+                "the target needs the user {name}, and root has neither user namespaces here nor \
+                 the capabilities SETUID, SETGID and SETPCAP"
+            ),
+        )
+    };
+    switch_to(&user).map_err(|errno| refused(errno).to_string())
+}
+
+fn switch_to(user: &unistd::User) -> Result<(), Errno> {
+    let control = |option, first: libc::c_int, second: u32| {
+        let [first, second, none] = [first as libc::c_ulong, second.into(), 0];
+        // SAFETY: the options used here take only integers.
+        Errno::result(unsafe { libc::prctl(option, first, second, none, none) })
+    };
+    let on_parents_death = prctl::get_pdeathsig()?;
+    // Without this, the switch would drop the capabilities, and access(2) would ignore them.
+    control(libc::PR_SET_SECUREBITS, libc::SECBIT_NO_SETUID_FIXUP, 0)?;
+    unistd::setgroups(&[user.gid])?;
+    unistd::setresgid(user.gid, user.gid, user.gid)?;
+    unistd::setresuid(user.uid, user.uid, user.uid)?;
+    // Version 3 for this thread, and its effective, permitted and inheritable sets in halves.
+    let (mut header, mut sets) = ([0x2008_0522_u32, 0], [0_u32; 6]);
+    // SAFETY: both arrays have the layout and the size that capget(2) describes.
+    unsafe {
+        Errno::result(libc::syscall(
+            libc::SYS_capget,
+            &raw mut header,
+            &raw mut sets,
+        ))?;
+        (sets[2], sets[5]) = (sets[1], sets[4]);
+        Errno::result(libc::syscall(
+            libc::SYS_capset,
+            &raw mut header,
+            &raw const sets,
+        ))?;
+    }
+    let permitted = u64::from(sets[4]) << 32 | u64::from(sets[1]);
+    for capability in (0..u64::BITS).filter(|it| permitted >> it & 1 == 1) {
+        control(libc::PR_CAP_AMBIENT, libc::PR_CAP_AMBIENT_RAISE, capability)?;
+    }
+    // The switch has cleared both.
+    prctl::set_dumpable(true)?;
+    prctl::set_pdeathsig(on_parents_death)
 }
