@@ -87,7 +87,10 @@ impl Lab {
         if found["can_run"] == true && found["fabric"]["backend"] != "loopback" {
             return Ok(());
         }
-        skip("this host cannot run a cluster, see `faultbench doctor`")
+        let mut abilities = found["abilities"].as_array().into_iter().flatten();
+        let remedy = abilities.find_map(|it| it["state"]["way_round"].as_str());
+        let remedy = remedy.unwrap_or("see `faultbench doctor`");
+        skip(format!("clusters in tests need namespaces; {remedy}"))
     }
 
     pub fn store(&self) -> String {

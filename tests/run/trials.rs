@@ -1,9 +1,10 @@
 //! A harness for tests that may skip themselves at run time, because they lack a database, a
 //! privilege or external data. Cargo's own harness would count skipped tests as passed.
 
-use std::fs::OpenOptions;
+use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::process::ExitCode;
+use std::sync::Mutex;
 use std::time::Instant;
 
 use libtest_mimic::{Arguments, Completion, Trial};
@@ -18,6 +19,10 @@ pub struct Test {
 }
 
 const SLOW: &str = "slow: run with `-- --ignored`";
+pub const NIGHTLY: &str = "nightly: set FAULTBENCH_FULL_MATRIX=1";
+
+/// A line for each test that this machine could not run, with its name and the reason.
+static SKIPPED: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 pub type Outcome = Result<(), Skipped>;
 
@@ -48,7 +53,7 @@ macro_rules! tests {
     (@ nightly $name:ident $body:expr) => {
         tests!(@ true $name match std::env::var_os("FAULTBENCH_FULL_MATRIX") {
             Some(_) => $body,
-            None => $crate::trials::skip("nightly: set FAULTBENCH_FULL_MATRIX=1"),
+            None => $crate::trials::skip($crate::trials::NIGHTLY),
         })
     };
     (@ $is_slow:literal $name:ident) => { tests!(@ $is_slow $name $name()) };
@@ -70,6 +75,16 @@ fn note_time(name: &str, began: Instant) {
     drop(file.and_then(|mut it| it.write_all(line.as_bytes())));
 }
 
+/// `workloads/tests/skipped.rs` prints these lists at the end of all tests.
+fn save_skipped() {
+    let dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/skipped");
+    let mut lines = SKIPPED.lock().unwrap();
+    lines.sort();
+    let path = format!("{dir}/{}", env!("CARGO_CRATE_NAME"));
+    // The directory may be another user's. Each reason has also been printed with its test.
+    drop(fs::create_dir_all(dir).and_then(|()| fs::write(path, lines.concat())));
+}
+
 /// Runs the tests selected on the command line, with `threads` as the default parallelism. The
 /// output matches `cargo test`; skipped tests appear as ignored, with their reason.
 pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
@@ -89,10 +104,17 @@ pub fn run(threads: usize, tests: &[&[Test]]) -> ExitCode {
             note_time(name, began);
             Ok(match outcome {
                 Ok(()) => Completion::Completed,
-                Err(Skipped(reason)) => Completion::ignored_with(reason),
+                Err(Skipped(reason)) => {
+                    let line = format!("{} {}\n", test.name, reason.replace('\n', " "));
+                    let mut skipped = SKIPPED.lock().unwrap();
+                    skipped.extend((reason != NIGHTLY).then_some(line));
+                    Completion::ignored_with(reason)
+                }
             })
         });
         trial.with_ignored_flag(test.is_slow)
     });
-    libtest_mimic::run(&arguments, trials.collect()).exit_code()
+    let conclusion = libtest_mimic::run(&arguments, trials.collect());
+    save_skipped();
+    conclusion.exit_code()
 }
