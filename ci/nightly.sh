@@ -168,13 +168,15 @@ check_engine() {
     ci/engine.sh
 }
 
-# Containers see the same as under Docker Compose, and are ready no later.
+# Containers see the same as under Docker Compose, and are ready no later. Root in a container
+# with Docker's defaults runs the servers that refuse root.
 check_containers() {
     needs_docker
     install_from_conda compose docker-compose
-    install_packages busybox-static redis-server
+    install_packages busybox-static mariadb-server postgresql redis-server
     use_release
     ci/containers.py --compose target/compose/bin/docker-compose
+    ci/in-docker.sh
 }
 
 # The packages for 64-bit Arm work in an emulator.
