@@ -114,7 +114,7 @@ def check_gate() -> None:
     there = finish(gate(BROKEN + CORRECT, *ON), 1)
     assert [run["exit_code"] for run in runs(there)] == [run["exit_code"] for run in runs(here)]
     assert_findings_arrived(there)
-    finish(start("replay", runs(there)[0]["dir"]), 1)
+    finish(start("replay", "latest"), 1)
     kubectl("delete", "job", objects("jobs")[0]["metadata"]["name"])
     wait_until("the job's objects to go", lambda: not objects("pods,configmaps"))
 
@@ -125,6 +125,7 @@ def check_campaign() -> None:
     command = [*CAMPAIGN, *ON, "--privileged", "--cpus=1", "--memory=400Mi"]
     detach(start(*command, *PLANTED))
     wait_for_the_job()
+    finish(start(*command, "--resume"), 254, "submitted with other options")
     assert "Wrong total" in finish(start(*command, "--resume", *PLANTED), 1, "has ended")
     assert list(Path("store").glob("raft-bank/*/history.jsonl"))
     assert len(objects("jobs")) == 1 and "OOMKilled" not in json.dumps(objects("pods"))
@@ -164,6 +165,29 @@ def check_resume() -> None:
     wait_for_the_job()
     assert_findings_arrived(finish(gate(text, *args, "--resume"), 1, "has ended"))
     assert len(objects("jobs")) == 1
+
+
+def check_changes() -> None:
+    """A resumed gate gets its new seeds, finds its namespace, and counts no pass of another image."""
+    two, three = CORRECT.replace("1-10", "1-2"), CORRECT.replace("1-10", "1-3")
+    detach(gate(two, *ON))
+    kubectl("config", "set-context", "--current", "--namespace=default")
+    finish(gate(two, *ON, "--resume"), 254, "is in the namespace changes")
+    kubectl("config", "set-context", "--current", "--namespace=changes")
+    assert len(runs(finish(gate(three, *ON, "--resume"), 0))) == 3
+    other = ["--on=kubernetes", "--worker-image=docker.io/library/faultbench:test", "--workers=1"]
+    finish(gate(two, *other, "--resume"), 0, "Not resumed")
+    assert len(objects("jobs")) == 3
+
+
+def check_files() -> None:
+    """The known findings travel with the job, and a plan that the image lacks is named."""
+    Path("known.toml").write_text("[[known]]\nsymptoms = ['wrong-total', 'negative-balance']\nwhy = 'planted'")
+    code = gate(BROKEN, "--known=known.toml", "--results-dir=here").wait()
+    finish(gate(BROKEN, *ON, "--known=known.toml"), code)
+    assert code != 4 and "failed" not in objects("jobs")[0]["status"]
+    Path("plan.json").write_text(finish(start("plan", "--time-limit=1s"), 0))
+    finish(gate("[[case]]\nplan = 'plan.json'", *ON), 254, "plan.json: cannot open it")
 
 
 def check_lost_log() -> None:

@@ -17,7 +17,7 @@ use crate::series::gate::engine::{Engine, Job, Work};
 use crate::series::gate::journal::Folder;
 use crate::series::gate::merge::Part;
 use crate::series::gate::shard::Shard;
-use crate::series::record::DigestKinds;
+use crate::series::record::{Builds, DigestKinds};
 use crate::text::names::{self, counted};
 use crate::verdict::Exit;
 
@@ -45,18 +45,23 @@ pub(super) fn submit(
         folder: home.folder.clone(),
         resources: args.on.resources.clone(),
         time_limit: Some(args.time_limit),
-        began_s: on::now_s(),
+        known: None,
+        secrets: Vec::new(),
+        options: Some(selection.given.args().join(" ")),
+        builds: Builds::default(),
+        tag: on::job_tag(),
     };
     let Some(described) = args.on.described(engine, &job)? else {
         return Ok(Exit::Valid);
     };
     let broken = |error| matrix::broken(&home.folder, error);
     let _held = home.folder.hold_for_job().map_err(broken)?;
+    let earlier = if args.resume { Running::earlier(engine, &job)? } else { None };
     home.folder
         .prepare(&cases(&planned), None, args.resume)
         .map_err(broken)?;
     home.claim(selection)?;
-    let running = match Running::earlier(engine, &job).filter(|_| args.resume) {
+    let running = match earlier {
         Some(earlier) => earlier,
         None => Running::submit(engine, &described, &job)?,
     };
@@ -74,7 +79,7 @@ pub(super) fn submit(
     campaign.command = command::of(selection, Some(args));
     present(&campaign, selection, home, &args.files, output.json)?;
     running.report_incomplete_shards(|it| campaign.silent_shards.contains(it));
-    running.exit_if_open_ended(campaign.exit())
+    running.exit(campaign.exit(), true)
 }
 
 /// The brief that the parts share; `None` if they are of a gate.

@@ -45,7 +45,9 @@ impl Host<'_> {
 
     fn container_remedy(&self, options: &str) -> String {
         match self.is_pod {
-            true => "give the container `securityContext: {privileged: true, runAsUser: 0}`".into(),
+            true => "give the container `securityContext: {privileged: true, runAsUser: 0}`, as \
+                     `--on kubernetes --privileged` does"
+                .into(),
             false => format!("start the container with `{options}`"),
         }
     }

@@ -5,6 +5,7 @@
 
 pub mod kubernetes;
 pub mod slurm;
+pub(crate) mod submission;
 
 use std::io::{self, Write};
 use std::process::{Command, Output, Stdio};
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use super::journal::Folder;
 use super::resources::Resources;
+use crate::series::record::Builds;
 
 #[derive(Clone, Copy)]
 pub enum Work {
@@ -52,8 +54,20 @@ pub struct Job {
     pub resources: Resources,
     /// The workers' `--time-limit`.
     pub time_limit: Option<Duration>,
-    /// Submission time in Unix seconds, which distinguishes jobs of the same gate.
-    pub began_s: u64,
+    /// The path of a gate's `--known` file.
+    pub known: Option<String>,
+    /// The environment variables with the secrets that the file names.
+    pub secrets: Vec<(String, String)>,
+    /// The options of a campaign, without which its results cannot be read.
+    pub options: Option<String>,
+    /// What a gate would test on this machine.
+    pub(crate) builds: Builds,
+    /// Distinguishes jobs of the same gate.
+    pub tag: String,
+}
+
+impl Job {
+    pub const TAG_CHARS: usize = 10;
 }
 
 /// What keeps a job from its work.
@@ -86,6 +100,11 @@ pub trait Engine {
 
     /// Submits the job and returns its id.
     fn submit(&self, described: &str) -> Result<String, String>;
+
+    /// Where jobs go now, if the user can change that outside faultbench.
+    fn place(&self) -> Option<String> {
+        None
+    }
 
     /// Whether all of the job's tasks have ended.
     fn is_over(&self, id: &str) -> Result<bool, String>;
@@ -166,7 +185,11 @@ mod tests {
             folder: Folder::of(Path::new("store"), "every-night"),
             resources,
             time_limit: None,
-            began_s: 7,
+            known: None,
+            secrets: Vec::new(),
+            options: None,
+            builds: Builds::default(),
+            tag: "7".into(),
         }
     }
 

@@ -63,6 +63,20 @@ impl Engine for Kubernetes {
         }
     }
 
+    fn place(&self) -> Option<String> {
+        let config = ask(
+            "kubectl",
+            &["config", "view", "--minify", "--output=json"],
+            "",
+        )
+        .ok()?;
+        let config: Value = config.parse().ok()?;
+        let server = config["clusters"][0]["cluster"]["server"].as_str()?;
+        let namespace = config["contexts"][0]["context"]["namespace"].as_str();
+        let namespace = namespace.unwrap_or("default");
+        Some(format!("the namespace {namespace} of {server}"))
+    }
+
     fn is_over(&self, id: &str) -> Result<bool, String> {
         let Some(job) = job(id)? else {
             return Ok(true);
@@ -142,7 +156,9 @@ fn fetch_from(pod: &Value, id: &str, job: &Job) -> Result<Vec<PathBuf>, String> 
     let args = Vec::from_iter(["logs", name].into_iter().chain(since.as_deref()));
     let log = match ask("kubectl", &args, "") {
         Ok(log) => log,
-        Err(problem) if phase == "Succeeded" => return Err(problem),
+        Err(problem) if phase == "Succeeded" || problem.contains("(Forbidden)") => {
+            return Err(problem);
+        }
         // An evicted pod has no log. Its replacement repeats the missing runs.
         Err(_) => return Ok(Vec::new()),
     };

@@ -38,7 +38,8 @@ impl Engine for Slurm {
             .map(|option| format!("#SBATCH {}\n", quote(option)));
         let words = [&job.file, "--resume"].map(str::to_owned);
         let store = format!("--store={}", job.store);
-        let words = words.iter().chain(&job.args).chain([&store]);
+        let known = job.known.as_ref().map(|it| format!("--known={it}"));
+        let words = words.iter().chain(&job.args).chain(&known).chain([&store]);
         let words: Vec<String> = words.map(|word| quote(word)).collect();
         Ok(format!(
             "#!/bin/sh\n{}exec {} {} {} --shard \"$SLURM_ARRAY_TASK_ID/{count}\"\n",

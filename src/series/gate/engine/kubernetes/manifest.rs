@@ -1,17 +1,19 @@
 //! The objects of a job: an Indexed Job, and a ConfigMap with its file and the workers' script.
 
+use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::series::gate::engine::Job;
 use crate::series::gate::resources::Resources;
+use crate::text::shell::quote;
 
 /// How many times a shard is retried after its pod is lost.
 const RETRIES: u32 = 3;
 
-/// A pod's host name, `faultbench-GATE-SECONDS-INDEX`, is limited to 63 characters.
-const GATE_NAME_CHARS_MAX: usize = 63 - "faultbench--1234567890-99999".len();
+/// A pod's host name, `faultbench-GATE-TAG-INDEX`, is limited to 63 characters.
+const GATE_NAME_CHARS_MAX: usize = 63 - "faultbench---99999".len() - Job::TAG_CHARS;
 
 /// A job has this long by default, and twice its `--time-limit` in addition.
 const DEADLINE: Duration = Duration::from_secs(24 * 3600);
@@ -29,16 +31,19 @@ pub(super) const LABEL: (&str, &str) = ("app.kubernetes.io/name", "faultbench");
 const GATE: &str = "/gate";
 pub(super) const STORE: &str = "/store";
 const SCRIPT: &str = "worker.sh";
+const KNOWN: &str = "known.toml";
+/// The script reads this file.
+const SECRETS: &str = "secrets.sh";
 
 /// The ConfigMap and the Job, which have the same name.
 pub(super) fn objects(job: &Job) -> Result<[Value; 2], String> {
-    let name = format!("faultbench-{}-{}", label(&job.name), job.began_s);
+    let name = format!("faultbench-{}-{}", label(&job.name), job.tag);
     let metadata = json!({"name": name, "labels": {LABEL.0: LABEL.1}});
     let files = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": metadata,
-        "data": {job.work.file_name(): job.text, SCRIPT: include_str!("worker.sh")}
+        "data": files(job)?
     });
     let count = job.resources.count();
     let job = json!({
@@ -57,6 +62,19 @@ pub(super) fn objects(job: &Job) -> Result<[Value; 2], String> {
         }
     });
     Ok([files, job])
+}
+
+fn files(job: &Job) -> Result<Value, String> {
+    let mut files = json!({job.work.file_name(): job.text, SCRIPT: include_str!("worker.sh")});
+    if let Some(path) = &job.known {
+        let text = fs::read_to_string(path).map_err(|error| format!("--known {path}: {error}"))?;
+        files[KNOWN] = text.into();
+    }
+    if !job.secrets.is_empty() {
+        let export = |(name, value): &(String, String)| format!("export {name}={}\n", quote(value));
+        files[SECRETS] = String::from_iter(job.secrets.iter().map(export)).into();
+    }
+    Ok(files)
 }
 
 fn deadline_s(job: &Job) -> u64 {
@@ -146,7 +164,11 @@ fn command(job: &Job, name: &str) -> Vec<String> {
     // Kubernetes would expand `$(NAME)` and `$$`.
     let args = job.args.iter().map(|it| it.replace('$', "$$"));
     let words = script.into_iter().chain(work).chain([file]).chain(args);
-    words.collect()
+    let known = job
+        .known
+        .as_ref()
+        .map(|_| format!("--known={GATE}/{KNOWN}"));
+    words.chain(known).collect()
 }
 
 /// Converts `name` to a valid Kubernetes name.

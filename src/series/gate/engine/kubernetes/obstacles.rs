@@ -3,9 +3,12 @@
 use serde_json::Value;
 
 use crate::series::gate::engine::{Obstacle, Progress};
+use crate::verdict::Exit;
 
 const IMAGE: &str = "Correct --worker-image, or give the cluster access to its registry";
 const CONTAINER: &str = "Check --worker-image and --worker-user";
+const FILES: &str = "The image must have the target files, plans and programs, at the same paths as \
+                     here";
 const POD_SECURITY: &str = "Use a namespace that allows such pods, or leave out --privileged and \
                             --worker-user 0";
 const QUOTA: &str = "Set --cpus, --memory and --workers to fit the namespace's quota";
@@ -31,7 +34,8 @@ pub(super) fn progress(job: &Value, pods: &Value, warnings: impl FnOnce() -> Val
     let (pending, started): (Vec<_>, Vec<_>) =
         items(pods).partition(|it| it["status"]["phase"] == "Pending");
     let ended = count(&job["status"]["succeeded"]) + count(&job["status"]["failed"]);
-    let has_started = !started.is_empty() || ended > 0;
+    let refusals = Vec::from_iter(started.iter().copied().filter_map(of_worker));
+    let has_started = started.len().max(ended as usize) > refusals.len();
     let is_missing = (items(pods).count() as u64) < count(&job["spec"]["completions"]);
     let warnings = if is_missing || !pending.is_empty() { warnings() } else { Value::Null };
     let latest = |of: &Value| {
@@ -49,6 +53,8 @@ pub(super) fn progress(job: &Value, pods: &Value, warnings: impl FnOnce() -> Val
     let is_hopeless = obstacles.iter().any(|it| it.is_lasting)
         && is_each_held
         && obstacles[..pending.len()].iter().all(|it| it.is_lasting);
+    let is_hopeless = is_hopeless || !refusals.is_empty();
+    obstacles.extend(refusals);
     if obstacles.is_empty() && !has_started {
         obstacles.push(Obstacle {
             cause: "no pod has started yet".to_owned(),
@@ -116,6 +122,16 @@ fn of_pod(pod: &Value, warning: Option<&str>) -> Option<Obstacle> {
         cause,
         advice,
         is_lasting,
+    })
+}
+
+/// Why faultbench in a pod has refused its options or files.
+fn of_worker(pod: &Value) -> Option<Obstacle> {
+    let end = &pod["status"]["containerStatuses"][0]["state"]["terminated"];
+    (end["exitCode"] == Exit::Usage.code()).then(|| Obstacle {
+        cause: format!("a worker says: {}", text(&end["message"])),
+        advice: FILES,
+        is_lasting: true,
     })
 }
 

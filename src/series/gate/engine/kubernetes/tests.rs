@@ -28,7 +28,7 @@ fn a_job_needs_an_image_and_gets_a_valid_name() {
     assert_eq!(name(&with("")), "faultbench-every-night-7");
     let long = Job {
         name: "long".repeat(20),
-        began_s: 1_800_000_000,
+        tag: "f".repeat(Job::TAG_CHARS),
         ..with("")
     };
     assert_eq!(name(&long).as_str().unwrap().len() + "-99999".len(), 63);
@@ -159,6 +159,8 @@ fn a_job_is_hopeless_only_if_waiting_cannot_help() {
         json!({"status": {"phase": "Pending", "containerStatuses": [container]}})
     };
     let (no_image, pulls) = (waits("ImagePullBackOff"), waits("ContainerCreating"));
+    let refuses = json!({"state": {"terminated": {"exitCode": 254, "message": "no plan"}}});
+    let refuses = json!({"status": {"phase": "Failed", "containerStatuses": [refuses]}});
     let runs = json!({"status": {"phase": "Running"}});
     let quota =
         |used| format!("exceeded quota: q, requested: pods=1, used: pods={used}, limited: pods=1");
@@ -166,6 +168,8 @@ fn a_job_is_hopeless_only_if_waiting_cannot_help() {
         (vec![&no_image; 2], None, true, "`typo`"),
         (vec![&no_image, &pulls], None, false, "`typo`"),
         (vec![&no_image, &runs], None, false, "`typo`"),
+        (vec![&refuses, &pulls], None, true, "no plan"),
+        (vec![&refuses, &runs], None, false, "no plan"),
         (vec![&pulls], None, false, "no pod has started"),
         (vec![], Some(quota(0)), true, "exceeded quota"),
         (vec![], Some(quota(1)), false, "exceeded quota"),

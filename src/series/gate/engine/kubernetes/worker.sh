@@ -14,6 +14,8 @@ shift 2
 room_meanwhile=2000000
 room_at_end=4000000
 
+# shellcheck source=/dev/null
+if [ -f "${0%/*}/secrets.sh" ]; then . "${0%/*}/secrets.sh"; fi
 mkdir -p "$store" && work=$(mktemp -d "$store/.pod-XXXXXX") || exit 255
 touch "$work/output" "$work/sent"
 
@@ -91,6 +93,8 @@ while kill -0 $worker 2>/dev/null; do
 done
 wait $worker
 code=$?
+# Kubernetes puts this into the pod's status.
+if [ $code = 254 ] && [ -f /dev/termination-log ]; then tail -n 5 "$work/output" >/dev/termination-log; fi
 echo >>"$work/output"
 report_news
 # In one piece, because the log is not rotated once the pod has ended.
