@@ -194,5 +194,10 @@ pub fn breaks(anomaly: Anomaly, model: Model) -> bool {
     ruled_out([anomaly].into_iter().collect()).contains(model)
 }
 
+/// Whether a transaction may read what another has not committed.
+pub(crate) fn allows_dirty_reads(model: Model) -> bool {
+    model.is_transactional() && !breaks(Anomaly::G1a, model)
+}
+
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::queues::drained_so_far;
 use super::report::{Finding, Report, Validity};
-use crate::consistency::{self, Anomaly, breaks};
+use crate::consistency;
 use crate::history::CallId;
 use crate::history::intern::{Interner, NIL, ValueId};
 use crate::history::value::{MicroF, MicroOps, MicroValue, natural};
@@ -269,7 +269,7 @@ fn beyond<'a>(known: &mut Vec<u8>, list: &'a [u8]) -> &'a [u8] {
 
 fn allows_dirty_reads(claim: &str) -> bool {
     let kind = consistency::MODELS.iter().find(|it| it.name == claim);
-    kind.is_some_and(|it| it.model.is_transactional() && !breaks(Anomaly::G1a, it.model))
+    kind.is_some_and(|it| consistency::allows_dirty_reads(it.model))
 }
 
 /// Leaves a report alone that already says as much, unless the finding `is_due`.

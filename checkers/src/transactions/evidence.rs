@@ -6,7 +6,7 @@ use super::inference::{Ambiguous, Cases};
 use super::phenomena::Phenomena;
 use crate::check::budget::Exhausted;
 use crate::check::report::Finding;
-use crate::consistency::{Anomaly, AnomalySet, Model, ModelSet};
+use crate::consistency::{Anomaly, AnomalySet, Model, ModelSet, allows_dirty_reads, ruled_out};
 
 pub(crate) struct Evidence<'h, D: Datatype> {
     pub history: &'h History<D>,
@@ -17,6 +17,9 @@ pub(crate) struct Evidence<'h, D: Datatype> {
     pub ambiguous: Vec<Ambiguous>,
     pub dependencies: usize,
     pub phenomena: Phenomena,
+    /// The anomalies that remain if every transaction with an unknown outcome has aborted. `None`
+    /// if that cannot matter.
+    pub if_aborted: Option<AnomalySet>,
     /// Whether the order of some versions is unknown.
     pub is_open: bool,
     /// Search results for the models that the dependency graph left undecided.
@@ -46,6 +49,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             ambiguous: Vec::new(),
             dependencies: 0,
             phenomena: Phenomena::default(),
+            if_aborted: None,
             is_open: false,
             searched: Searched::default(),
             is_narrow: false,
@@ -59,5 +63,19 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let cycles = self.phenomena.witnesses.iter().map(|w| w.anomaly);
         let searched = self.searched.refuted.iter().map(|(anomaly, _)| *anomaly);
         cases.chain(cycles).chain(searched).collect()
+    }
+
+    /// The models that the anomalies rule out. If a model allows dirty reads, a read does not show
+    /// that its writer committed, so the order of that writer proves nothing against the model.
+    pub fn ruled_out(&self) -> ModelSet {
+        let out = ruled_out(self.shown());
+        let Some(if_aborted) = self.if_aborted else {
+            return out;
+        };
+        let cases = self.cases.counts().map(|(anomaly, _)| anomaly);
+        let cases = cases.filter(|anomaly| *anomaly != Anomaly::CyclicVersions);
+        let certain = ruled_out(cases.chain(if_aborted.iter()).collect());
+        let is_out = |model: &Model| !allows_dirty_reads(*model) || certain.contains(*model);
+        out.iter().filter(is_out).collect()
     }
 }

@@ -76,6 +76,8 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub cases: Cases,
     /// Whether each transaction certainly took effect.
     pub committed: Vec<bool>,
+    /// Whether every transaction with an unknown outcome is taken to have aborted.
+    are_unknown_aborted: bool,
     /// Values whose writer is ambiguous. Keys that have such a value are not checked.
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
@@ -103,13 +105,36 @@ pub(crate) fn infer<'h, D: Datatype>(
     assume: Assume,
     meter: &mut Meter,
 ) -> Inference<'h, D> {
+    infer_with(history, assume, false, meter)
+}
+
+/// Like [`infer`], as if every transaction with an unknown outcome had aborted.
+pub(crate) fn infer_acknowledged<'h, D: Datatype>(
+    history: &'h History<D>,
+    assume: Assume,
+    meter: &mut Meter,
+) -> Inference<'h, D> {
+    infer_with(history, assume, true, meter)
+}
+
+fn infer_with<'h, D: Datatype>(
+    history: &'h History<D>,
+    assume: Assume,
+    are_unknown_aborted: bool,
+    meter: &mut Meter,
+) -> Inference<'h, D> {
     let by_key = history.by_key();
+    let committed = match are_unknown_aborted {
+        true => Vec::from_iter(history.txns.iter().map(|it| it.outcome == Outcome::Ok)),
+        false => D::committed(history, &by_key),
+    };
     let mut inference = Inference {
         history,
         assume,
         builder: GraphBuilder::with_nodes(history.txns.len() as u32),
         cases: Cases::default(),
-        committed: D::committed(history, &by_key),
+        committed,
+        are_unknown_aborted,
         ambiguous: Vec::new(),
         writers: CodeMap::default(),
         replaced: CodeMap::default(),
@@ -214,6 +239,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
         match self.history.txn(txn).outcome {
             Outcome::Fail => Origin::Aborted(txn),
+            Outcome::Info if self.are_unknown_aborted => Origin::Aborted(txn),
             // The value was read, so the write took effect.
             Outcome::Ok | Outcome::Info => Origin::Committed(txn),
         }

@@ -31,7 +31,7 @@ use super::serialization::{Method, claims_of, method};
 use crate::check::budget::{Budget, Exhausted, Meter};
 use crate::check::report::Report;
 use crate::check::{Assume, Checker, OpError, Params};
-use crate::consistency::{Model, ModelSet, ruled_out, weaker_or_equal};
+use crate::consistency::{Model, ModelSet, weaker_or_equal};
 use crate::history::CallId;
 use crate::{Op, Value};
 use certain::{Certain, Reads};
@@ -175,13 +175,13 @@ impl Ranges {
 }
 
 fn is_undecided(evidence: &Evidence<Register>, model: Model) -> bool {
-    !evidence.searched.valid.contains(model) && !ruled_out(evidence.shown()).contains(model)
+    !evidence.searched.valid.contains(model) && !evidence.ruled_out().contains(model)
 }
 
 /// The models that the evidence proves and that `counts` accepts, and all weaker ones.
 fn holding(evidence: &Evidence<Register>, counts: impl Fn(Model) -> bool) -> ModelSet {
     let is_complete = evidence.cut_short.is_none() && evidence.ambiguous.is_empty();
-    let standing = ModelSet::all().without(ruled_out(evidence.shown())).iter();
+    let standing = ModelSet::all().without(evidence.ruled_out()).iter();
     let holds = |model: &Model| model.is_transactional() && evidence.holds(*model);
     let holding = standing.filter(|model| is_complete && counts(*model) && holds(model));
     holding

@@ -161,7 +161,7 @@ impl<D: Datatype> Evidence<'_, D> {
         if self.searched.valid.contains(model) || by_anomalies(model) {
             return true;
         }
-        let out = ruled_out(self.shown());
+        let out = self.ruled_out();
         let mut stronger = MODELS.iter().map(|kind| kind.model);
         stronger.any(|stronger| {
             by_anomalies(stronger)

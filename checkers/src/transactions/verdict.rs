@@ -4,15 +4,16 @@ use serde_json::{Map, json};
 
 use super::evidence::Evidence;
 use super::history::{Mop, Outcome};
-use super::inference::{Ambiguous, Case, Inference};
+use super::inference::{Ambiguous, Case, Inference, infer_acknowledged};
 use super::phenomena::{self, Witness};
 use super::{Datatype, ReadsReveal};
+use crate::check::Assume;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::per_key::NO_DEPENDENCY;
 use crate::check::report::NOTHING_TESTED;
 use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::consistency::{
-    Anomaly, AnomalySet, MODELS, Model, ModelSet, breaks, ruled_out, weaker_or_equal,
+    Anomaly, AnomalySet, MODELS, Model, ModelSet, allows_dirty_reads, breaks, weaker_or_equal,
 };
 use crate::graph::WW;
 use crate::history::plural::counted;
@@ -46,10 +47,37 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let found = phenomena::find(&graph, evidence.history.sessions_only, meter);
         evidence.cut_short = found.exhausted.map(|exhausted| (SEARCH, exhausted));
         evidence.phenomena = found;
+        evidence.try_aborting(inference.assume, meter);
         if evidence.cut_short.is_none() {
             evidence.searched = (D::SEARCH)(&evidence, &graph, inference.accesses, meter);
         }
         evidence
+    }
+
+    /// Looks for anomalies again without the transactions that may have aborted, if one of those
+    /// may be all that rules out a model with dirty reads.
+    fn try_aborting(&mut self, assume: Assume, meter: &mut Meter) {
+        let mut txns = self.history.txns.iter().zip(&self.committed);
+        if !self.ruled_out().iter().any(allows_dirty_reads)
+            || !txns.any(|(txn, is_read)| *is_read && txn.outcome == Outcome::Info)
+        {
+            return;
+        }
+        let mut inference = infer_acknowledged(self.history, assume, meter);
+        let mut shown: AnomalySet = inference.cases.counts().map(|(it, _)| it).collect();
+        let mut exhausted = inference.exhausted;
+        exhausted = exhausted.or_else(|| ordered(&mut inference, meter).err());
+        if exhausted.is_none() {
+            let graph = inference.builder.build();
+            let found = phenomena::find(&graph, self.history.sessions_only, meter);
+            found
+                .witnesses
+                .iter()
+                .for_each(|it| shown.insert(it.anomaly));
+            exhausted = found.exhausted;
+        }
+        self.if_aborted = Some(shown);
+        self.cut_short = self.cut_short.or(exhausted.map(|it| (SEARCH, it)));
     }
 
     fn findings(&self) -> Vec<(Anomaly, Finding)> {
@@ -75,10 +103,11 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let promise = format!("{claims} transactions on {objects}");
         let mut report = Report::new(model, promise);
         let findings = self.findings();
-        let shown = self.shown();
-        self.figures(&mut report, shown);
-        self.answer(&mut report, ruled_out(shown));
-        add_findings(&mut report, findings, self.claims);
+        let out = self.ruled_out();
+        self.figures(&mut report, out);
+        self.answer(&mut report, out);
+        let broken = self.claims.iter().copied().filter(|it| out.contains(*it));
+        add_findings(&mut report, findings, &Vec::from_iter(broken));
         report
     }
 
@@ -177,7 +206,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         )
     }
 
-    fn figures(&self, report: &mut Report, shown: AnomalySet) {
+    fn figures(&self, report: &mut Report, out: ModelSet) {
         let count = |outcome| {
             let txns = self.history.txns.iter();
             txns.filter(|txn| txn.outcome == outcome).count() as u64
@@ -199,7 +228,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         let models = MODELS.iter().map(|kind| kind.model);
         let tested: ModelSet = models.filter(|model| model.is_transactional()).collect();
         let holding = tested.iter().filter(|model| self.holds(*model)).collect();
-        add_model_figures(report, shown, tested, holding);
+        add_model_figures(report, (self.shown(), out), tested, holding);
     }
 }
 
@@ -238,14 +267,18 @@ fn add_findings(report: &mut Report, findings: Vec<(Anomaly, Finding)>, claims: 
 }
 
 /// Reports which `tested` models are ruled out, which hold, and which are undecided.
-fn add_model_figures(report: &mut Report, shown: AnomalySet, tested: ModelSet, holding: ModelSet) {
+fn add_model_figures(
+    report: &mut Report,
+    (shown, out): (AnomalySet, ModelSet),
+    tested: ModelSet,
+    holding: ModelSet,
+) {
     let names: Vec<&str> = shown.iter().map(Anomaly::name).collect();
     report.figure("anomalies", names);
     let by_what = |model: Model| {
         let by = shown.iter().filter(|anomaly| breaks(*anomaly, model));
         by.map(Anomaly::name).collect::<Vec<&str>>()
     };
-    let out = ruled_out(shown);
     let ruled_out: Map<String, serde_json::Value> = out
         .and(tested)
         .iter()

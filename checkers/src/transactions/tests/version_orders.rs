@@ -70,8 +70,7 @@ struct Oracle {
 }
 
 impl Oracle {
-    fn new(recording: &Recording, vocabulary: Vocabulary) -> Oracle {
-        let txns = txns(recording);
+    fn new(txns: Vec<Txn>, vocabulary: Vocabulary) -> Oracle {
         let mops = || {
             (0..)
                 .zip(&txns)
@@ -302,8 +301,12 @@ fn matches_version_order_oracle(
     recording: &Recording,
     vocabulary: Vocabulary,
 ) -> Result<(), TestCaseError> {
-    let oracle = Oracle::new(recording, vocabulary);
+    let all = Oracle::new(txns(recording), vocabulary);
+    let sure = txns(recording).into_iter().filter(|txn| txn.is_sure);
+    let acknowledged = Oracle::new(sure.collect(), vocabulary);
     for (claim, keeps, cycle) in LEVELS {
+        // With dirty reads, any transaction with an unknown outcome may have aborted.
+        let oracle = if cycle == Cycle::Writes { &acknowledged } else { &all };
         let report = judged(recording, vocabulary, claim);
         let possible = match oracle.is_possible(keeps, cycle) {
             Some(possible) => possible,
