@@ -141,8 +141,19 @@ fn doubt_without_common_order(
     if !report.claims.iter().any(is_meant) {
         return;
     }
-    let first_two = [ReadYourWrites, MonotonicReads];
-    let reason = match agreement.violations_together(history, &first_two, &mut budget.meter()) {
+    // Writes-follow-reads also constrains that order, and so it may leave out further sessions.
+    let orders_writes = |it: &Claim| is_meant(it) && it.model == WritesFollowReads.name();
+    let is_joined = |it: &Claim| {
+        [MonotonicReads, MonotonicWrites]
+            .map(Model::name)
+            .contains(&it.model)
+    };
+    let has_order = agreement != Agreement::None || report.claims.iter().any(is_joined);
+    let mut needed = vec![ReadYourWrites, MonotonicReads];
+    if has_order && report.claims.iter().any(orders_writes) {
+        needed.push(WritesFollowReads);
+    }
+    let reason = match agreement.violations_together(history, &needed, &mut budget.meter()) {
         Ok(found) if found.is_empty() => return,
         Ok(_) => format!(
             "no order of the writes satisfies both read-your-writes and monotonic-reads, so {} \

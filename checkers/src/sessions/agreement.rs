@@ -153,6 +153,7 @@ impl OrderCheck<'_> {
                 let past = Visibility::Past(&causality.clocks);
                 if guarantee == Model::WritesFollowReads {
                     let broken = self.already_violating(broken, meter)?;
+                    let broken = self.overlooking(past, broken, meter)?;
                     let read = Visibility::ReadBefore(&causality.clocks);
                     return self.order(Some(past), read, &broken, meter);
                 }
@@ -189,12 +190,22 @@ impl OrderCheck<'_> {
         broken: &[u32],
         meter: &mut Meter,
     ) -> Result<Arbitration<'_>, Exhausted> {
-        let mut order = Arbitration::new(self.history, self.times);
+        let mut order = self.known(written, meter)?;
         order.counts_initial = self.is_joint;
+        order.keep_read(&mut VisibleWrites::new(self.history, read), broken, meter)?;
+        Ok(order)
+    }
+
+    /// The order in which each write follows those that `written` selects.
+    fn known(
+        &self,
+        written: Option<Visibility<'_>>,
+        meter: &mut Meter,
+    ) -> Result<Arbitration<'_>, Exhausted> {
+        let mut order = Arbitration::new(self.history, self.times);
         if let Some(visibility) = written {
             order.keep_known(&mut VisibleWrites::new(self.history, visibility), meter)?;
         }
-        order.keep_read(&mut VisibleWrites::new(self.history, read), broken, meter)?;
         Ok(order)
     }
 
@@ -221,6 +232,10 @@ impl OrderCheck<'_> {
                 let past = Visibility::Past(&causality.clocks);
                 let read =
                     if with_writes { past } else { Visibility::ReadBefore(&causality.clocks) };
+                let broken = match has(Model::ReadYourWrites) {
+                    true => broken,
+                    false => self.overlooking(past, broken, meter)?,
+                };
                 self.kept(Some(past), read, &broken, meter)?
             }
         };
@@ -235,9 +250,31 @@ impl OrderCheck<'_> {
         meter: &mut Meter,
     ) -> Result<Vec<u32>, Exhausted> {
         broken.extend(own::broken(self.history, meter)?.sessions(self.history));
-        let mut order = Arbitration::new(self.history, self.times);
-        let mut seen = VisibleWrites::new(self.history, Visibility::Own);
-        order.keep_read(&mut seen, &sorted(broken.clone()), meter)?;
+        self.contradicted(None, Visibility::Own, sorted(broken), meter)
+    }
+
+    /// Extends the sorted `broken` with the sessions that miss a write of their own if writes
+    /// follow the causal `past`. That alone says nothing against writes-follow-reads.
+    fn overlooking(
+        &self,
+        past: Visibility<'_>,
+        broken: Vec<u32>,
+        meter: &mut Meter,
+    ) -> Result<Vec<u32>, Exhausted> {
+        self.contradicted(Some(past), Visibility::OwnWrites, broken, meter)
+    }
+
+    /// Extends the sorted `broken` with the sessions that miss a write which `own` makes visible,
+    /// if each write follows those that `written` selects.
+    fn contradicted(
+        &self,
+        written: Option<Visibility<'_>>,
+        own: Visibility<'_>,
+        mut broken: Vec<u32>,
+        meter: &mut Meter,
+    ) -> Result<Vec<u32>, Exhausted> {
+        let mut order = self.known(written, meter)?;
+        order.keep_read(&mut VisibleWrites::new(self.history, own), &broken, meter)?;
         broken.extend(order.contradicted(meter)?);
         Ok(sorted(broken))
     }

@@ -1,6 +1,7 @@
 //! Tests the checker against naive implementations of the definitions, under each assumption. The
 //! random histories include failed calls, unknown outcomes, overlapping calls and reads of nil.
 
+mod skipped;
 mod transactions;
 
 use std::collections::BTreeMap;
@@ -309,66 +310,12 @@ impl Meant {
         reasons
     }
 
-    /// The sessions whose writes and reads contradict the known order.
-    pub fn contradicted(&self, naive: &Naive<'_>, real_time: bool) -> Vec<u32> {
-        // Reading a write makes only that write visible, not the rest of its transaction.
-        let is_old = |unit: UnitId, read: &Read| {
-            let own = &naive.of_key[self.history.session_of(unit) as usize][read.key as usize];
-            self.units().any(|other| {
-                let is_seen = naive.wrote(unit, other) || self.had_read(unit, read.key, other);
-                let is_newer = read.source == INIT || own[read.source as usize][other as usize];
-                is_seen && is_newer && other != read.source && self.writes(other, read.key)
-            })
-        };
-        let mut broken: Vec<u32> = Vec::new();
-        for unit in self.units() {
-            if self
-                .history
-                .reads(unit)
-                .iter()
-                .any(|read| is_old(unit, read))
-            {
-                broken.push(self.history.session_of(unit));
-            }
-        }
-        let mut found = broken.clone();
-        for key in 0..self.history.keys() as u32 {
-            let must_see =
-                |unit, other| naive.wrote(unit, other) || self.had_read(unit, key, other);
-            let reasons = self.reasons(key, &broken, must_see);
-            let in_time = |a: UnitId, b: UnitId| {
-                real_time && self.times[a as usize].1 < self.times[b as usize].0
-            };
-            let stale = |unit: &UnitId| {
-                let mut of_unit = reasons.iter().filter(|reason| reason.0 == *unit);
-                of_unit.any(|(_, older, newer)| in_time(*newer, *older))
-            };
-            let n = self.history.units();
-            let mut order = vec![vec![false; n]; n];
-            for older in self.units().filter(|unit| self.writes(*unit, key)) {
-                for newer in self.units().filter(|unit| self.writes(*unit, key)) {
-                    let ends = (older, newer);
-                    order[older as usize][newer as usize] =
-                        self.is_older(naive, MonotonicReads, real_time, ends);
-                }
-            }
-            for (unit, older, newer) in &reasons {
-                order[*older as usize][*newer as usize] |= !stale(unit);
-            }
-            oracle::close(&mut order);
-            let contradicted = reasons.iter().filter(|(unit, older, newer)| {
-                stale(unit) || order[*newer as usize][*older as usize]
-            });
-            found.extend(contradicted.map(|(unit, ..)| self.history.session_of(*unit)));
-        }
-        found
-    }
-
     /// Whether all sessions can share one write order per key that explains every read.
     fn has_one_order(&self, guarantee: Model, real_time: bool) -> bool {
         let naive = Naive::new(&self.history);
         let except = match guarantee {
-            MonotonicWrites | WritesFollowReads => self.contradicted(&naive, real_time),
+            MonotonicWrites => self.contradicted(&naive, real_time),
+            WritesFollowReads => self.overlooking(&naive, real_time),
             _ => Vec::new(),
         };
         (0..self.history.keys() as u32).all(|key| {
@@ -455,8 +402,10 @@ let name = guarantee.name();
                     continue;
                 }
                 let report = given(&recording, guarantee, &params);
+                let mut needed = UNITED[..2].to_vec();
+                needed.extend((guarantee == WritesFollowReads && agreement != Agreement::None).then_some(guarantee));
                 let skips = matches!(guarantee, MonotonicWrites | WritesFollowReads)
-                    && judged_together(&recording, &UNITED[..2], &params).validity != Validity::Valid;
+                    && judged_together(&recording, &needed, &params).validity != Validity::Valid;
                 prop_assert!(!skips || report.validity != Validity::Valid);
                 let is_kept = report.validity == if skips { Validity::Unknown } else { Validity::Valid };
                 let real_time = agreement == Agreement::RealTime;
