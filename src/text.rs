@@ -8,6 +8,7 @@ pub(crate) mod duration;
 pub(crate) mod file;
 pub(crate) mod json;
 pub mod log;
+pub(crate) mod lookalikes;
 pub(crate) mod names;
 pub mod pattern;
 pub(crate) mod secret;

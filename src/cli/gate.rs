@@ -134,6 +134,9 @@ pub fn main(args: &GateArgs) -> CommandResult {
 fn read(path: &Path, known: &Known) -> Result<(Gate, String), Failure> {
     let wrong = |problem: String| Failure::usage(format!("{}: {problem}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
+    if let Some(problem) = crate::text::lookalikes::in_toml(&text) {
+        return Err(wrong(problem));
+    }
     let text = file::located(&text, dir_of(path))
         .map_err(|error| wrong(masked_error(&error.to_string(), &text)))?;
     let mut gate =
