@@ -3,6 +3,7 @@
 mod evidence;
 mod exceptions;
 mod history;
+mod outcomes;
 mod samples;
 
 use proptest::collection::vec;
@@ -217,6 +218,8 @@ struct Disturbance {
     fates: Vec<Fate>,
     answer: Option<Index>,
     odd_values: Vec<&'static str>,
+    /// Picks one of the calls that succeeded.
+    success: Index,
 }
 
 type Law = fn(&ModelKind, &Sample, &Disturbance) -> Option<String>;
@@ -245,12 +248,14 @@ fn holds_in(cases: ProptestConfig, law: Law) {
         vec(Fate::any(), CALLS_MAX),
         any::<Option<Index>>(),
         odd_values,
+        any::<Index>(),
     );
-    let result = runner.run(&drawn, |(fates, answer, odd_values)| {
+    let result = runner.run(&drawn, |(fates, answer, odd_values, success)| {
         let disturbance = Disturbance {
             fates,
             answer,
             odd_values,
+            success,
         };
         assert_none(
             all()

@@ -122,8 +122,17 @@ pub fn judge_within(
         consistency: Vec::from_iter(claim),
         ..Params::default()
     };
-    let mut check = kind.checker(&params);
-    if kind.may_overlook_foresight(&params) {
+    judge_as(kind, &params, history, budget)
+}
+
+pub fn judge_as(
+    kind: &ModelKind,
+    params: &Params,
+    history: &Recording,
+    budget: &Budget,
+) -> Option<Report> {
+    let mut check = kind.checker(params);
+    if kind.may_overlook_foresight(params) {
         kind.forbid_foresight(&mut check, None);
     }
     history
