@@ -53,6 +53,7 @@ mod reader;
 mod records;
 mod scan;
 mod scratch;
+pub(crate) mod swaps;
 mod times;
 mod transaction;
 mod utf16;

@@ -19,6 +19,7 @@ mod settings;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod understand;
 mod versions;
 mod words;

@@ -8,7 +8,7 @@ use clap::builder::PossibleValuesParser;
 use faultbench_checkers::Value;
 use faultbench_checkers::check::{Assume, Params};
 use faultbench_checkers::consistency::Model as Consistency;
-use faultbench_checkers::formats::{FORMATS, Format, ReadOptions};
+use faultbench_checkers::formats::{FORMATS, Format, Map, ReadOptions};
 use faultbench_checkers::registry::{Asked, TIME_UNITS, TimeUnit};
 
 use super::input::{self, History, histories};
@@ -107,9 +107,10 @@ pub struct CheckArgs {
     nil_read_is_unknown: bool,
 
     /// Treat a failed compare-and-set as proof that the register did not hold the expected value.
-    /// Use this only if the store gives failed operations the same guarantees as reads
-    #[arg(long)]
-    failed_cas_informs: bool,
+    /// Use this only if the store gives failed operations the same guarantees as reads [default: check
+    /// both ways if the store reports a mismatch]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    failed_cas_informs: Option<bool>,
 
     /// Ignore real time, and require session order in every transactional model. Always on for the
     /// formats plume, awdit, dbcop, dbcop-yaml and cobra
@@ -285,6 +286,9 @@ impl CheckArgs {
         let mut map = self.map.joined();
         unit.flat_map(|entry| entry.parse())
             .for_each(|unit| map.add(&unit));
+        if let Some(informs) = self.failed_cas_informs {
+            map.add(&Map::of_failed_cas(informs));
+        }
         Request {
             asked: Asked {
                 model,
@@ -304,7 +308,7 @@ impl CheckArgs {
                 assume,
                 lenient: self.lenient,
                 nil_read_is_unknown: self.nil_read_is_unknown,
-                failed_cas_informs: self.failed_cas_informs,
+                failed_cas_informs: self.failed_cas_informs == Some(true),
                 sessions_only: self.sessions_only,
                 witness: self.witness,
                 ..Params::default()

@@ -276,7 +276,7 @@ fn a_result_may_be_a_flag_in_a_variant_or_a_participle() {
     for (answer, got, exit) in [
         ("true", "4", 0),
         ("true", "3", 1),
-        ("false", "3", 0),
+        ("false", "3", 2),
         ("false", "4", 1),
     ] {
         expect(&[], &swapped(answer, got), exit, "");

@@ -4,6 +4,7 @@
 mod files;
 mod history;
 mod layout;
+mod omissions;
 mod properties;
 mod ties;
 
@@ -12,7 +13,7 @@ use std::io::Cursor;
 use faultbench::verdict::analysis::{Analysis, Examples, Limits, Request, Source, analyse_source};
 use faultbench_checkers::check::Params;
 use faultbench_checkers::check::report::Validity;
-use faultbench_checkers::formats::ReadOptions;
+use faultbench_checkers::formats::{Map, ReadOptions};
 use faultbench_checkers::registry::{Asked, model_named};
 use rand::SeedableRng;
 
@@ -23,12 +24,15 @@ use layout::Layout;
 const ROUNDS_MAX: usize = 30;
 
 fn request(model: Option<&str>, map: &str) -> Result<Request, String> {
+    // The drawn stores may refuse a compare-and-set whatever the value is.
+    let mut known = Map::of_failed_cas(false);
+    known.add(&map.parse()?);
     Ok(Request {
         asked: Asked {
             model: model.and_then(model_named),
             ..Asked::default()
         },
-        map: map.parse()?,
+        map: known,
         is_recorded: model.is_some(),
         may_lose_writes: false,
         model_program: None,

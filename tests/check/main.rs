@@ -1,10 +1,12 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
+mod advice;
 mod evidence;
 mod forms;
 mod guesses;
 mod joins;
 mod layouts;
+mod outcomes;
 mod own_runs;
 mod readings;
 
@@ -48,6 +50,15 @@ fn events(calls: &[(i64, &str, &str, &str)]) -> String {
         }
     }
     text
+}
+
+/// Formats the fields of whole calls as records, each of its own client and after the one before.
+fn calls(fields: &[&str]) -> String {
+    let record = |(n, fields): (usize, &&str)| {
+        let [start, end] = [10 * n + 1, 10 * n + 5];
+        format!("{{\"client\":{n},{fields},\"start\":{start},\"end\":{end}}}\n")
+    };
+    fields.iter().enumerate().map(record).collect()
 }
 
 #[test]

@@ -7,6 +7,7 @@
 use super::error::{Foreign, ParseError, Parsed};
 use super::lexicon::{self, Role};
 use super::map::Rival;
+use super::times::Written;
 use crate::history::{Op, OpType, Value};
 
 /// The maximum number of different extra fields that are tracked one by one.
@@ -18,6 +19,8 @@ struct Extra {
     /// The roles that the name suggests.
     roles: Vec<Role>,
     is_incidental: bool,
+    /// Whether its first value could be a time.
+    may_be_time: bool,
     /// The value in the first invocation, and whether another has differed from it.
     asked: Option<(Value, bool)>,
 }
@@ -75,7 +78,7 @@ impl Extras {
             let known = self.all.iter().position(|extra| extra.name == name);
             let at = known.unwrap_or_else(|| {
                 self.all.truncate(TRACKED_MAX);
-                self.all.push(Extra::new(name));
+                self.all.push(Extra::new(name, value));
                 self.all.len() - 1
             });
             if self.all[at].could_change(op, value) {
@@ -91,6 +94,12 @@ impl Extras {
         unknown.map(|extra| extra.name.as_str())
     }
 
+    /// The fields that could hold times.
+    pub fn times(&self) -> impl Iterator<Item = &str> {
+        let times = self.all.iter().filter(|extra| extra.may_be_time);
+        times.map(|extra| extra.name.as_str())
+    }
+
     /// The readings in which a field that varies between invocations is their key.
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let varies =
@@ -103,12 +112,13 @@ impl Extras {
 }
 
 impl Extra {
-    fn new(name: &str) -> Extra {
+    fn new(name: &str, first: &Value) -> Extra {
         let roles: Vec<Role> = Role::all().filter(|role| role.fits(name)).collect();
         let is_known = |role: &Role| role.is_time() || [Role::Process, Role::Node].contains(role);
         Extra {
             name: name.to_owned(),
             is_incidental: lexicon::is_incidental(name) || roles.iter().any(is_known),
+            may_be_time: Written::of(first).is_some(),
             roles,
             asked: None,
         }

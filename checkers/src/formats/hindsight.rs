@@ -5,6 +5,7 @@ use rustc_hash::FxHashMap;
 use super::by_time::Line;
 use super::lexicon::{Meaning, Usage};
 use super::map::Map;
+use super::swaps;
 use crate::history::events::{HARNESS, HISTORY};
 use crate::history::{Op, OpType, Process, Value};
 
@@ -80,6 +81,8 @@ struct Found {
 }
 
 fn found(asked: &Op, answered: &Op) -> Option<Found> {
+    let mut asked = asked.clone();
+    swaps::make_pair(&mut asked);
     let (key, old, new) = match asked.value.as_items()? {
         [key, Value::List(pair)] if pair.len() == 2 && asked.key.is_none() => {
             (Some(key), &pair[0], &pair[1])
@@ -97,14 +100,18 @@ fn found(asked: &Op, answered: &Op) -> Option<Found> {
         Some([found, same]) if same == new && found != old => found,
         _ => value,
     };
+    let says_so = swaps::is_refusal(value);
+    let inside = swaps::found_in(value).filter(|_| swaps::arguments(value).is_none());
+    let value = inside.unwrap_or(value);
     let is_refused = match answered.kind {
         OpType::Fail => true,
-        OpType::Ok => value != old && value != new,
+        OpType::Ok => says_so || value != old && value != new,
         OpType::Invoke | OpType::Info => false,
     };
     // Anything else is an echo, a flag or the text of an error.
     let is_like = |other: &Value| match (value, other) {
         (Value::Int(_), Value::Int(_)) => true,
+        (Value::Nil, _) => inside.is_some(),
         (Value::Str(text), Value::Str(_)) => Meaning::of(text).is_none(),
         _ => false,
     };

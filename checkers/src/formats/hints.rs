@@ -18,6 +18,9 @@ const LOST_ANSWERS: &str = "timeout,timed out,timedout,time out,etimedout,deadli
                             cancelled,interrupted,reset,econnreset,broken pipe,epipe,eof,closed,\
                             hang up,lost,loss,disconnected,no response,no reply,unknown,\
                             indeterminate,ambiguous,502,504";
+const MISMATCHES: &str = "mismatch,mismatched,cas failed,casfailed,compare failed,\
+                          comparison failed,precondition failed,preconditionfailed,\
+                          condition failed,conditional check failed,not match,t match,declined,412";
 
 /// The first words of an error, in lower case, each between spaces.
 pub(crate) struct ErrorText(String);
@@ -67,6 +70,12 @@ impl ErrorText {
     /// The words by which the error may say that the client never learned the outcome.
     pub fn lost_answer(&self) -> Option<&'static str> {
         self.first_of(LOST_ANSWERS)
+    }
+
+    /// Whether the text says that a compare-and-set met another value than it expected.
+    pub fn is_mismatch(&self) -> bool {
+        let is_about_more = self.first_of(SURROUNDINGS).is_some() || self.has("term");
+        self.first_of(MISMATCHES).is_some() && !is_about_more
     }
 }
 

@@ -13,11 +13,13 @@ mod data;
 mod functions;
 mod guesses;
 mod leftovers;
+mod omitted;
 mod outcomes;
 mod refusal;
 mod roles;
 mod sequence;
 mod shapes;
+mod spans;
 mod table;
 mod versions;
 mod wrapper;
@@ -161,8 +163,20 @@ impl Layout {
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
+        guesses
+            .rivals
+            .extend(spans::rivals((&table, &mut roles), &calls));
+        let habits = data::habits(&table, &roles, &calls);
+        for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
+            guesses.notes.extend(
+                habits
+                    .has_numbers
+                    .then(|| function.with_total(&table.map))
+                    .flatten(),
+            );
+        }
         let mut layout = Layout {
-            habits: data::habits(&table, &roles, &calls),
+            habits,
             events: Sequence::of(&table, &roles, &clock, &mut calls)?,
             table,
             roles,
@@ -297,7 +311,9 @@ impl Layout {
             Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
             Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),
             Meaning::Absent | Meaning::Fail => (OpType::Fail, argument),
-            Meaning::No | Meaning::Info | Meaning::Invoke => {
+            Meaning::No if function.usage == Usage::Swaps => (OpType::Fail, Value::Bool(false)),
+            Meaning::No => (OpType::Ok, Value::Bool(false)),
+            Meaning::Info | Meaning::Invoke => {
                 (OpType::Info, data.drained_so_far(&call).unwrap_or(argument))
             }
         };
@@ -313,7 +329,8 @@ impl Layout {
             f: function.name.clone(),
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
-            error: matches!(kind, OpType::Fail | OpType::Info)
+            // An error would leave open whether the store has compared the value.
+            error: (matches!(kind, OpType::Fail | OpType::Info) && call.outcome != Meaning::No)
                 .then(|| self.error(row))
                 .flatten(),
             ..Op::default()

@@ -422,8 +422,8 @@ impl Usage {
             ),
             (
                 Usage::Updates,
-                "add append insert delete del remove inc incr increment dec decr decrement \
-                 broadcast credit debit deposit withdraw release unlock transfer",
+                "add append insert delete del remove inc incr incrby increment dec decr decrby \
+                 decrement broadcast credit debit deposit withdraw release unlock transfer",
             ),
             (
                 Usage::Swaps,

@@ -36,6 +36,8 @@ pub struct Map {
     pub(super) ties: Option<Ties>,
     /// Whether to read the whole file before interpreting it, even if it starts like Jepsen's.
     pub(super) is_whole: bool,
+    /// What `--failed-cas-informs` says. No entry sets this.
+    pub(super) failed_cas_informs: Option<bool>,
 }
 
 /// What it means if a client's call begins at the time at which its last one ended. By default, it
@@ -106,6 +108,7 @@ impl Map {
         self.by_time = other.by_time.or(self.by_time);
         self.ties = other.ties.or(self.ties);
         self.is_whole |= other.is_whole;
+        self.failed_cas_informs = other.failed_cas_informs.or(self.failed_cas_informs);
     }
 
     /// Whether events are ordered by their times or by the file. `None` if the map does not say.
@@ -136,6 +139,19 @@ impl Map {
 
     pub fn is_whole(&self) -> bool {
         self.is_whole
+    }
+
+    /// Says whether a failed compare-and-set proves that the value was not the expected one.
+    pub fn of_failed_cas(informs: bool) -> Map {
+        Map {
+            failed_cas_informs: Some(informs),
+            ..Map::default()
+        }
+    }
+
+    /// `None` if the user has not said whether a failed compare-and-set proves anything.
+    pub fn failed_cas_informs(&self) -> Option<bool> {
+        self.failed_cas_informs
     }
 
     pub(crate) fn of_void(f: &str) -> Map {
@@ -204,7 +220,12 @@ impl Map {
 
     /// The map as an option, quoted for a shell.
     pub fn option(&self) -> String {
-        format!("--map '{}'", self.to_string().replace('\'', r"'\''"))
+        let entries = self.to_string();
+        match self.failed_cas_informs.filter(|_| entries.is_empty()) {
+            Some(true) => "--failed-cas-informs".to_owned(),
+            Some(false) => "--failed-cas-informs=false".to_owned(),
+            None => format!("--map '{}'", entries.replace('\'', r"'\''")),
+        }
     }
 
     /// Whether the map says anything that only the reader of layouts can follow.
@@ -334,6 +355,14 @@ impl Rival {
             other: map(Ties::Ordered),
             is_stricter,
         }
+    }
+
+    /// This reading twice, if it can turn either verdict into the other.
+    pub(super) fn both_ways(self) -> [Rival; 2] {
+        [false, true].map(|is_stricter| Rival {
+            is_stricter,
+            ..self.clone()
+        })
     }
 
     pub(crate) fn is_of_ties(&self) -> bool {

@@ -146,6 +146,15 @@ pub(super) fn unit_of_fractions(earliest: i64) -> i64 {
     UNITS.iter().map(|unit| unit.1).find(fits).unwrap_or(1)
 }
 
+/// Whether a text is a number with thousands separators, such as `1,250,000` or `1 250.5`.
+pub(super) fn has_grouped_digits(text: &str) -> bool {
+    const MARKS: [char; 8] = [',', '.', ' ', '\'', '’', '_', '\u{a0}', '\u{202f}'];
+    let groups = Vec::from_iter(text.trim().split(MARKS));
+    let is_number = |group: &&str| !group.is_empty() && group.bytes().all(|it| it.is_ascii_digit());
+    groups.iter().all(is_number)
+        && matches!(groups.as_slice(), [first, second, ..] if first.len() <= 3 && second.len() == 3)
+}
+
 fn decimal(text: &str) -> Option<Written> {
     const DIGITS: usize = 18;
     if text.contains(['e', 'E']) {

@@ -18,6 +18,8 @@ use crate::Op;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::{Checker, OpError, Params};
 use crate::consistency::Model as Consistency;
+use crate::formats::hints::ErrorText;
+use crate::formats::swaps;
 use crate::history::Value;
 use crate::history::intern::{Interner, NIL, ValueId};
 use crate::linearizable::model::{Decision, Interval, Model};
@@ -90,6 +92,27 @@ impl Model for Register {
     }
 }
 
+/// The arguments of a compare-and-set.
+#[inline]
+pub(crate) fn old_and_new(op: &Op) -> Result<[&Value; 2], OpError> {
+    let Some([old, new]) = op.value.as_items() else {
+        let expected = format!("a pair [old new]{}", swaps::advice(&op.value));
+        return Err(OpError::of_value(
+            op,
+            "the arguments of a cas are",
+            &expected,
+        ));
+    };
+    Ok([old, new])
+}
+
+/// Whether the store compared the value before this compare-and-set failed. Any other failure
+/// reveals nothing about the value.
+pub(crate) fn has_compared(failure: &Op) -> bool {
+    let error = failure.error.as_ref();
+    error.is_none_or(|error| is_declined(error) || ErrorText::of(error).is_mismatch())
+}
+
 pub(crate) struct Registers {
     failed_cas_informs: bool,
     nil_read_is_unknown: bool,
@@ -134,13 +157,7 @@ impl Vocabulary for Registers {
             "read" => RegisterOp::Read(NIL),
             "write" | "get-and-set" => RegisterOp::Write(self.values.intern(&op.value)),
             _ => {
-                let Some([old, new]) = op.value.as_items() else {
-                    return Err(OpError::of_value(
-                        op,
-                        "the arguments of a cas are",
-                        "a pair [old new]",
-                    ));
-                };
+                let [old, new] = old_and_new(op)?;
                 RegisterOp::Cas {
                     old: self.values.intern(old),
                     new: self.values.intern(new),
@@ -172,10 +189,8 @@ impl Vocabulary for Registers {
     }
 
     fn refused(&mut self, call: &RegisterOp, op: &Op) -> Option<RegisterOp> {
-        // A failure reveals something about the value only if the store did the comparison.
-        let declined = op.error.as_ref().is_none_or(is_declined);
         match *call {
-            RegisterOp::Cas { old, .. } if self.failed_cas_informs && declined => {
+            RegisterOp::Cas { old, .. } if self.failed_cas_informs && has_compared(op) => {
                 Some(RegisterOp::Differs(old))
             }
             _ => None,

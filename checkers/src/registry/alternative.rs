@@ -61,6 +61,26 @@ impl Alternative {
             is_stricter: false,
         }
     }
+
+    /// A reading in which a valid history may have a violation.
+    pub(super) fn stricter(
+        question: impl Into<String>,
+        this: Choice,
+        other: Choice,
+    ) -> Alternative {
+        Alternative {
+            is_stricter: true,
+            ..Alternative::milder(question, this, other)
+        }
+    }
+
+    /// A reading that can turn either verdict into the other.
+    pub(super) fn both_ways(question: &str, this: Choice, other: Choice) -> [Alternative; 2] {
+        [
+            Alternative::milder(question, this.clone(), other.clone()),
+            Alternative::stricter(question, this, other),
+        ]
+    }
 }
 
 impl From<Rival> for Alternative {

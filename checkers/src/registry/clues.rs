@@ -3,13 +3,16 @@
 
 mod absent;
 
+use super::alternative::{Alternative, Choice};
 use super::answers::is_absence;
 use super::claims::Judged;
 use super::errors::Errors;
 use super::understand::Understood;
 use crate::formats::Map;
+use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{Meaning, Usage, plain};
-use crate::formats::map::word_of;
+use crate::formats::map::{result_of, word_of};
+use crate::formats::swaps;
 use crate::{Op, OpType, Value};
 use absent::may_find_nothing;
 
@@ -71,6 +74,9 @@ pub(super) struct Clues {
     has_written_zero: bool,
     /// Whether a read returned zero before any client had begun to write it.
     has_early_zero: bool,
+    /// Whether the store answered a compare-and-set that the value was another. The event `fail`
+    /// says only that the call had no effect.
+    has_refused_swap: bool,
 }
 
 impl Clues {
@@ -82,6 +88,8 @@ impl Clues {
         if matches!(op.kind, OpType::Fail | OpType::Info) {
             if let Some(error) = &op.error {
                 self.error(op, error);
+            } else if !matches!(op.value, Value::Nil | Value::List(_)) {
+                self.swap_failed(op, swaps::arguments(&op.value).is_none());
             }
             return;
         }
@@ -112,6 +120,14 @@ impl Clues {
             }
             Value::Bool(_) if op.kind == OpType::Invoke => self.has_written_booleans = true,
             Value::Bool(false) if is_read(&op.f) => self.word(op, value),
+            Value::Bool(false) if Usage::of(&op.f) == Some(Usage::Swaps) => {
+                self.has_refused_swap |= matches!(result_of(&op.value, true), Value::Bool(_));
+            }
+            Value::Map(_) if op.kind == OpType::Invoke && swaps::has_object(op) => {
+                if let Some([_, new]) = swaps::arguments(value) {
+                    self.value(op, new);
+                }
+            }
             Value::Bool(is_so) if Usage::of(&op.f) == Some(Usage::Writes) => {
                 self.write_answers[usize::from(*is_so)] = true;
             }
@@ -119,8 +135,20 @@ impl Clues {
         }
     }
 
+    /// Notes a call that did not succeed. `says_why` means that it names a value or a mismatch.
+    #[inline(never)]
+    fn swap_failed(&mut self, op: &Op, says_why: bool) {
+        self.has_refused_swap |=
+            says_why && op.kind == OpType::Fail && Usage::of(&op.f) == Some(Usage::Swaps);
+    }
+
     #[inline(never)]
     fn error(&mut self, op: &Op, error: &Value) {
+        // The clients of Jepsen and of faultbench have keywords and lists as errors, and their
+        // tests do not judge a refusal.
+        if !self.has_refused_swap && op.kind == OpType::Fail && matches!(error, Value::Str(_)) {
+            self.swap_failed(op, !is_read(&op.f) && ErrorText::of(error).is_mismatch());
+        }
         match is_absence(op) {
             Some(word) => {
                 self.absence.get_or_insert_with(|| word.into_owned());
@@ -232,6 +260,12 @@ impl Clues {
         understood
             .alternatives
             .extend(self.errors.as_lost_answers(map));
+        if self.has_refused_swap && is_register && map.failed_cas_informs().is_none() {
+            let [this, other] = [false, true].map(|it| Choice::Map(Map::of_failed_cas(it)));
+            let question = "whether a refused compare-and-set proves that the value was another";
+            let judged = Alternative::stricter(question, this, other);
+            understood.alternatives.push(judged);
+        }
     }
 }
 

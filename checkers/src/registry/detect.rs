@@ -334,9 +334,14 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         }
         () if seen.fits("comments") && read().any(is_collection) => rows(seen),
         () if seen.fits("cas-register") => Detected::of("cas-register"),
-        () if seen.fits("kv") => Detected::of("kv"),
+        () if seen.fits("kv") && !only_counts(seen) => Detected::of("kv"),
         () => return None,
     })
+}
+
+/// Whether each function is one of a counter, under any of its names.
+fn only_counts(seen: &Sample<'_>) -> bool {
+    model_named("counter").is_some_and(|it| words::in_words_of(it, &seen.functions).is_some())
 }
 
 /// Picks the model for a history that only reads lists.

@@ -17,6 +17,7 @@ use super::understand::Understood;
 use crate::formats::Map;
 use crate::formats::lexicon::{Meaning, Usage};
 use crate::formats::map::result_of;
+use crate::formats::swaps;
 use crate::history::by_int::ByInt;
 use crate::{Op, OpType, Value};
 
@@ -146,11 +147,11 @@ impl Echoes {
         {
             return;
         }
-        let is_flag = matches!(
-            (op.kind, answer),
-            (_, Value::Int(0)) | (OpType::Ok, Value::Int(1))
-        );
-        let is_value = matches!(answer, Value::Int(_) | Value::Str(_)) && !is_flag;
+        let is_value = match (op.kind, answer) {
+            (_, Value::Int(0)) | (OpType::Ok, Value::Int(1)) => false,
+            (_, Value::Int(_) | Value::Str(_)) => true,
+            _ => swaps::found_in(answer).is_some() && swaps::arguments(answer).is_none(),
+        };
         habit.may_show_value |= is_value && Usage::of(&op.f) == Some(Usage::Swaps);
         if op.kind == OpType::Ok {
             habit.news += usize::from(is_early);
@@ -227,12 +228,13 @@ impl Habit {
              value that it found"
         ));
         let question = format!("whether a refused `{f}` answers the value that it found");
-        let milder = Alternative::milder(question, Choice::Map(Map::of_void(f)), current);
-        let stricter = Alternative {
-            is_stricter: true,
-            ..milder.clone()
-        };
-        understood.alternatives.extend([milder, stricter]);
+        let void = Choice::Map(Map::of_void(f));
+        let [milder, stricter] = Alternative::both_ways(&question, void, current);
+        // A violation can go away only if a call that counts as a success was refused.
+        understood
+            .alternatives
+            .extend(self.first.is_some().then_some(milder));
+        understood.alternatives.push(stricter);
     }
 }
 

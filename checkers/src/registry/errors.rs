@@ -107,12 +107,11 @@ impl Errors {
 
     /// The reading in which such reads found nothing.
     pub fn as_absences(&self, map: &Map) -> Option<Alternative> {
-        Some(Alternative {
-            question: "whether the error of a read means that it found nothing".to_owned(),
-            this: self.of_reads.entries(map, Meaning::Info)?,
-            other: self.of_reads.entries(map, Meaning::Absent)?,
-            is_stricter: true,
-        })
+        Some(Alternative::stricter(
+            "whether the error of a read means that it found nothing",
+            self.of_reads.entries(map, Meaning::Info)?,
+            self.of_reads.entries(map, Meaning::Absent)?,
+        ))
     }
 
     /// The reading in which such writes may have happened.

@@ -37,13 +37,10 @@ impl Survey {
             }
             _ => return,
         };
-        let milder = Alternative::milder(question, this, other);
+        let [milder, stricter] = Alternative::both_ways(question, this, other);
         // Only a broadcast passes without marks although a node lacks an element at the end.
         if self.sample().iter().any(|op| op.f == "broadcast") {
-            understood.alternatives.push(Alternative {
-                is_stricter: true,
-                ..milder.clone()
-            });
+            understood.alternatives.push(stricter);
         }
         understood.alternatives.push(milder);
     }

@@ -67,20 +67,13 @@ impl Order {
         const QUESTION: &str = "whether its times or the order of its events is right";
         let [this, other] =
             [is_sorted, !is_sorted].map(|by_time| Choice::Map(Map::of_order(by_time)));
-        let milder = Alternative::milder(QUESTION, this, other);
         let span = self.latest.saturating_sub(self.first.unwrap_or_default());
         match (self.lag_max, is_sorted) {
             (0, _) => Vec::new(),
             // Logs that follow one another say nothing by their order.
             (_, true) if !self.is_interleaved => Vec::new(),
-            (lag, false) if lag > span / 10 => {
-                let stricter = Alternative {
-                    is_stricter: true,
-                    ..milder.clone()
-                };
-                vec![milder, stricter]
-            }
-            _ => vec![milder],
+            (lag, false) if lag > span / 10 => Alternative::both_ways(QUESTION, this, other).into(),
+            _ => vec![Alternative::milder(QUESTION, this, other)],
         }
     }
 }

@@ -150,13 +150,10 @@ pub(super) fn conclude(ops: &[Op], understood: &mut Understood, map: &Map) {
         let note =
             format!("`{f}` operations whose responses are ignored; use {judged} if each is {what}");
         understood.notes.push(note);
-        understood
-            .alternatives
-            .extend(tally.is_possible().then(|| Alternative {
-                question: format!("whether `{f}` answers {what}"),
-                this: void,
-                other: judged,
-                is_stricter: true,
-            }));
+        if tally.is_possible() {
+            let question = format!("whether `{f}` answers {what}");
+            let judged = Alternative::stricter(question, void, judged);
+            understood.alternatives.push(judged);
+        }
     }
 }

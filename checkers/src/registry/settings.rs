@@ -52,7 +52,7 @@ impl Setting {
         match self {
             Setting::Init => "registers, counters, semaphores and the total of a bank",
             Setting::NilReadIsUnknown => "linearizable registers",
-            Setting::FailedCasInforms => "linearizable registers with compare-and-set",
+            Setting::FailedCasInforms => "linearizable registers and keys with compare-and-set",
             Setting::SessionsOnly => {
                 "transactions, and for single objects checked against a session guarantee or a \
                  causal model"
@@ -94,7 +94,7 @@ impl Setting {
             (Setting::NilReadIsUnknown, _) => {
                 is_searched && (kind.judged == Judged::Registers || is_of(&["multi-register"]))
             }
-            (Setting::FailedCasInforms, _) => is_searched && is_of(&["cas-register"]),
+            (Setting::FailedCasInforms, _) => is_searched && is_of(&["cas-register", "kv"]),
             (Setting::SessionsOnly, Procedure::Shared) => matches!(
                 kind.judged,
                 Judged::Lists | Judged::RegisterTransactions | Judged::Transactions

@@ -10,6 +10,7 @@ use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
+use super::alternative::{Alternative, Choice};
 use super::clues::{self, Clues};
 use super::detect::Sample;
 use super::echoes::Echoes;
@@ -18,6 +19,7 @@ use super::order::Order;
 use super::understand::{Asked, Understood, understand};
 use super::{replaced, words};
 use crate::formats::Map;
+use crate::formats::lexicon::Usage;
 use crate::history::value::{MicroF, MicroValue};
 use crate::{Op, OpType, Process, Value};
 
@@ -217,7 +219,8 @@ impl Survey {
     }
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
-    /// their transactions are objects, or only one event of a call has its key.
+    /// their transactions are objects, only one event of a call has its key, or false may have been
+    /// left out of their answers.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;
@@ -227,8 +230,17 @@ impl Survey {
         };
         let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
         self.lacks_arguments()
+            || may_omit_false(&calls)
             || calls.iter().any(|op| op.f == "txn" && has_objects(op))
             || keys.is_some_and(|(asked, answered)| asked != answered)
+    }
+
+    /// Whether the events could be whole calls: none is an invocation, and with `ignored_times`
+    /// further fields they have enough for a start and an end.
+    pub fn may_be_calls(&self, ignored_times: usize) -> bool {
+        let calls = Sample::of(&self.sample).ops;
+        let has_time = calls.iter().any(|op| op.time.is_some());
+        ignored_times + usize::from(has_time) >= 2 && calls.iter().all(|op| op.kind.is_completion())
     }
 
     /// The model of registers, if it has a word for each function. It takes more options than `kv`.
@@ -248,6 +260,8 @@ impl Survey {
         has_init: bool,
     ) -> Result<Understood, String> {
         let mut understood = understand(&self.sample, asked)?;
+        let is_open = |it: &Alternative| !(has_init && matches!(it.other, Choice::Init(_)));
+        understood.alternatives.retain(is_open);
         self.clues.conclude(&mut understood, map, has_init);
         replaced::conclude(&self.sample, &mut understood, map);
         self.echoes.conclude(&mut understood, map);
@@ -260,6 +274,21 @@ impl Survey {
     pub fn doubt(&self, understood: &Understood, map: &Map) -> Option<String> {
         self.echoes.doubt(understood, map)
     }
+}
+
+/// Whether a function that may answer false never does, but answers both true and nothing.
+fn may_omit_false(calls: &[&Op]) -> bool {
+    let answering = |answer: Value| -> FxHashSet<&str> {
+        let answers = calls
+            .iter()
+            .filter(|op| op.kind == OpType::Ok && op.value == answer);
+        answers.map(|op| &*op.f).collect()
+    };
+    let [yes, no, nothing] = [Value::Bool(true), Value::Bool(false), Value::Nil].map(answering);
+    yes.intersection(&nothing).any(|f| {
+        let may_decline = |it| !matches!(it, Usage::Reads | Usage::Other);
+        !no.contains(f) && Usage::of(f).is_some_and(may_decline)
+    })
 }
 
 #[inline(never)]

@@ -10,9 +10,11 @@ use super::detect::{self, Detected, Sample};
 use super::locks::Locks;
 use super::models::{DUMPS, ModelKind, SUITE, model_named};
 use super::quoted_numbers::{QuotedNumbers, may_have_quoted_keys};
+use super::totals::{self, Pairs};
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
+use crate::formats::swaps;
 use crate::history::events::says_sessions_only;
 use crate::invariants::{dumps, lock_safety};
 use crate::linearizable::expiring::{self, Tolerance};
@@ -71,6 +73,7 @@ const SEEM_KEYED: &str = "[key value] pairs, because the first elements often re
                           --independent false to treat each pair as one value";
 const TUPLES: &str = "[key value] pairs, with each key checked separately; use --independent \
                       false to treat each pair as one value";
+const AMOUNTS: &str = "updates that answer their amount and the new total";
 const ENDS_ALONE: &str =
     "completions without invocations, so violations that depend on start times cannot be detected";
 
@@ -86,6 +89,8 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let asked = Asked { model, ..asked };
     let mut first = Words {
         named_clients: words::name_clients(ops),
+        named_swaps: model.is_none_or(|model| !model.functions.is_empty())
+            && ops.iter().any(swaps::has_object),
         ..Words::default()
     };
     let mut ops: Vec<Op> = ops.iter().map(|op| first.said(op).into_owned()).collect();
@@ -101,6 +106,7 @@ pub fn understand(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         understood.notes.push(note);
     }
     understood.words.named_clients = first.named_clients;
+    understood.words.named_swaps = first.named_swaps;
     understood.words.notes = first.notes;
     Ok(understood)
 }
@@ -133,6 +139,10 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         ..Words::default()
     };
     let is_named = asked.independent.or((hint == Some(true)).then_some(false));
+    if model.functions.contains(&"add-and-get") {
+        words.totals = Pairs::of(&said(&words, &seen), is_separated);
+        notes.extend(words.totals.map(|_| AMOUNTS.to_owned()));
+    }
     notes.extend(learn_results(&mut words, model, &seen, is_named));
     let ours = said(&words, &seen);
     let hint = hint.filter(|_| !words.locks.are_named());
@@ -157,12 +167,11 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let is_keyed_open =
         asked.independent.or(hint).or(named).is_none() && model.has_keys() && are_pairs(&ours);
     let is_text_open = !is_asked && texts == QuotedNumbers::Some;
+    let pairs = is_keyed_open.then_some(is_keyed);
+    let mut alternatives = alternatives(pairs, is_text_open, (model, choice.weaker));
+    alternatives.extend(init.as_ref().and_then(|held| from_zero(held, &ours)));
     Ok(Understood {
-        alternatives: alternatives(
-            is_keyed_open.then_some(is_keyed),
-            is_text_open,
-            (model, choice.weaker),
-        ),
+        alternatives,
         model,
         words,
         is_keyed,
@@ -186,7 +195,7 @@ fn learn_results(
     seen: &Sample<'_>,
     are_locks_named: Option<bool>,
 ) -> Vec<String> {
-    if model.name == "counter" {
+    if model.functions.contains(&"add-and-get") {
         let ops = said(words, seen);
         count_totals(words, &ops);
     }
@@ -295,25 +304,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
 
 /// Finds the functions that return the counter's new total, and treats them as `add-and-get`.
 fn count_totals(words: &mut Words, ops: &[Op]) {
-    let mut asked = std::collections::HashMap::new();
-    let mut totals: Vec<&str> = Vec::new();
-    for op in ops.iter().filter(|op| op.f != "read") {
-        if op.kind == OpType::Invoke {
-            asked.insert(&op.process, &op.value);
-            continue;
-        }
-        let Some(argument) = asked.remove(&op.process).map(Value::as_int) else {
-            continue;
-        };
-        let answer = op.value.as_int();
-        let is_other = answer.is_some() && argument.map(i64::abs) != answer.map(i64::abs);
-        if op.kind == OpType::Ok && is_other {
-            totals.push(&op.f);
-        }
-    }
-    totals.sort_unstable();
-    totals.dedup();
-    for f in totals {
+    for f in totals::answering(ops) {
         let total = MappedFunction {
             name: "add-and-get",
             is_negative: f == "decrement",
@@ -348,6 +339,14 @@ fn infer_initial(
         "a counter that starts at {held}, as the first result implies; use --init to override"
     );
     Some((held, note))
+}
+
+/// The reading in which a counter starts at 0, and its first update was lost or applied twice.
+fn from_zero(held: &Value, ops: &[Op]) -> Option<Alternative> {
+    let first = ops.first().filter(|op| op.f == "add-and-get")?;
+    let [this, other] = [held.clone(), Value::Int(0)].map(Choice::Init);
+    (held.as_int()?.unsigned_abs() == first.value.as_int()?.unsigned_abs())
+        .then(|| Alternative::stricter("at which value its counter starts", this, other))
 }
 
 /// Infers a counter's initial value if the history starts with an `add-and-get` and its result.

@@ -8,7 +8,8 @@ use super::counter_transactions;
 use super::locks::Locks;
 use super::models::{ModelKind, model_named};
 use super::quoted_numbers::{numbers, unquote_keys};
-use crate::formats::{lexicon, plain_name};
+use super::totals::{self, Pairs};
+use crate::formats::{lexicon, plain_name, swaps};
 use crate::history::events::HISTORY;
 use crate::{Op, OpType, Process, Value};
 
@@ -30,6 +31,10 @@ pub struct Words {
     pub(super) answers: Answers,
     /// The functions of events that clients wrote as notes.
     pub(super) notes: Vec<String>,
+    /// Whether the arguments of a compare-and-set are an object.
+    pub(super) named_swaps: bool,
+    /// Present if the updates of a counter answer their amount with the total.
+    pub(super) totals: Option<Pairs>,
 }
 
 /// The model function that an alias maps to.
@@ -91,6 +96,8 @@ impl Words {
             || self.quoted_keys
             || self.together
             || self.named_clients
+            || self.named_swaps
+            || self.totals.is_some()
             || self.is_note(op)
             || self.locks != Locks::default();
         if self.clock.is_none() && !(is_clients && (changes_calls || self.answers.concern(op))) {
@@ -105,7 +112,13 @@ impl Words {
         if !is_clients {
             return Cow::Owned(op);
         }
+        if self.named_swaps {
+            swaps::make_pair(&mut op);
+        }
         self.reinterpret(&mut op);
+        if let Some(totals) = self.totals.filter(|_| totals::counts(self.function(&op.f))) {
+            totals.say(&mut op);
+        }
         if let Some((_, ours)) = self.functions.iter().find(|(theirs, _)| *theirs == *op.f) {
             op.f = Cow::Borrowed(ours.name);
             if ours.is_negative && op.kind == OpType::Invoke {
@@ -190,6 +203,16 @@ fn negative(value: Value) -> Value {
 /// A model's function and its aliases.
 type Names = (&'static str, &'static [&'static str]);
 
+const INCREMENT: Names = ("increment", &["inc", "incr", "incrby"]);
+const ADD_AND_GET: Names = (
+    "add-and-get",
+    &["incandget", "incrandget", "incrementandget"],
+);
+const SUBTRACT_AND_GET: Names = (
+    "subtract-and-get",
+    &["decandget", "decrandget", "decrementandget", "subandget"],
+);
+
 /// The [normalized](plain_name) function aliases of common models.
 const VOCABULARIES: &[(&str, &[Names])] = &[
     (
@@ -211,12 +234,14 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
                 "read",
                 &["get", "value", "balance", "readbalance", "getbalance"],
             ),
-            ("increment", &["inc", "incr"]),
+            INCREMENT,
+            ADD_AND_GET,
+            SUBTRACT_AND_GET,
             ("add", &["credit", "deposit", "plus"]),
             (
                 "decrement",
                 &[
-                    "dec", "decr", "debit", "withdraw", "sub", "subtract", "minus",
+                    "dec", "decr", "decrby", "debit", "withdraw", "sub", "subtract", "minus",
                 ],
             ),
         ],
@@ -257,6 +282,10 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
             ("get", &["read", "r", "load", "fetch", "lookup"]),
             ("put", &["write", "set", "w", "store", "update", "insert"]),
             ("delete", &["del", "remove", "unset"]),
+            INCREMENT,
+            ("decrement", &["dec", "decr", "decrby"]),
+            ADD_AND_GET,
+            SUBTRACT_AND_GET,
             ("get-and-set", &["getset", "getandput", "swap"]),
             (
                 "cas",
@@ -305,9 +334,14 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFuncti
     }
     let mut names = names.iter();
     let (name, _) = names.find(|(ours, others)| is_same(ours) || others.contains(&&*plain))?;
-    // A model without `decrement` adds a negative amount instead.
-    let is_negative = *name == "decrement" && named(name).is_none();
-    let name = named(name).or_else(|| named("add").filter(|_| is_negative))?;
+    // A model that cannot subtract adds a negative amount instead.
+    let opposite = match *name {
+        "decrement" => named("add"),
+        "subtract-and-get" => named("add-and-get"),
+        _ => None,
+    };
+    let is_negative = named(name).is_none();
+    let name = named(name).or(opposite)?;
     Some(MappedFunction { name, is_negative })
 }
 

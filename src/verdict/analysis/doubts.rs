@@ -1,11 +1,43 @@
-//! Finds out whether a verdict rests on a guess about the file.
+//! Keeps a guess about a file from deciding its verdict.
+//!
+//! Whatever guesses something offers the other reading as an [`Alternative`]. Each that could
+//! reverse the verdict is checked, first alone and then with others, and so is each that such a
+//! reading offers in turn. A file without alternatives is not read again.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
 use faultbench_checkers::check::report::Validity;
-use faultbench_checkers::registry::Alternative;
+use faultbench_checkers::registry::{Alternative, Choice};
 
 use super::{Analysis, Request, Source, finish, reading};
+
+/// The most readings of one file that are checked besides the first.
+const READINGS_MAX: usize = 64;
+
+/// The alternatives that together make another reading.
+type Path = Vec<Alternative>;
+
+/// The readings that have yet to be checked, those with the fewest alternatives first.
+struct Readings {
+    is_valid: bool,
+    open: VecDeque<Path>,
+    seen: BTreeSet<BTreeSet<String>>,
+}
+
+impl Readings {
+    /// Adds the readings that differ from `path` in one more guess. `checked` is its result.
+    fn extend(&mut self, path: &[Alternative], checked: &Analysis) {
+        for next in &checked.reading.understood.alternatives {
+            let is_settled = path.iter().any(|it| it.this == next.this);
+            let longer = [path, std::slice::from_ref(next)].concat();
+            let options = longer.iter().map(|it| it.other.to_string()).collect();
+            if next.is_stricter == self.is_valid && !is_settled && self.seen.insert(options) {
+                self.open.push_back(longer);
+            }
+        }
+    }
+}
 
 /// The reason to withhold a decided verdict, if there is one.
 pub(super) fn find(
@@ -14,34 +46,57 @@ pub(super) fn find(
     request: &Request,
     start: Instant,
 ) -> Option<String> {
-    let understood = &analysis.reading.understood;
     let is_valid = analysis.report.validity == Validity::Valid;
-    // An error means that the other reading does not fit the file.
-    let doubt = |rival: &Alternative| {
-        let choices = analysis.reading.choices.with(&rival.other);
+    let check = |path: &Path| {
+        let first = analysis.reading.choices.clone();
+        let choices = path.iter().fold(first, |all, it| all.with(&it.other));
         let (reading, fed) = reading::settle(source, request, choices).ok()?;
-        let tried = finish(reading, fed.ok()?, (source, request), (start, false));
-        let tried = tried.ok()?.report;
-        let may_be_open = is_valid || rival.other.may_leave_open();
-        let result = match tried.validity {
-            Validity::Unknown if may_be_open && !tried.shows_nothing => "undecided",
+        finish(reading, fed.ok()?, (source, request), (start, false)).ok()
+    };
+    let mut readings = Readings {
+        is_valid,
+        open: VecDeque::new(),
+        seen: BTreeSet::new(),
+    };
+    readings.extend(&[], analysis);
+    for _ in 0..READINGS_MAX {
+        let Some(path) = readings.open.pop_front() else {
+            break;
+        };
+        // An error means that this reading does not fit the file.
+        let Some(tried) = check(&path) else {
+            continue;
+        };
+        let may_be_open = is_valid || path.iter().all(|it| it.other.may_leave_open());
+        let result = match tried.report.validity {
             Validity::Invalid if is_valid => "a violation",
             Validity::Valid if !is_valid => "valid",
-            _ => return None,
+            Validity::Unknown if tried.report.shows_nothing => continue,
+            Validity::Unknown if start.elapsed() >= request.budget.wall => "out of time",
+            Validity::Unknown if may_be_open => "undecided",
+            _ => {
+                readings.extend(&path, &tried);
+                continue;
+            }
         };
-        let Alternative { this, other, .. } = rival;
-        let both = match is_valid {
-            true => format!("valid with {this}, and {result} with {other}"),
-            false => format!("{result} with {other}, and a violation with {this}"),
-        };
-        Some(format!(
-            "the file does not say {}. It is {both}; pass the one that is right",
-            rival.question
-        ))
+        return Some(reason(&path, is_valid, result));
+    }
+    let unchecked = format!("not checked, beyond the limit of {READINGS_MAX} other readings,");
+    let unchecked = (readings.open.front()).map(|path| reason(path, is_valid, &unchecked));
+    unchecked.or_else(|| analysis.reading.doubt.clone().filter(|_| is_valid))
+}
+
+/// Names the open questions, and the options for both readings. `result` is that of the other one.
+fn reason(path: &[Alternative], is_valid: bool, result: &str) -> String {
+    let options = |of: fn(&Alternative) -> &Choice| {
+        Vec::from_iter(path.iter().map(|it| of(it).to_string())).join(" ")
     };
-    let alternatives = understood.alternatives.iter();
-    let reversed = alternatives
-        .filter(|it| it.is_stricter == is_valid)
-        .find_map(doubt);
-    reversed.or_else(|| analysis.reading.doubt.clone().filter(|_| is_valid))
+    let (this, other) = (options(|it| &it.this), options(|it| &it.other));
+    let both = match is_valid {
+        true => format!("valid with {this}, and {result} with {other}"),
+        false => format!("{result} with {other}, and a violation with {this}"),
+    };
+    let questions = Vec::from_iter(path.iter().map(|it| &*it.question)).join(", nor ");
+    let each = if path.len() > 1 { "for each question, " } else { "" };
+    format!("the file does not say {questions}. It is {both}; {each}pass the one that is right")
 }

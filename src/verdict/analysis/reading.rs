@@ -52,9 +52,13 @@ const SORTED: &str = "events merged by their times, which go back in the file; u
 
 impl Choices {
     pub fn of(request: &Request) -> Choices {
+        let mut map = request.map.clone();
+        if request.params.failed_cas_informs {
+            map.add(&Map::of_failed_cas(true));
+        }
         Choices {
             asked: request.asked,
-            map: request.map.clone(),
+            map,
             init: request.params.init.clone(),
         }
     }
@@ -133,7 +137,7 @@ pub(super) fn settle<'a>(
         let mut reader = choices.open(source, request)?;
         let mut survey = Survey::default();
         let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
-        let needs_layout = survey.needs_layout()
+        let needs_layout = (survey.needs_layout() || survey.may_be_calls(reader.ignored_times()))
             && reader.has_named_fields()
             && choices
                 .asked
@@ -333,6 +337,7 @@ fn feed<'a>(
     let params = request.params_for(understood, reader.format());
     let mut params = params.map_err(|problem| source.problem(problem))?;
     params.init = choices.init.clone().or(params.init);
+    params.failed_cas_informs = choices.map.failed_cas_informs() == Some(true);
     let checked = request.check(model, &params);
     let (mut check, failure) = checked.map_err(|problem| source.problem(problem))?;
     let ignores_time = params

@@ -90,6 +90,10 @@ impl Reads {
     pub(super) fn each_write(self, invocation: &Op, visit: Visit<'_>) {
         self.each_step(invocation, &mut |it| match (it.f, it.value.as_items()) {
             ("cas", Some([_, new])) => visit(it.with(new)),
+            // The total of a counter among strings may end with any digit.
+            ("increment" | "decrement" | "add-and-get", _) if self == Reads::Strings => {
+                (0..10).for_each(|digit| visit(it.with(&Value::Int(digit))));
+            }
             ("w" | "write" | "put" | "append" | "add" | "broadcast" | "enqueue" | "push", _)
             | ("insert" | "inc" | "increment" | "decrement" | "get-and-set", _)
             | ("add-and-get" | "get-and-append" | "append-and-get", _) => visit(it),

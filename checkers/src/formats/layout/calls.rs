@@ -21,6 +21,7 @@ pub(super) struct Call {
     pub answered: Option<u32>,
     pub client: i64,
     pub f: u32,
+    /// Once the outcomes are decided, [`Meaning::No`] means that the call answered false.
     pub outcome: Meaning,
 }
 

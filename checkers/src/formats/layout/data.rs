@@ -14,6 +14,7 @@ use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival, word_of};
+use crate::formats::swaps;
 use crate::history::Value;
 
 /// How the calls of one function use the fields.
@@ -23,6 +24,8 @@ pub(super) struct Habits {
     has_result_field: bool,
     /// Whether any result is neither zero nor an empty string.
     has_results: bool,
+    /// Whether any result is a number other than zero.
+    pub has_numbers: bool,
     /// Whether it is a write that answers with values of the store. The registry then finds out
     /// what they mean.
     answers_values: bool,
@@ -51,6 +54,7 @@ pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits>
         {
             habits.has_result_field = true;
             habits.has_results |= !is_zero(&result);
+            habits.has_numbers |= result.as_int().is_some_and(|number| number != 0);
         }
         for role in [Role::Found, Role::Applied] {
             for column in roles.all(role) {
@@ -105,7 +109,7 @@ impl Data<'_> {
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let functions = self.functions.iter().zip(self.habits);
         let open = functions.filter(|(function, habits)| {
-            let adds = ["add", "inc", "incr", "increment"].contains(&&*function.name);
+            let adds = ["add", "inc", "increment"].contains(&&*function.name);
             adds && habits.has_results && !self.table.map.is_void(&function.name)
         });
         open.map(|(Function { name, .. }, _)| Rival {
@@ -319,7 +323,6 @@ impl Data<'_> {
             return Ok(Value::Nil);
         };
         let flag = self.flag(call);
-        let is_current = self.table.map.answers_current(&function.name);
         let is_shared = self.roles.are_events
             || function.usage == Usage::Reads && !self.roles.value_is_argument();
         let mut result = self.field(row, Role::Result)?;
@@ -345,6 +348,8 @@ impl Data<'_> {
             (_, _, Some((column, result))) if !self.is_void(call, &result, column) => {
                 let is_news = *result != *argument && !matches!(*result, Value::Bool(_));
                 let has_no_use = matches!(function.usage, Usage::Writes | Usage::Swaps);
+                let is_current = self.table.map.answers_current(&function.name)
+                    && (!matches!(*result, Value::Map(_)) || swaps::found_in(&result).is_some());
                 if is_news && has_no_use && !self.roles.are_standard && !is_current {
                     return Err(self.unused(function, (row, column), &result));
                 }
@@ -378,9 +383,8 @@ impl Data<'_> {
 
     /// Whether a successful compare-and-set answers neither of its values, nor a count.
     fn is_news(&self, call: &Call, argument: &Value, result: &Value, column: Col) -> bool {
-        let is_part = argument
-            .as_items()
-            .is_some_and(|pair| pair.contains(result));
+        let is_part = argument.as_items().is_some_and(|it| it.contains(result))
+            || swaps::arguments(argument).is_some_and(|it| it.contains(&result));
         let is_flag = is_zero(result) || matches!(result, Value::Int(1) | Value::Bool(_));
         !is_part && !is_flag && result != argument && !self.is_void(call, result, column)
     }
@@ -391,8 +395,8 @@ impl Data<'_> {
             return None;
         }
         let is_declined = call.outcome == Meaning::Ok && self.flag(call) == Some(false);
-        let result =
-            (is_declined || call.outcome == Meaning::Fail).then(|| self.telling_result(call));
+        let has_failed = matches!(call.outcome, Meaning::No | Meaning::Fail);
+        let result = (is_declined || has_failed).then(|| self.telling_result(call));
         Some(result??.1.into_owned())
     }
 
@@ -437,15 +441,30 @@ impl Data<'_> {
         let (f, path) = (&function.name, &self.table.columns[column].path);
         let found = format!("a `{f}` that returned {result} in `{path}`");
         let void = Map::of_void(f);
+        let is_object = matches!(result, Value::Map(_));
         let previous = match function.usage {
-            Usage::Writes => Map::of_word("f", f, "get-and-set"),
-            _ => Map::of_current(f),
+            Usage::Writes => vec![Map::of_word("f", f, "get-and-set")],
+            _ if !is_object || swaps::found_in(result).is_some() => vec![Map::of_current(f)],
+            _ => self.current_in_part(f, row, column),
         };
         let words =
             ["ok", "fail", "info"].map(|meaning| Map::of_word(path, &word_of(result), meaning));
         let roles = [Role::Status, Role::Applied].map(|role| Map::of_field(role, path));
-        let choices = roles.into_iter().chain(words).chain([void, previous]);
+        let roles = roles.into_iter().filter(|_| !is_object);
+        let choices = roles.chain(words).chain([void]).chain(previous);
         let expected = "no result, or a status that is known";
         Refusal::of(self.table, row, [&found, expected], choices)
+    }
+
+    /// The maps by which one member of the object in `column` is the value that a call found.
+    fn current_in_part(&self, f: &str, row: Row, column: Col) -> Vec<Map> {
+        let is_part = |at: &Col| self.table.lineage(*at).skip(1).any(|above| above == column);
+        let parts = self.table.cells(row).map(|(at, _)| at).filter(is_part);
+        let as_current = |at: Col| {
+            let mut map = Map::of_field(Role::Result, &self.table.columns[at].path);
+            map.add(&Map::of_current(f));
+            map
+        };
+        parts.map(as_current).collect()
     }
 }

@@ -21,6 +21,24 @@ pub(super) struct Function {
     pub usage: Usage,
 }
 
+impl Function {
+    /// Renames a command that answers a number, if Redis and memcached define that to be the new
+    /// total. Returns a note for the user.
+    pub fn with_total(&mut self, map: &Map) -> Option<String> {
+        let name = match &*self.name {
+            f if map.is_void(f) => return None,
+            "incr" | "incrby" => "incr-and-get",
+            "decr" | "decrby" => "decr-and-get",
+            _ => return None,
+        };
+        let f = std::mem::replace(&mut self.name, name.into());
+        let void = Map::of_void(&f).option();
+        Some(format!(
+            "`{f}` operations that answer the new total; use {void} to ignore their responses"
+        ))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Functions {
     pub all: Vec<Function>,

@@ -9,12 +9,14 @@ use super::calls::{Call, Calls};
 use super::clock::Clock;
 use super::functions::{Function, is_zero};
 use super::guesses::Guesses;
+use super::omitted::{self, Said};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
+use crate::formats::swaps;
 use crate::history::Value;
 
 /// Sets the outcome of each call that has a completion.
@@ -37,11 +39,13 @@ pub(super) fn decide(
     for call in &calls.all {
         clues.note_successes(call);
     }
-    for call in &mut calls.all {
+    let mut said = vec![Said::Outcome; calls.all.len()];
+    for (call, said) in calls.all.iter_mut().zip(&mut said) {
         if let Some(row) = call.answered() {
-            call.outcome = clues.outcome(call, row)?;
+            (call.outcome, *said) = clues.outcome(call, row)?;
         }
     }
+    omitted::settle((table, roles), calls, &said, guesses);
     Ok(())
 }
 
@@ -125,7 +129,7 @@ impl Clues<'_> {
         meaning
     }
 
-    fn outcome(&mut self, call: &Call, row: Row) -> Settled<Meaning> {
+    fn outcome(&mut self, call: &Call, row: Row) -> Settled<(Meaning, Said)> {
         let (table, roles) = (self.table, self.roles);
         let usage = self.functions[call.f as usize].usage;
         let mut worst = call.outcome;
@@ -145,14 +149,14 @@ impl Clues<'_> {
             let argument = call
                 .asked()
                 .and_then(|row| roles.cell(table, row, Role::Value));
-            let word = table
-                .cell(row, *column)
-                .filter(|word| Some(*word) != argument);
-            let meaning = match word {
+            let whole = table.whole(row, *column);
+            let meaning = match whole.as_deref().filter(|word| Some(*word) != argument) {
                 None => None,
                 Some(_) if table.map.words.is_empty() && usage == Usage::Reads => None,
                 Some(word) if usage == Usage::Reads => self.said(*column, &word_of(word)),
-                Some(word) => self.meaning(*column, word),
+                Some(word) => self.meaning(*column, word).or_else(|| {
+                    (usage == Usage::Swaps && swaps::is_refusal(word)).then_some(Meaning::Fail)
+                }),
             };
             worst = worst.max(meaning.unwrap_or(Meaning::Ok));
         }
@@ -161,8 +165,15 @@ impl Clues<'_> {
             worst = worst.max(self.status(call, (row, *column), is_troubled)?);
         }
         let may_decline = matches!(usage, Usage::Reads | Usage::Swaps | Usage::Tries);
-        Ok(match worst {
+        let said = match worst {
+            Meaning::Ok if has_error => Said::Error,
+            Meaning::Ok if self.has_end(row) => Said::Nothing,
+            _ => Said::Outcome,
+        };
+        let outcome = match worst {
             Meaning::Ok | Meaning::No if has_error => Meaning::Info,
+            Meaning::No if usage == Usage::Swaps => Meaning::No,
+            Meaning::Fail if usage == Usage::Swaps && self.names_mismatch(row) => Meaning::No,
             Meaning::No if may_decline || self.is_said_to_be_known(row) => Meaning::Fail,
             Meaning::No => Meaning::Info,
             Meaning::Absent
@@ -172,7 +183,22 @@ impl Clues<'_> {
             }
             Meaning::Absent if usage == Usage::Writes => Meaning::Info,
             other => other,
-        })
+        };
+        Ok((outcome, said))
+    }
+
+    /// A record whose times are damaged is refused later.
+    fn has_end(&self, row: Row) -> bool {
+        let span = || self.clock.span((self.table, self.roles), row);
+        self.roles.are_events || span().is_ok_and(|span| span.end.is_some())
+    }
+
+    /// Whether a status says that a compare-and-set met another value.
+    fn names_mismatch(&self, row: Row) -> bool {
+        let roles = [Role::Type, Role::Status, Role::Result];
+        let columns = roles.iter().flat_map(|role| self.roles.all(*role));
+        let mut words = columns.filter_map(|at| self.table.cell(row, *at));
+        words.any(|word| *word == Value::Int(409) || ErrorText::of(word).is_mismatch())
     }
 
     /// Whether the record has a flag such as `Unknown: false`.
@@ -205,7 +231,8 @@ impl Clues<'_> {
         }
     }
 
-    /// If other calls say that they succeeded, one that says nothing has an unknown outcome.
+    /// If other calls say that they succeeded, one that says nothing has an unknown outcome. A flag
+    /// that is missing is left to [`omitted`].
     fn missing(
         &mut self,
         call: &Call,
@@ -213,11 +240,10 @@ impl Clues<'_> {
         is_troubled: bool,
     ) -> Settled<Meaning> {
         let column = &self.table.columns[at];
-        let flag = lexicon::flag(&column.name);
         if let Some(said) = self.said(at, "") {
             return Ok(said);
         }
-        let tells_success = flag.is_none_or(|[yes, _]| yes == Meaning::Ok)
+        let tells_success = lexicon::flag(&column.name).is_none()
             && self.successes.iter().any(|(column, _)| *column == at);
         let has_result = self.roles.cell(self.table, row, Role::Result).is_some();
         if is_troubled || !tells_success || self.roles.are_standard || has_result {
@@ -226,9 +252,7 @@ impl Clues<'_> {
         if self.successes.contains(&(at, call.f)) {
             return Ok(Meaning::Info);
         }
-        let fields = (self.table, self.roles);
-        let has_end = self.roles.are_events || self.clock.span(fields, row)?.end.is_some();
-        if flag.is_some() || !has_end {
+        if !self.has_end(row) {
             return Ok(Meaning::Ok);
         }
         let found = format!("an operation without `{}`", column.path);

@@ -2,7 +2,8 @@
 
 use super::table::{Col, Row, Table};
 use crate::formats::error::ReadError;
-use crate::formats::map::Map;
+use crate::formats::map::{Map, word_of};
+use crate::formats::times::{Written, has_grouped_digits};
 
 /// A message offers at most this many options.
 const CHOICES_MAX: usize = 16;
@@ -44,9 +45,29 @@ impl Refusal {
     pub(super) fn of_time(table: &Table, row: Row, column: Col) -> Refusal {
         let value = table.cell(row, column).cloned().unwrap_or_default();
         let found = format!("{value} in `{}`", table.columns[column].path);
+        if has_grouped_digits(&word_of(&value)) {
+            let mut refusal = Refusal::of(table, row, [&found, "a time"], []);
+            refusal.advice = "write the times without thousands separators".to_owned();
+            return refusal;
+        }
         let expected = "a number, a time of day, or a date such as 2024-05-01T10:00:00.5Z, with an \
                         offset in place of a zone such as CST";
         Refusal::of(table, row, [&found, expected], [])
+    }
+
+    /// Refuses a field whose values all look like times, if one of them cannot be read as such.
+    pub(super) fn of_misspelled_times(table: &Table, column: Col) -> Option<Refusal> {
+        let looks_so = table.columns[column].all(|value| {
+            let text = word_of(value);
+            text.contains(':') || has_grouped_digits(&text) || Written::of(value).is_some()
+        });
+        let is_bad = |row: &Row| {
+            table
+                .cell(*row, column)
+                .is_some_and(|it| Written::of(it).is_none())
+        };
+        let row = (0..table.len()).find(is_bad).filter(|_| looks_so)?;
+        Some(Refusal::of_time(table, row, column))
     }
 
     pub fn in_file(self, file: &str) -> ReadError {

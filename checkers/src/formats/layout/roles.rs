@@ -5,7 +5,7 @@ mod bank;
 use super::refusal::{Refusal, Settled};
 use super::table::{Col, Column, Row, Table};
 use crate::formats::fields::is_transaction;
-use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
 use crate::history::Value;
 
@@ -30,6 +30,15 @@ pub(super) const REQUESTS: [&str; 7] =
 
 /// A field with more different words is not offered as the type of events.
 const TYPES_MAX: usize = 8;
+
+/// Whether a field has a word for an outcome, other than one that names a function too.
+fn holds_outcomes(column: &Column) -> bool {
+    let mut words = column.words.iter().filter_map(Value::as_name);
+    words.any(|word| {
+        let meaning = Meaning::of(word).filter(|_| Answer::of(word).is_none());
+        matches!(meaning, Some(Meaning::Ok | Meaning::Fail | Meaning::Info))
+    })
+}
 
 /// The role of each field.
 pub(super) struct Roles {
@@ -209,6 +218,7 @@ impl Roles {
                 Some(0) => Some(0),
                 Some(rank) if column.words.iter().any(is_known) => Some(rank),
                 None if column.all(is_known) && !is_data => Some(100),
+                Some(_) if holds_outcomes(column) => None,
                 Some(rank) if column.all(is_scalar) => Some(200 + rank),
                 _ => None,
             }
@@ -339,6 +349,7 @@ impl Roles {
             Some(role) => Some(role),
             None if is_explained || is_answer && Role::F.fits(name) => Some(Role::Status),
             None if &*plain(name) == "type" && column.all(is_status) => Some(Role::Status),
+            None if Role::Type.fits(name) && holds_outcomes(column) => Some(Role::Status),
             None => (column.all(is_status) && has_success()).then_some(Role::Status),
         }
     }
@@ -350,12 +361,15 @@ impl Roles {
             let fitting = left.iter().filter(move |(_, column)| fits(column));
             fitting.map(move |(_, column)| Map::of_field(role, &column.path))
         };
-        let is_start = |(_, column): &&(Col, &Column)| {
-            Role::Start.fits(&column.name) && column.all(|it| word_of(it).contains(':'))
-        };
         let has_no_times = !self.are_events && !self.has(Role::Start);
-        if let Some((at, column)) = left.iter().find(is_start).filter(|_| has_no_times) {
-            return Err(Refusal::of_time(table, column.first, *at));
+        let lacks = |role| match role {
+            Role::Start => has_no_times,
+            _ => !self.are_events && !self.has(role) && !self.has(Role::Duration),
+        };
+        for role in [Role::Start, Role::End].into_iter().filter(|it| lacks(*it)) {
+            let named = left.iter().filter(|(_, column)| role.fits(&column.name));
+            let mut refusals = named.filter_map(|(at, _)| Refusal::of_misspelled_times(table, *at));
+            refusals.next().map_or(Ok(()), Err)?;
         }
         let is_words: fn(&Column) -> bool = |column| column.has_few_words();
         let (words, choices): ([&str; 2], Vec<Map>) = if has_no_times {

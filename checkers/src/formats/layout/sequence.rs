@@ -49,8 +49,9 @@ impl Sequence {
             let mut end = call.answered.map(Tick::from);
             if let Some(row) = call.asked().filter(|_| !roles.are_events) {
                 let span = clock.span((table, roles), row)?;
+                let has_failed = matches!(call.outcome, Meaning::No | Meaning::Fail);
                 start = Some(span.start);
-                end = span.end.or(start.filter(|_| call.outcome == Meaning::Fail));
+                end = span.end.or(start.filter(|_| has_failed));
                 call.outcome = if end.is_some() { call.outcome } else { Meaning::Info };
             }
             if calls.may_overlap {
@@ -60,7 +61,7 @@ impl Sequence {
                     end,
                     is_definite: matches!(
                         call.outcome,
-                        Meaning::Ok | Meaning::Fail | Meaning::Absent
+                        Meaning::Ok | Meaning::No | Meaning::Fail | Meaning::Absent
                     ),
                 });
             } else {

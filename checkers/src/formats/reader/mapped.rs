@@ -78,6 +78,12 @@ impl OpReader {
         unknown.filter(|field| !self.map.ignores(field)).collect()
     }
 
+    /// The number of fields of clients' events so far that were ignored, and could hold times.
+    pub fn ignored_times(&self) -> usize {
+        let times = self.grammar.extras().into_iter().flat_map(|it| it.times());
+        times.filter(|field| !self.map.ignores(field)).count()
+    }
+
     /// Other readings of the events so far that the file does not rule out.
     pub fn rivals(&self) -> Vec<Rival> {
         let extras = self

@@ -8,6 +8,7 @@ use crate::formats::beginning::{self, Beginning};
 use crate::formats::csv::{CSV, Header};
 use crate::formats::error::{ReadError, excerpt};
 use crate::formats::jepsen_log::JEPSEN_LOG;
+use crate::formats::json_array::JSON_ARRAY;
 use crate::formats::layout::Guesses;
 use crate::formats::map::Map;
 use crate::formats::options::ReadOptions;
@@ -129,6 +130,8 @@ fn unwrapped(
         beginning = beginning_of(&format, &window, options);
     } else if beginning == Beginning::Unreadable
         && let Some((prefix, known)) = prefix::find(window.text(), options.format)
+        // The later records of an array look like lines of another format.
+        && !(prefix.is_empty() && format.as_ref().is_ok_and(|it| it.name == JSON_ARRAY.name))
     {
         format = Ok(known);
         if !prefix.is_empty() {

@@ -3,12 +3,13 @@
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string. A `delete` may answer whether
 //! the key existed. `get-and-set` and `get-and-append` answer the previous value, and
-//! `append-and-get` the new one.
+//! `append-and-get` the new one. As in Redis, a key that is missing or holds an integer is also a
+//! counter, with `increment`, `decrement` and `add-and-get`.
 //!
 //! To keep the search small, a value gets its own state only if it is a prefix of an observed
 //! string. Appends cannot turn any other value into an observed string, so all other values share
 //! one state, [`Held::Unseen`]. Without this rule, every order of concurrent appends would be a
-//! separate state.
+//! separate state. In a history with counters, each integer has its own state too.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,8 +18,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::{OpError, Params};
 use crate::linearizable::model::{Decision, Interval, Model, replays};
+use crate::linearizable::models::{number, number_or};
 use crate::linearizable::register::zones::Zones;
-use crate::linearizable::register::{Register, RegisterOp};
+use crate::linearizable::register::{Register, RegisterOp, has_compared, old_and_new};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
 use crate::{Op, Value};
 
@@ -46,6 +48,10 @@ pub enum KeyValueOp {
         old: StringId,
         new: StringId,
     },
+    /// A compare-and-set that failed because the key did not hold this value.
+    Differs(StringId),
+    /// An increment, with the new total if it answered that.
+    Add(i64, Option<i64>),
 }
 
 /// The value of a key.
@@ -63,6 +69,12 @@ pub struct KeyValue {
     strings: Arc<Vec<Arc<str>>>,
     /// The strings observed by `get` and `cas` operations, in sorted order.
     found: Arc<[Arc<str>]>,
+    has_counters: bool,
+}
+
+/// The total of a counter that holds this text.
+fn total(text: &str) -> Option<i64> {
+    if text.is_empty() { Some(0) } else { text.parse().ok() }
 }
 
 impl KeyValue {
@@ -74,6 +86,7 @@ impl KeyValue {
         let at = self.found.partition_point(|found| **found < *text);
         match self.found.get(at) {
             Some(found) if found.starts_with(text) => Held::Seen(text.into()),
+            _ if self.has_counters && total(text).is_some() => Held::Seen(text.into()),
             _ => Held::Unseen,
         }
     }
@@ -111,11 +124,20 @@ impl Model for KeyValue {
             KeyValueOp::Cas { old, new } | KeyValueOp::Replace { old, new } => {
                 self.holds(state, old).then(|| self.held(self.string(new)))
             }
+            KeyValueOp::Differs(value) => (!self.holds(state, value)).then(|| state.clone()),
+            KeyValueOp::Add(amount, answer) => {
+                let Held::Seen(text) = state else {
+                    return None;
+                };
+                let after = total(text)?.checked_add(amount)?;
+                let is_right = answer.is_none_or(|answer| answer == after);
+                is_right.then(|| self.held(&after.to_string()))
+            }
         }
     }
 
     fn reads_only(&self, op: &KeyValueOp) -> bool {
-        matches!(op, KeyValueOp::Get(_))
+        matches!(op, KeyValueOp::Get(_) | KeyValueOp::Differs(_))
     }
 
     fn overwrites(&self, op: &KeyValueOp) -> bool {
@@ -130,6 +152,8 @@ pub(crate) struct KeyValues {
     /// The observed strings. `found` caches them in sorted order.
     finds: FxHashSet<StringId>,
     found: OnceLock<Arc<[Arc<str>]>>,
+    has_counters: bool,
+    failed_cas_informs: bool,
 }
 
 const EMPTY: StringId = 0;
@@ -143,6 +167,8 @@ impl KeyValues {
             init: EMPTY,
             finds: FxHashSet::default(),
             found: OnceLock::new(),
+            has_counters: false,
+            failed_cas_informs: params.failed_cas_informs,
         };
         this.init = params.init.as_ref().map_or(EMPTY, |init| this.id(init));
         this
@@ -196,6 +222,7 @@ fn order_as_register(ops: &[Interval<KeyValueOp>], init: StringId) -> Option<Vec
                 RegisterOp::Cas { old, new }
             }
             KeyValueOp::Append(_) | KeyValueOp::Extend { .. } | KeyValueOp::Take => return None,
+            KeyValueOp::Differs(_) | KeyValueOp::Add(..) => return None,
         }))
     };
     let ops: Vec<_> = ops.iter().map(of_register).collect::<Option<_>>()?;
@@ -214,6 +241,7 @@ impl Vocabulary for KeyValues {
             init: self.init,
             strings: self.strings.clone(),
             found: self.found().clone(),
+            has_counters: self.has_counters,
         }
     }
 
@@ -225,14 +253,14 @@ impl Vocabulary for KeyValues {
                 KeyValueOp::Append(self.id(&op.value))
             }
             "delete" => KeyValueOp::Put(EMPTY),
+            "increment" | "decrement" | "add-and-get" => {
+                let amount = number_or(op, 1)?;
+                self.has_counters = true;
+                let sign = if op.f == "decrement" { -1 } else { 1 };
+                KeyValueOp::Add(amount.saturating_mul(sign), None)
+            }
             _ => {
-                let Some([old, new]) = op.value.as_items() else {
-                    return Err(OpError::of_value(
-                        op,
-                        "the arguments of a cas are",
-                        "a pair [old new]",
-                    ));
-                };
+                let [old, new] = old_and_new(op)?;
                 let (old, new) = (self.id(old), self.id(new));
                 KeyValueOp::Cas {
                     old: self.find(old),
@@ -272,8 +300,20 @@ impl Vocabulary for KeyValues {
                     whole: self.find(whole),
                 }
             }
+            KeyValueOp::Add(amount, _) if op.f == "add-and-get" => {
+                KeyValueOp::Add(*amount, Some(number(op)?))
+            }
             other => *other,
         }))
+    }
+
+    fn refused(&mut self, call: &KeyValueOp, op: &Op) -> Option<KeyValueOp> {
+        match *call {
+            KeyValueOp::Cas { old, .. } if self.failed_cas_informs && has_compared(op) => {
+                Some(KeyValueOp::Differs(old))
+            }
+            _ => None,
+        }
     }
 
     fn unanswered(&self, call: &KeyValueOp) -> Option<KeyValueOp> {
@@ -309,6 +349,11 @@ impl Vocabulary for KeyValues {
                 format!("append of {} that made {}", text(part), text(whole))
             }
             KeyValueOp::Cas { old, new } => format!("cas from {} to {}", text(old), text(new)),
+            KeyValueOp::Differs(id) => format!("failed cas from {}", text(id)),
+            KeyValueOp::Add(amount, None) => format!("increment by {amount}"),
+            KeyValueOp::Add(amount, Some(total)) => {
+                format!("increment by {amount} that returned {total}")
+            }
         }
     }
 

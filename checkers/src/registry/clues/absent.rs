@@ -114,12 +114,11 @@ impl Clues {
         };
         let this = entry(meaning.name());
         if meaning == Meaning::Absent && self.has_found_nothing() {
-            understood.alternatives.push(Alternative {
-                question: format!("whether {value} means \"nothing\", as nil does in other reads"),
-                this: Choice::Map(this.clone()),
-                other: Choice::Map(entry("value")),
-                is_stricter: true,
-            });
+            understood.alternatives.push(Alternative::stricter(
+                format!("whether {value} means \"nothing\", as nil does in other reads"),
+                Choice::Map(this.clone()),
+                Choice::Map(entry("value")),
+            ));
         }
         // This model takes "" for nothing by itself.
         if word.is_empty() && understood.model.name == "kv" {

@@ -1,0 +1,277 @@
+//! Finds the calls that do not say how they ended, perhaps because their writer leaves out fields
+//! that are false, as Go's `omitempty` does.
+//!
+//! Only a file in which a flag is sometimes true and never false raises that question. The entry
+//! `FUNCTION:=MEANING` of a map answers it for one function.
+
+use super::calls::{Call, Calls};
+use super::functions::{Function, is_zero};
+use super::guesses::Guesses;
+use super::roles::Roles;
+use super::table::{Col, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::map::{Map, Rival};
+use crate::history::Value;
+
+/// The functions that return a value and change the store, so that their failure matters.
+const REMOVALS: [&str; 9] = [
+    "dequeue",
+    "pop",
+    "take",
+    "poll",
+    "consume",
+    "receive",
+    "recv",
+    "drain",
+    "deletemin",
+];
+
+/// What the completion of a call says, besides its flags of success.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Said {
+    Nothing,
+    /// It has an error of which nothing is known.
+    Error,
+    Outcome,
+}
+
+/// The calls of a function that say nothing, and what that may mean.
+struct Silence {
+    /// The field that they lack, if other calls of the function have it.
+    field: Option<Col>,
+    calls: Vec<usize>,
+    this: Meaning,
+    other: Option<Meaning>,
+    /// Whether the other reading is likely enough to withhold `valid`, and not only a violation.
+    is_likely: bool,
+}
+
+struct File<'a> {
+    table: &'a Table,
+    roles: &'a Roles,
+    calls: &'a Calls,
+    said: &'a [Said],
+}
+
+/// Gives each such call its outcome, and adds the other readings to `guesses`.
+pub(super) fn settle(
+    (table, roles): (&Table, &Roles),
+    calls: &mut Calls,
+    said: &[Said],
+    guesses: &mut Guesses,
+) {
+    let mut by_function = vec![Vec::new(); calls.functions.all.len()];
+    for (at, call) in calls.all.iter().enumerate() {
+        by_function[call.f as usize].extend(call.answered.map(|_| at));
+    }
+    for (f, own) in by_function.iter().enumerate() {
+        let file = File {
+            table,
+            roles,
+            calls,
+            said,
+        };
+        let function = &calls.functions.all[f];
+        let asked = table.map.meaning(&function.name, "");
+        let asked = asked.and_then(Meaning::from_name);
+        let Some(silence) = file.silence(function, own, asked.is_some()) else {
+            continue;
+        };
+        if asked.is_none() {
+            guesses.rivals.extend(silence.rivals(table, &function.name));
+        }
+        let meaning = match asked.unwrap_or(silence.this) {
+            Meaning::No => declined(function),
+            meaning => meaning,
+        };
+        for at in silence.calls {
+            if said[at] == Said::Nothing || meaning == Meaning::Fail {
+                calls.all[at].outcome = meaning;
+            }
+        }
+    }
+}
+
+fn is_conditional(function: &Function) -> bool {
+    matches!(function.usage, Usage::Swaps | Usage::Tries)
+}
+
+/// The outcome of a call that answers false.
+fn declined(function: &Function) -> Meaning {
+    match function.usage {
+        Usage::Reads | Usage::Other => Meaning::Fail,
+        Usage::Tries if function.name == "txn" => Meaning::Fail,
+        _ => Meaning::No,
+    }
+}
+
+impl Silence {
+    fn rivals(&self, table: &Table, f: &str) -> Vec<Rival> {
+        let Some(other) = self.other.filter(|_| !self.calls.is_empty()) else {
+            return Vec::new();
+        };
+        let lacked = self.field.map_or("any flag".to_owned(), |at| {
+            format!("`{}`", table.columns[at].path)
+        });
+        let rival = Rival {
+            question: format!("how a `{f}` without {lacked} ended"),
+            this: Map::of_word(f, "", self.this.name()),
+            other: Map::of_word(f, "", other.name()),
+            is_stricter: true,
+        };
+        let [milder, stricter] = rival.both_ways();
+        // An unknown outcome allows all that any other does.
+        let milder = (self.this != Meaning::Info).then_some(milder);
+        milder
+            .into_iter()
+            .chain(self.is_likely.then_some(stricter))
+            .collect()
+    }
+}
+
+impl File<'_> {
+    fn cell(&self, call: usize, column: Col) -> Option<&Value> {
+        let cell = self.table.cell(self.calls.all[call].answered()?, column);
+        cell.filter(|value| value.as_name() != Some(""))
+    }
+
+    fn has_result(&self, call: &Call) -> bool {
+        let columns = self.roles.all(Role::Result).iter();
+        let mut results = columns.filter_map(|at| self.table.whole(call.answered()?, *at));
+        results.any(|result| !is_zero(&result))
+    }
+
+    /// What false means in a flag whose true means success.
+    fn if_false(&self, column: Col) -> Option<Meaning> {
+        let [yes, no] = lexicon::flag(&self.table.columns[column].name)?;
+        (yes == Meaning::Ok).then_some(no)
+    }
+
+    fn is_never_false(&self, column: Col) -> bool {
+        self.table.columns[column].all(|value| *value == Value::Bool(true))
+    }
+
+    /// `own` are the function's calls with a completion. `is_asked` means that the map names it.
+    fn silence(&self, function: &Function, own: &[usize], is_asked: bool) -> Option<Silence> {
+        self.without_success(function, own)
+            .or_else(|| self.without_answer(function, own))
+            .or_else(|| self.without_any(function, own, is_asked))
+    }
+
+    /// Some calls have a flag such as `ok: true`, and others lack it.
+    fn without_success(&self, function: &Function, own: &[usize]) -> Option<Silence> {
+        let is_true = |call, at| self.cell(call, at).and_then(lexicon::truth) == Some(true);
+        let flags = self.roles.all(Role::Status).iter();
+        let mut flags = flags.filter_map(|at| Some((*at, self.if_false(*at)?)));
+        let (at, no) = flags.find(|(at, no)| {
+            let may_all_abort = *no == Meaning::Fail && is_conditional(function);
+            may_all_abort && self.is_never_false(*at) || own.iter().any(|call| is_true(*call, *at))
+        })?;
+        let column = &self.table.columns[at];
+        if self.table.map.meaning(&column.path, "").is_some() {
+            return None;
+        }
+        let (is_open, usage) = (self.is_never_false(at), function.usage);
+        let is_silent = |call: &usize| {
+            let may_have_failed = self.said[*call] == Said::Error && no == Meaning::Fail;
+            let has_answered = self.has_result(&self.calls.all[*call]);
+            self.cell(*call, at).is_none()
+                && (self.said[*call] == Said::Nothing || may_have_failed)
+                && !(has_answered && (usage == Usage::Reads || !is_open))
+        };
+        let other = match usage {
+            _ if !is_open || no == Meaning::Info => None,
+            Usage::Swaps | Usage::Tries if no == Meaning::No => Some(Meaning::No),
+            // In Go, `ok` also says whether a lookup found anything.
+            Usage::Reads if plain(&column.name) == "ok" => Some(Meaning::Absent),
+            Usage::Reads if !REMOVALS.contains(&&*plain(&function.name)) => None,
+            _ => Some(Meaning::Fail),
+        };
+        Some(Silence {
+            field: Some(at),
+            calls: own.iter().copied().filter(is_silent).collect(),
+            // The type of Jepsen's events outranks a flag that is missing.
+            this: if self.roles.are_standard { Meaning::Ok } else { Meaning::Info },
+            other,
+            is_likely: true,
+        })
+    }
+
+    /// Some calls answer true, and others nothing.
+    fn without_answer(&self, function: &Function, own: &[usize]) -> Option<Silence> {
+        if matches!(function.usage, Usage::Reads | Usage::Other) {
+            return None;
+        }
+        let is_shared = self.roles.are_events;
+        let shared = self.roles.all(Role::Value).iter().filter(|_| is_shared);
+        let mut columns = self.roles.all(Role::Result).iter().chain(shared).copied();
+        let successes = || {
+            own.iter()
+                .copied()
+                .filter(|it| self.said[*it] == Said::Nothing)
+        };
+        let at = columns.find(|at| {
+            let mut answers = successes()
+                .filter_map(|call| self.cell(call, *at))
+                .peekable();
+            answers.peek().is_some() && answers.all(|answer| *answer == Value::Bool(true))
+        })?;
+        let is_silent = |call: &usize| {
+            self.cell(*call, at).is_none() && !self.has_result(&self.calls.all[*call])
+        };
+        // A question that is not answered has no other reading.
+        let asks = function.usage == Usage::Asks;
+        Some(Silence {
+            field: Some(at),
+            calls: successes().filter(is_silent).collect(),
+            this: if asks { Meaning::No } else { Meaning::Ok },
+            other: (!asks).then_some(Meaning::No),
+            is_likely: true,
+        })
+    }
+
+    /// No call of a conditional function says whether it was refused, so perhaps all were.
+    fn without_any(&self, function: &Function, own: &[usize], is_asked: bool) -> Option<Silence> {
+        if !is_conditional(function) && !is_asked {
+            return None;
+        }
+        let fields = |roles: &'static [Role]| roles.iter().flat_map(|it| self.roles.all(*it));
+        let has_answered = |call: &usize| {
+            fields(&[Role::Applied]).any(|at| self.cell(*call, *at).is_some())
+                || self.has_result(&self.calls.all[*call])
+        };
+        let is_refusal = |call: &usize| {
+            let has_error = fields(&[Role::Error]).any(|at| self.cell(*call, *at).is_some());
+            matches!(self.calls.all[*call].outcome, Meaning::No | Meaning::Fail) && !has_error
+        };
+        let having = |truth| {
+            let flags = fields(&[Role::Status, Role::Found, Role::Applied, Role::Result]);
+            flags.filter(move |at| self.table.columns[**at].words.contains(&Value::Bool(truth)))
+        };
+        let is_open = function.name != "txn"
+            && having(true).next().is_some()
+            && having(false).next().is_none()
+            && !own
+                .iter()
+                .any(|call| has_answered(call) || is_refusal(call));
+        let is_silent = |call: &usize| self.said[*call] == Said::Nothing && !has_answered(call);
+        (is_open || is_asked).then(|| Silence {
+            field: None,
+            calls: own.iter().copied().filter(is_silent).collect(),
+            this: Meaning::Ok,
+            other: Some(Meaning::No),
+            is_likely: having(true).any(|at| self.suggests_omissions(*at)),
+        })
+    }
+
+    /// Whether a flag that is never false says more than that every read found its key.
+    fn suggests_omissions(&self, column: Col) -> bool {
+        let lacks_it = |(at, call): (usize, &Call)| {
+            self.calls.functions.all[call.f as usize].usage == Usage::Reads
+                && self.said[at] == Said::Nothing
+                && self.cell(at, column).is_none()
+        };
+        self.roles.of(column) != Some(Role::Found)
+            || self.calls.all.iter().enumerate().any(lacks_it)
+    }
+}

@@ -1,0 +1,84 @@
+//! Finds the new total in what the updates of a counter answer.
+
+use std::collections::{BTreeSet, HashMap};
+
+use crate::{Op, OpType, Value};
+
+/// Whether a function of a model changes a counter.
+pub(super) fn counts(f: &str) -> bool {
+    matches!(f, "add" | "increment" | "decrement" | "add-and-get")
+}
+
+/// The function, the argument and the answer of each successful update.
+fn updates(ops: &[Op]) -> Vec<(&str, &Value, &Value)> {
+    let mut asked = HashMap::new();
+    let mut all = Vec::new();
+    for op in ops.iter().filter(|op| counts(&op.f)) {
+        if op.kind == OpType::Invoke {
+            asked.insert(&op.process, &op.value);
+        } else if let Some(argument) = asked.remove(&op.process)
+            && op.kind == OpType::Ok
+        {
+            all.push((&*op.f, argument, &op.value));
+        }
+    }
+    all
+}
+
+/// The functions that answer another number than their amount, and so the new total.
+pub(super) fn answering(ops: &[Op]) -> BTreeSet<&str> {
+    let size = |value: &Value| value.as_int().map(i64::unsigned_abs);
+    let is_other = |(f, argument, answer): &(&str, &Value, &Value)| {
+        *f != "add-and-get" && size(answer).is_some() && size(argument) != size(answer)
+    };
+    let others = updates(ops).into_iter().filter(is_other);
+    others.map(|(f, ..)| f).collect()
+}
+
+/// Answers of the form `[amount total]` or `[total amount]`. Their invocations have the amount,
+/// bare or as `[amount nil]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Pairs {
+    total_at: usize,
+    /// Whether each value follows its key.
+    is_keyed: bool,
+}
+
+impl Pairs {
+    /// `ops` have their keys apart. `is_keyed` means that the history has them in its values.
+    pub fn of(ops: &[Op], is_keyed: bool) -> Option<Pairs> {
+        let updates = updates(ops);
+        let pairs = updates.iter().filter_map(|(_, argument, answer)| {
+            let amount = match (argument, argument.as_items()) {
+                (Value::Nil, _) => 1,
+                (Value::Int(amount), _) | (_, Some([Value::Int(amount), Value::Nil])) => *amount,
+                _ => return None,
+            };
+            let is_amount = |it: &i64| it.unsigned_abs() == amount.unsigned_abs();
+            match answer.as_items()? {
+                [Value::Int(first), Value::Int(second)] => Some([second, first].map(is_amount)),
+                _ => None,
+            }
+        });
+        let fits = pairs.reduce(|all, one| [all[0] && one[0], all[1] && one[1]])?;
+        let total_at = fits.iter().rposition(|fits| *fits)?;
+        Some(Pairs { total_at, is_keyed })
+    }
+
+    /// Leaves only the amount in the invocation of an update, and only the total in its answer.
+    pub fn say(self, op: &mut Op) {
+        let value = match &mut op.value {
+            Value::List(pair) if self.is_keyed && op.key.is_none() && pair.len() == 2 => {
+                &mut pair[1]
+            }
+            value => value,
+        };
+        *value = match value.as_items() {
+            Some([Value::Int(amount), Value::Nil]) => Value::Int(*amount),
+            Some(pair @ [Value::Int(_), Value::Int(_)]) if op.kind == OpType::Ok => {
+                pair[self.total_at].clone()
+            }
+            _ => return,
+        };
+    }
+}
