@@ -107,8 +107,8 @@ pub struct CheckArgs {
     nil_read_is_unknown: bool,
 
     /// Treat a failed compare-and-set as proof that the register did not hold the expected value.
-    /// Use this only if the store gives failed operations the same guarantees as reads [default: check
-    /// both ways if the store reports a mismatch]
+    /// Use this only if the store gives failed operations the same guarantees as reads
+    /// [default: check both ways if the store reports a mismatch]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     failed_cas_informs: Option<bool>,
 
