@@ -220,7 +220,8 @@ fn invariant_checkers_agree_with_jepsen() -> Outcome {
     );
     assert_eq!(
         bounds.findings[0].details,
-        json!({ "lower": 1, "value": 5, "upper": 3, "title": "Counter too high" })
+        json!({ "lower": 1, "value": 5, "upper": 3, "title": "Counter too high",
+                "rests_on": "earlier-updates" })
     );
     Ok(())
 }
