@@ -171,3 +171,13 @@ fn two_guesses_may_decide_a_verdict_only_together() {
         ],
     );
 }
+
+#[test]
+fn increments_that_always_answer_their_amount_may_only_repeat_it() {
+    let incr = |amount| format!(r#""op":"incr","value":{amount},"result":{amount}"#);
+    let history = calls(&[&incr(2), &incr(5), &incr(1), r#""op":"get","result":8"#]);
+    settles(
+        &history,
+        ["--map 'void=incr'", "--map 'f:incr=add-and-get'"],
+    );
+}

@@ -170,7 +170,7 @@ impl Layout {
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
             guesses.notes.extend(
                 habits
-                    .has_numbers
+                    .may_answer_totals()
                     .then(|| function.with_total(&table.map))
                     .flatten(),
             );

@@ -24,13 +24,23 @@ pub(super) struct Habits {
     has_result_field: bool,
     /// Whether any result is neither zero nor an empty string.
     has_results: bool,
-    /// Whether any result is a number other than zero.
-    pub has_numbers: bool,
+    /// How many results are a number other than zero, and how many of these equal their amount.
+    numbers: usize,
+    echoes: usize,
     /// Whether it is a write that answers with values of the store. The registry then finds out
     /// what they mean.
     answers_values: bool,
     /// The flags that answer its calls. Other functions may leave the same flags at false.
     flags: Vec<Col>,
+}
+
+/// If at least this many results equal their amounts, and none differs, they may be echoes.
+const ECHOES_MIN: usize = 3;
+
+impl Habits {
+    pub fn may_answer_totals(&self) -> bool {
+        self.numbers > self.echoes || (1..ECHOES_MIN).contains(&self.echoes)
+    }
 }
 
 pub(super) struct Data<'a> {
@@ -54,7 +64,11 @@ pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits>
         {
             habits.has_result_field = true;
             habits.has_results |= !is_zero(&result);
-            habits.has_numbers |= result.as_int().is_some_and(|number| number != 0);
+            if let Some(number) = result.as_int().filter(|number| *number != 0) {
+                let amount = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
+                habits.numbers += 1;
+                habits.echoes += usize::from(amount.and_then(Value::as_int).unwrap_or(1) == number);
+            }
         }
         for role in [Role::Found, Role::Applied] {
             for column in roles.all(role) {
@@ -109,7 +123,7 @@ impl Data<'_> {
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let functions = self.functions.iter().zip(self.habits);
         let open = functions.filter(|(function, habits)| {
-            let adds = ["add", "inc", "increment"].contains(&&*function.name);
+            let adds = ["add", "inc", "incr", "incrby", "increment"].contains(&&*function.name);
             adds && habits.has_results && !self.table.map.is_void(&function.name)
         });
         open.map(|(Function { name, .. }, _)| Rival {
