@@ -182,10 +182,8 @@ def check_changes() -> None:
 
 def check_files() -> None:
     """The known findings travel with the job, and a plan that the image lacks is named."""
-    Path("known.toml").write_text("[[known]]\nsymptoms = ['wrong-total', 'negative-balance']\nwhy = 'planted'")
-    code = gate(BROKEN, "--known=known.toml", "--results-dir=here").wait()
-    finish(gate(BROKEN, *ON, "--known=known.toml"), code)
-    assert code != 4 and "failed" not in objects("jobs")[0]["status"]
+    Path("known.toml").write_text("[[known]]\nsymptoms = ['wrong-total']\nfaults = []\nwhy = 'planted'")
+    assert_findings_arrived(finish(gate(BROKEN, *ON, "--known=known.toml", "--keep"), 0))
     Path("plan.json").write_text(finish(start("plan", "--time-limit=1s"), 0))
     finish(gate("[[case]]\nplan = 'plan.json'", *ON), 254, "plan.json: cannot open it")
 

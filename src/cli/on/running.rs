@@ -152,8 +152,8 @@ impl<'a> Running<'a> {
         );
     }
 
-    /// The exit code, given that of the results. A job does not pass for another build. Nor does one
-    /// without a fixed number of runs, unless the results of every shard have arrived.
+    /// The exit code, given that of the results. A job does not pass for another build. Nor does
+    /// one without a fixed number of runs, unless the results of every shard have arrived.
     pub fn exit(&self, of_results: Exit, is_open_ended: bool) -> CommandResult {
         let problem = match self.has_same_build() {
             true => self.lacking_results().filter(|_| is_open_ended),
