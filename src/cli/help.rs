@@ -95,7 +95,8 @@ const OPTIONS: [(&str, &str); 8] = [
     ),
     (
         "Where to run",
-        "virtual kernel-seed real-time network-mode on print workers cpus memory worker-image sbatch privileged claim image ids",
+        "virtual kernel-seed real-time network-mode on print workers cpus memory deadline \
+         worker-image worker-user sbatch privileged claim image ids",
     ),
     (
         "Look inside a virtual run",
