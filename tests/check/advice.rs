@@ -1,7 +1,7 @@
 //! If two readings of a file disagree, the verdict is `unknown`, and each option that it names gives
 //! the verdict that it says.
 
-use super::{calls, check, events};
+use super::{calls, check, events, expect};
 
 /// The arguments in a text such as `--init 0 --map 'a=b'`.
 fn arguments(options: &str) -> Vec<&str> {
@@ -179,5 +179,131 @@ fn increments_that_always_answer_their_amount_may_only_repeat_it() {
     settles(
         &history,
         ["--map 'void=incr'", "--map 'f:incr=add-and-get'"],
+    );
+}
+
+/// A transaction that commits, one with this ending, and a read of what the second wrote.
+fn read_after(ending: &str) -> String {
+    calls(&[
+        r#""value":[["w","k",1]],"committed":true"#,
+        &format!(r#""value":[["w","k",2]],{ending}"#),
+        r#""value":[["r","k",2]],"committed":true"#,
+    ])
+}
+
+#[test]
+fn the_entry_for_a_missing_flag_spares_an_error_that_is_no_refusal() {
+    let history = read_after(r#""error":"link is down""#);
+    expect(&[], &history, 0, "valid");
+    expect(&["--map", "txn:=fail"], &history, 0, "valid");
+    expect(
+        &["--map", "error:link is down=fail"],
+        &history,
+        1,
+        "Dirty read",
+    );
+}
+
+#[test]
+fn a_failure_is_definite_only_if_its_error_is_a_refusal() {
+    for (error, name) in [
+        (r#""link is down""#, "link is down"),
+        (r#"{"id":7,"text":"new leader"}"#, "*new leader*"),
+    ] {
+        let [info, fail] = ["info", "fail"].map(|it| format!("--map 'error:{name}={it}'"));
+        let history = read_after(&format!(r#""committed":false,"err":{error}"#));
+        settles(&history, [&info, &fail]);
+    }
+    for definite in [
+        r#""committed":false"#,
+        r#""committed":false,"error":"deadlock detected""#,
+        r#""committed":false,"aborted":true,"error":"link is down""#,
+    ] {
+        expect(&[], &read_after(definite), 1, "Dirty read");
+    }
+    let jepsens = events(&[(0, "write", "1", "1"), (1, "read", "null", "1")]);
+    let failed = r#""fail","error":"link is down","process":0"#;
+    expect(
+        &[],
+        &jepsens.replace(r#""ok","process":0"#, failed),
+        1,
+        "Dirty read",
+    );
+}
+
+#[test]
+fn an_error_that_reads_like_a_refusal_is_checked_both_ways() {
+    let history = |ending: &str, last| calls(&[PUT, &format!("{CAS},{ending}"), last]);
+    for (ending, entry) in [
+        (r#""error":"conflict""#, "error:conflict"),
+        (
+            r#""error":{"code":409,"message":"Conflict"}"#,
+            "error:*conflict*",
+        ),
+        (r#""result":{"Ok":{"Err":"a"}}"#, "result.Ok.Err:*"),
+    ] {
+        let [info, fail] = ["info", "fail"].map(|it| format!("--map '{entry}={it}'"));
+        settles(&history(ending, GET_B), [&info, &fail]);
+        expect(&[], &history(ending, GET_A), 0, "valid");
+    }
+    for unknown in [
+        r#""error":"connection aborted""#,
+        r#""error":"conflict","unknown":true"#,
+    ] {
+        expect(&[], &history(unknown, GET_B), 0, "valid");
+    }
+    let variant = history(r#""error":{"Mismatch":{"current":"a"}}"#, GET_B);
+    expect(&[], &variant, 1, "Dirty read");
+    expect(&["--map", "error:*Mismatch*=info"], &variant, 0, "valid");
+}
+
+#[test]
+fn a_value_that_is_left_out_may_be_zero() {
+    let [one, found_one] = [
+        r#""op":"put","value":1"#,
+        r#""op":"get","result":1,"found":true"#,
+    ];
+    let [bare, found, absent] = [
+        r#""op":"put""#,
+        r#""op":"get","found":true"#,
+        r#""op":"get""#,
+    ];
+    let zero = r#""op":"put","value":0"#;
+    expect(
+        &[],
+        &calls(&[zero, found, one, found_one]),
+        0,
+        "leaves out the value 0",
+    );
+    expect(&[], &calls(&[one, found_one, bare, found]), 0, "valid");
+    expect(
+        &[],
+        &calls(&[one, found_one, bare, found, absent]),
+        1,
+        "VIOLATION",
+    );
+    let [as_nil, as_zero] = ["--map 'value:=nil'", "--map 'value:=zero'"];
+    settles(&calls(&[one, found_one, bare, absent]), [as_nil, as_zero]);
+    let counter = |total| {
+        let get = format!(r#""op":"get","result":{total}"#);
+        calls(&[r#""op":"incr","value":2"#, r#""op":"incr""#, &get])
+    };
+    settles(&counter(2), [as_zero, as_nil]);
+    expect(&[], &counter(3), 0, "valid");
+    let create = r#""op":"cas","value":1"#;
+    let swap = r#""op":"cas","old":1,"value":2"#;
+    expect(
+        &[],
+        &calls(&[create, swap, r#""op":"get","result":2"#]),
+        0,
+        "valid",
+    );
+    expect(&[], &calls(&[create, swap, create]), 1, "VIOLATION");
+    let only_creates = calls(&[create, found_one]);
+    expect(&[], &only_creates, 254, "--map 'old:=nil'");
+    expect(&["--map", "old:=nil,cas:=ok"], &only_creates, 0, "valid");
+    settles(
+        &calls(&[absent, zero, create, swap]),
+        ["--map 'old:=zero'", "--map 'old:=nil'"],
     );
 }

@@ -237,9 +237,16 @@ fn an_error_that_is_named_after_its_call_is_no_value() {
             [r#""Get""#, &format!(r#"{{"GetOk":{got}}}"#)],
         ])
     };
-    for reason in [r#""lost""#, r#""rejected""#, "409", "null", r#"{"code":1}"#] {
+    // A read of a value that may have been refused leaves the verdict open.
+    for (reason, if_read) in [
+        (r#""lost""#, 0),
+        (r#""rejected""#, 2),
+        ("409", 2),
+        ("null", 0),
+        (r#"{"code":1}"#, 0),
+    ] {
         let put = format!(r#"{{"PutErr":{reason}}}"#);
-        for (got, exit) in [("3", 0), ("4", 0), ("5", 1)] {
+        for (got, exit) in [("3", 0), ("4", if_read), ("5", 1)] {
             expect(&[], &history(&put, got), exit, "");
         }
     }

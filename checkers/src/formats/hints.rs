@@ -1,8 +1,11 @@
 //! What the free text of an error may mean. A hint never decides a verdict: it only says which
 //! other reading is worth a check.
 
+mod unclear;
+
 use super::lexicon::{Meaning, Role, words};
 use crate::history::Value;
+pub(crate) use unclear::Unclear;
 
 const ABSENCES: &str = "not found,notfound,404,nil,null,none,missing,absent,no such,not exist,\
                         t exist,not exists,nonexistent,non existent,not present,not set,unset,\
@@ -21,6 +24,9 @@ const LOST_ANSWERS: &str = "timeout,timed out,timedout,time out,etimedout,deadli
 const MISMATCHES: &str = "mismatch,mismatched,cas failed,casfailed,compare failed,\
                           comparison failed,precondition failed,preconditionfailed,\
                           condition failed,conditional check failed,not match,t match,declined,412";
+const REFUSALS: &str = "conflict,conflicts,deadlock,serialize,serialization,aborted,abort,\
+                        rolled back,rolledback,rejected,refused,denied,precondition,constraint,\
+                        duplicate,already exists,quota,409,40001";
 
 /// The first words of an error, in lower case, each between spaces.
 pub(crate) struct ErrorText(String);
@@ -40,7 +46,16 @@ impl ErrorText {
             _ if self.0.len() >= ErrorText::CHARS_MAX => {}
             Value::Int(code) => self.0 += &format!("{code} "),
             Value::List(items) => items.iter().for_each(|item| self.add(item)),
-            Value::Map(members) => members.iter().for_each(|(_, value)| self.add(value)),
+            Value::Map(members) => {
+                for (name, value) in members {
+                    // The name of a variant, or of a flag that is set, is part of the message.
+                    let is_variant = members.len() == 1 && *value != Value::Bool(false);
+                    if is_variant || *value == Value::Bool(true) {
+                        self.add(name);
+                    }
+                    self.add(value);
+                }
+            }
             Value::Tagged(_, inside) => self.add(inside),
             other => {
                 let text = other.as_name().unwrap_or_default().chars();
@@ -72,11 +87,36 @@ impl ErrorText {
         self.first_of(LOST_ANSWERS)
     }
 
+    /// The words by which the error says that the store answered, and turned the call down.
+    pub fn refusal(&self) -> Option<&'static str> {
+        let phrase = self
+            .first_of(MISMATCHES)
+            .or_else(|| self.first_of(REFUSALS))?;
+        // A number beside such words may be a stored value.
+        let is_lost = self.lost_answer().is_some_and(|it| !has_digit(it));
+        (!is_lost && self.first_of(SURROUNDINGS).is_none()).then_some(phrase)
+    }
+
+    /// The words that the error probably shares with others of its kind: its longest phrase
+    /// without a number, or else its beginning.
+    pub fn gist(&self) -> Option<String> {
+        const WORDS_MAX: usize = 8;
+        let words = Vec::from_iter(self.0.split_whitespace());
+        let phrases = words.split(|word| has_digit(word));
+        let longest = phrases.filter(|it| it.len() > 1).max_by_key(|it| it.len());
+        let phrase = longest.unwrap_or(&words);
+        (!phrase.is_empty()).then(|| phrase[..phrase.len().min(WORDS_MAX)].join(" "))
+    }
+
     /// Whether the text says that a compare-and-set met another value than it expected.
     pub fn is_mismatch(&self) -> bool {
         let is_about_more = self.first_of(SURROUNDINGS).is_some() || self.has("term");
         self.first_of(MISMATCHES).is_some() && !is_about_more
     }
+}
+
+fn has_digit(word: &str) -> bool {
+    word.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 /// Whether an error is like `[:stale 4]`, `{:current 4}` or `expected 3, but had 4`.

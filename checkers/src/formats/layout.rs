@@ -10,6 +10,7 @@ mod calls;
 mod clock;
 mod damaged;
 mod data;
+mod failures;
 mod functions;
 mod guesses;
 mod leftovers;
@@ -23,6 +24,7 @@ mod spans;
 mod table;
 mod versions;
 mod wrapper;
+mod zeros;
 
 pub(super) use guesses::Guesses;
 pub(super) use refusal::Refusal;
@@ -45,6 +47,7 @@ use refusal::Settled;
 use roles::Roles;
 use sequence::{Event, Sequence};
 use table::{Part, Row, Table};
+use zeros::Zeros;
 
 /// Collects the records of a file.
 pub(super) struct Records {
@@ -140,6 +143,7 @@ pub(super) struct Layout {
     roles: Roles,
     calls: Calls,
     habits: Vec<Habits>,
+    zeros: Zeros,
     clock: Clock,
     events: Sequence,
 }
@@ -177,6 +181,7 @@ impl Layout {
         }
         let mut layout = Layout {
             habits,
+            zeros: Zeros::default(),
             events: Sequence::of(&table, &roles, &clock, &mut calls)?,
             table,
             roles,
@@ -189,6 +194,7 @@ impl Layout {
         guesses
             .rivals
             .extend(rivals.into_iter().chain(layout.data().rivals()));
+        layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
         layout.describe(guesses);
         Ok(layout)
     }
@@ -301,13 +307,16 @@ impl Layout {
         let row = call.answered().filter(|_| is_end).or(call.asked());
         let row = row.unwrap_or_default();
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
-        let argument = data.argument(&call)?;
+        let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
         let removes = ["delete", "del", "remove"].contains(&&*function.name);
         let found = data.found_by_refusal(&call);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
             _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),
-            Meaning::Ok => (OpType::Ok, data.result(&call, &argument)?),
+            Meaning::Ok => {
+                let result = data.result(&call, &argument)?;
+                (OpType::Ok, self.zeros.in_result(&data, &call, result))
+            }
             Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
             Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),
             Meaning::Absent | Meaning::Fail => (OpType::Fail, argument),
@@ -331,20 +340,11 @@ impl Layout {
             key: data.key(&call)?,
             // An error would leave open whether the store has compared the value.
             error: (matches!(kind, OpType::Fail | OpType::Info) && call.outcome != Meaning::No)
-                .then(|| self.error(row))
+                .then(|| failures::error_of(fields, row).map(|(_, error)| error.clone()))
                 .flatten(),
             ..Op::default()
         };
         Ok((row, op))
-    }
-
-    /// The error of a record, or else the message beside its status.
-    fn error(&self, row: Row) -> Option<Value> {
-        let ignored = self.roles.all(Role::Ignore).iter();
-        let messages = ignored.filter(|at| lexicon::is_message(&self.table.columns[**at].name));
-        let fields = self.roles.all(Role::Error).iter().chain(messages);
-        let mut errors = fields.filter_map(|at| self.table.cell(row, *at));
-        errors.find(|error| !lexicon::is_no_error(error)).cloned()
     }
 
     fn other(&self, row: Row) -> Op {

@@ -49,8 +49,12 @@ pub(crate) fn make_pair(op: &mut Op) {
     }
 }
 
-/// What to do about arguments that are some other object, as the end of a sentence.
+/// What to do about arguments that are one value or some other object, as the end of a sentence.
 pub(crate) fn advice(object: &Value) -> String {
+    if matches!(object, Value::Int(_) | Value::Str(_) | Value::Bool(_)) {
+        let [nil, zero] = ["nil", "zero"].map(|it| Map::of_word("old", "", it).option());
+        return format!("; if the old value is left out, say what it is with {nil} or {zero}");
+    }
     let Value::Map(members) = object else {
         return String::new();
     };

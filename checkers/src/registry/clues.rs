@@ -146,7 +146,11 @@ impl Clues {
     fn error(&mut self, op: &Op, error: &Value) {
         // The clients of Jepsen and of faultbench have keywords and lists as errors, and their
         // tests do not judge a refusal.
-        if !self.has_refused_swap && op.kind == OpType::Fail && matches!(error, Value::Str(_)) {
+        let is_foreign = match error {
+            Value::Map(members) => matches!(members.first(), Some((Value::Str(_), _))),
+            error => matches!(error, Value::Str(_)),
+        };
+        if !self.has_refused_swap && op.kind == OpType::Fail && is_foreign {
             self.swap_failed(op, !is_read(&op.f) && ErrorText::of(error).is_mismatch());
         }
         match is_absence(op) {

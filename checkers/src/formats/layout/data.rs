@@ -134,7 +134,7 @@ impl Data<'_> {
         })
     }
 
-    fn usage(&self, call: &Call) -> Usage {
+    pub fn usage(&self, call: &Call) -> Usage {
         self.functions[call.f as usize].usage
     }
 
@@ -244,8 +244,12 @@ impl Data<'_> {
             self.value(Some(row), Role::New)?,
         );
         let is_transfer = self.functions[call.f as usize].name == "transfer";
+        // A compare-and-set without the old value that others have expects an absent key.
+        let knows_old = self.roles.has(Role::Old) || self.table.map.meaning("old", "").is_some();
+        let is_new_alone =
+            knows_old && matches!(value, Some(Value::Int(_) | Value::Str(_) | Value::Bool(_)));
         Ok(match (self.usage(call), old, new, value) {
-            (Usage::Swaps, None, None, value) => value.unwrap_or_default(),
+            (Usage::Swaps, None, None, value) if !is_new_alone => value.unwrap_or_default(),
             (Usage::Swaps, .., Some(Value::List(pair))) if self.roles.are_standard => {
                 Value::List(pair)
             }
@@ -382,7 +386,7 @@ impl Data<'_> {
     }
 
     /// The flag that answers a call, if its function has one.
-    fn flag(&self, call: &Call) -> Option<bool> {
+    pub fn flag(&self, call: &Call) -> Option<bool> {
         let column = self.habits[call.f as usize].flags.first()?;
         let cell = self.table.cell(call.answered()?, *column);
         Some(cell.and_then(lexicon::truth).unwrap_or(false))

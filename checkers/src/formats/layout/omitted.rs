@@ -30,9 +30,12 @@ const REMOVALS: [&str; 9] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Said {
     Nothing,
-    /// It has an error of which nothing is known.
-    Error,
+    /// It has an error that reads like a refusal. Any other error may be a lost response, so a
+    /// missing flag adds nothing to it.
+    Refusal,
     Outcome,
+    /// The entry for its missing flag decides its outcome.
+    Omission,
 }
 
 /// The calls of a function that say nothing, and what that may mean.
@@ -57,7 +60,7 @@ struct File<'a> {
 pub(super) fn settle(
     (table, roles): (&Table, &Roles),
     calls: &mut Calls,
-    said: &[Said],
+    said: &mut [Said],
     guesses: &mut Guesses,
 ) {
     let mut by_function = vec![Vec::new(); calls.functions.all.len()];
@@ -88,8 +91,15 @@ pub(super) fn settle(
             if said[at] == Said::Nothing || meaning == Meaning::Fail {
                 calls.all[at].outcome = meaning;
             }
+            said[at] = Said::Omission;
         }
     }
+}
+
+/// Whether it matters that a call of this function had no effect.
+pub(super) fn changes_store(function: &Function) -> bool {
+    !matches!(function.usage, Usage::Reads | Usage::Asks)
+        || REMOVALS.contains(&&*plain(&function.name))
 }
 
 fn is_conditional(function: &Function) -> bool {
@@ -173,7 +183,7 @@ impl File<'_> {
         }
         let (is_open, usage) = (self.is_never_false(at), function.usage);
         let is_silent = |call: &usize| {
-            let may_have_failed = self.said[*call] == Said::Error && no == Meaning::Fail;
+            let may_have_failed = self.said[*call] == Said::Refusal && no == Meaning::Fail;
             let has_answered = self.has_result(&self.calls.all[*call]);
             self.cell(*call, at).is_none()
                 && (self.said[*call] == Said::Nothing || may_have_failed)
@@ -184,7 +194,7 @@ impl File<'_> {
             Usage::Swaps | Usage::Tries if no == Meaning::No => Some(Meaning::No),
             // In Go, `ok` also says whether a lookup found anything.
             Usage::Reads if plain(&column.name) == "ok" => Some(Meaning::Absent),
-            Usage::Reads if !REMOVALS.contains(&&*plain(&function.name)) => None,
+            Usage::Reads if !changes_store(function) => None,
             _ => Some(Meaning::Fail),
         };
         Some(Silence {

@@ -7,6 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::{Call, Calls};
 use super::clock::Clock;
+use super::failures;
 use super::functions::{Function, is_zero};
 use super::guesses::Guesses;
 use super::omitted::{self, Said};
@@ -45,7 +46,10 @@ pub(super) fn decide(
             (call.outcome, *said) = clues.outcome(call, row)?;
         }
     }
-    omitted::settle((table, roles), calls, &said, guesses);
+    omitted::settle((table, roles), calls, &mut said, guesses);
+    guesses
+        .rivals
+        .extend(failures::rivals((table, roles), calls, &said));
     Ok(())
 }
 
@@ -133,7 +137,7 @@ impl Clues<'_> {
         let (table, roles) = (self.table, self.roles);
         let usage = self.functions[call.f as usize].usage;
         let mut worst = call.outcome;
-        let mut has_error = false;
+        let (mut has_error, mut is_refused) = (false, true);
         for column in roles.all(Role::Error) {
             let is_ours = roles.are_standard && table.columns[*column].path == "error";
             let Some(error) = table.cell(row, *column).filter(|_| !is_ours) else {
@@ -142,7 +146,10 @@ impl Clues<'_> {
             match self.meaning(*column, error) {
                 Some(meaning) => worst = worst.max(meaning),
                 None if plain(&word_of(error)).contains("time") => worst = worst.max(Meaning::Info),
-                None => has_error = true,
+                None => match ErrorText::of(error).refusal() {
+                    Some(_) if swaps::is_refusal(error) => worst = worst.max(Meaning::Fail),
+                    refusal => (has_error, is_refused) = (true, is_refused && refusal.is_some()),
+                },
             }
         }
         for column in roles.all(Role::Result) {
@@ -166,8 +173,8 @@ impl Clues<'_> {
         }
         let may_decline = matches!(usage, Usage::Reads | Usage::Swaps | Usage::Tries);
         let said = match worst {
-            Meaning::Ok if has_error => Said::Error,
-            Meaning::Ok if self.has_end(row) => Said::Nothing,
+            Meaning::Ok if has_error && is_refused => Said::Refusal,
+            Meaning::Ok if !has_error && self.has_end(row) => Said::Nothing,
             _ => Said::Outcome,
         };
         let outcome = match worst {

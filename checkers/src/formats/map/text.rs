@@ -15,12 +15,16 @@ const OTHERS: [&str; 10] = [
 impl Map {
     fn add_entry(&mut self, name: &str, word: Option<&str>, value: &str) -> Result<(), String> {
         let one_of = |names: &[&str]| format!("expected one of {}", names.join(", "));
+        let is_filler = matches!(value, "zero" | "nil");
         match (name, word, value) {
             (.., "") => return Err("expected something after the `=`".to_owned()),
             // `value` says that a result is just what it is.
             ("result", Some(word), "value") => self.add(&Map::of_word(name, word, value)),
             ("result" | "error", Some(_), _) if Meaning::from_name(value).is_none() => {
                 return Err(one_of(&Meaning::NAMES.map(|(_, name)| name)));
+            }
+            ("value" | "old", Some(""), _) if !is_filler && Meaning::from_name(value).is_none() => {
+                return Err(one_of(&["zero", "nil"]));
             }
             (field, Some(word), _) => self.add(&Map::of_word(field, word, value)),
             ("records", ..) => self.records.push(value.to_owned()),
@@ -169,6 +173,7 @@ mod tests {
         for (text, expected) in [
             ("key", "`key`: expected ROLE=FIELD"),
             ("f=op,who=client", "`who=client`: before the `=`, expected"),
+            ("value:=0", "expected one of zero, nil"),
             ("unit=h", "expected one of s, ms, us, ns"),
             ("result:x=nothing", "expected one of ok, no, fail"),
         ] {

@@ -1,0 +1,124 @@
+//! Finds the errors that leave open whether a call took effect.
+//!
+//! Many clients write `failed` for every error, also for one that only lost the response. Others
+//! write nothing but the error, also if the store refused the call. Jepsen's events tell them
+//! apart.
+
+use std::collections::BTreeSet;
+
+use super::calls::Calls;
+use super::omitted::{Said, changes_store};
+use super::roles::Roles;
+use super::table::{Col, Row, Table};
+use crate::formats::hints::{ErrorText, Unclear};
+use crate::formats::lexicon::{self, Meaning, Role, plain};
+use crate::formats::map::{ANY, Map, Rival, word_of};
+use crate::history::Value;
+
+/// The error of a record, or else the message beside its status, with its field.
+pub(super) fn error_of<'t>(
+    (table, roles): (&'t Table, &Roles),
+    row: Row,
+) -> Option<(Col, &'t Value)> {
+    // A message has no role until the leftovers are settled.
+    let is_message = |(at, _): &(Col, &Value)| {
+        roles.of(*at).is_none_or(|role| role == Role::Ignore)
+            && lexicon::is_message(&table.columns[*at].name)
+    };
+    let errors = roles.all(Role::Error).iter().copied();
+    let fields = errors.chain(table.cells(row).filter(is_message).map(|(at, _)| at));
+    let mut errors = fields.filter_map(|at| Some((at, table.cell(row, at)?)));
+    errors.find(|(_, error)| !lexicon::is_no_error(error))
+}
+
+/// The readings in which a failure took effect, and in which an error had none.
+pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Said]) -> Vec<Rival> {
+    if roles.are_standard {
+        return Vec::new();
+    }
+    let (mut failures, mut refusals) = (Unclear::default(), Unclear::default());
+    let mut answers = BTreeSet::new();
+    for (call, said) in calls.all.iter().zip(said) {
+        let is_open = matches!(call.outcome, Meaning::Fail | Meaning::Info)
+            && *said != Said::Omission
+            && changes_store(&calls.functions.all[call.f as usize]);
+        let row = call.answered().filter(|_| is_open);
+        let Some((row, (at, error))) = row.zip(row.and_then(|it| error_of((table, roles), it)))
+        else {
+            continue;
+        };
+        if table.map.explains(error) || is_stated((table, roles), row, call.outcome) {
+            continue;
+        }
+        match call.outcome {
+            Meaning::Fail if meaning_of(error) == Some(Meaning::Fail) => {}
+            Meaning::Fail => failures.see(error, unknown_cause),
+            _ if is_answer(table, at) => {
+                answers.insert(&table.columns[at].path);
+            }
+            _ => refusals.see(error, ErrorText::refusal),
+        }
+    }
+    let of_errors = |errors: &Unclear, question: &str, [this, other]: [Meaning; 2]| {
+        Some(Rival {
+            question: question.to_owned(),
+            this: errors.entries(&table.map, this)?,
+            other: errors.entries(&table.map, other)?,
+            is_stricter: other == Meaning::Fail,
+        })
+    };
+    let of_field = |path: &String| Rival {
+        question: format!("whether `{path}` means that the store refused the operation"),
+        this: Map::of_word(path, ANY, "info"),
+        other: Map::of_word(path, ANY, "fail"),
+        is_stricter: true,
+    };
+    let failed = "whether an operation that failed with such an error may have taken effect";
+    let refused = "whether an error means that the store refused the operation";
+    let failed = of_errors(&failures, failed, [Meaning::Fail, Meaning::Info]);
+    let refused = of_errors(&refusals, refused, [Meaning::Info, Meaning::Fail]);
+    let of_fields = answers.into_iter().map(of_field);
+    failed.into_iter().chain(refused).chain(of_fields).collect()
+}
+
+/// The words of an error that is no known refusal. The registry asks about known lost responses,
+/// because it does so in every format.
+fn unknown_cause(error: &ErrorText) -> Option<String> {
+    let is_known = error.refusal().or_else(|| error.lost_answer()).is_some();
+    error.gist().filter(|_| !is_known)
+}
+
+fn meaning_of(value: &Value) -> Option<Meaning> {
+    let word = word_of(value);
+    word.parse()
+        .map_or_else(|_| Meaning::of(&word), Meaning::of_code)
+}
+
+/// Whether an error is inside a response, as in Rust's `Ok(Err(current))`.
+fn is_answer(table: &Table, error: Col) -> bool {
+    let mut around = table.lineage(error).skip(1);
+    around.any(|at| plain(&table.columns[at].name) == "ok")
+}
+
+/// Whether the map or a status gives the record this outcome, by a word that says more than that
+/// something went wrong.
+fn is_stated((table, roles): (&Table, &Roles), row: Row, outcome: Meaning) -> bool {
+    const VAGUE: [&str; 5] = ["fail", "failed", "failure", "err", "error"];
+    let is_vague = |word: &str| VAGUE.iter().any(|ending| plain(word).ends_with(ending));
+    let states = |at: Col, value: &Value| {
+        let (column, word) = (&table.columns[at], word_of(value));
+        if let Some(said) = table.map.meaning(&column.path, &word) {
+            return said == outcome.name();
+        }
+        match (lexicon::flag(&column.name), lexicon::truth(value)) {
+            (Some([yes, _]), Some(true)) => yes == outcome && !is_vague(&column.name),
+            (Some([yes, _]), Some(false)) => yes == Meaning::Info && outcome == Meaning::Fail,
+            _ if roles.of(at) == Some(Role::Type) && word == outcome.name() => true,
+            _ if outcome == Meaning::Fail && ErrorText::of(value).refusal().is_some() => true,
+            _ => meaning_of(value) == Some(outcome) && !is_vague(&word),
+        }
+    };
+    let fields = [Role::Type, Role::Status, Role::Result].into_iter();
+    let mut fields = fields.flat_map(|role| roles.all(role));
+    fields.any(|at| table.cell(row, *at).is_some_and(|it| states(*at, it)))
+}

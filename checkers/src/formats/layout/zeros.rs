@@ -1,0 +1,167 @@
+//! Restores the values that a writer leaves out because they are 0, false or "", as Go's
+//! `omitempty` does.
+//!
+//! A read that found its key and has no value shows that the writer does so. Without one, an
+//! argument that is left out is nil, and zero is another reading. The entries `value:=` and `old:=`
+//! of a map say `zero` or `nil`. A field that is null is not left out.
+
+use super::calls::{Call, Calls};
+use super::data::Data;
+use super::guesses::Guesses;
+use super::table::Row;
+use crate::formats::lexicon::{Meaning, Role, Usage, plain};
+use crate::formats::map::{Map, Rival};
+use crate::history::Value;
+
+const ZERO: &str = "zero";
+const NIL: &str = "nil";
+
+/// What stands for the values that are left out. Nil restores nothing.
+#[derive(Debug, Default)]
+pub(super) struct Zeros {
+    value: Value,
+    amount: Value,
+    old: Value,
+}
+
+/// The zero of a value's type.
+fn zero_like(value: &Value) -> Option<Value> {
+    match value {
+        Value::Int(_) => Some(Value::Int(0)),
+        Value::Bool(_) => Some(Value::Bool(false)),
+        Value::Str(_) => Some(Value::str("")),
+        _ => None,
+    }
+}
+
+fn is_zero_of_type(value: &Value) -> bool {
+    zero_like(value).as_ref() == Some(value)
+}
+
+fn entry(role: Role, meaning: &str) -> Map {
+    Map::of_word(role.name(), "", meaning)
+}
+
+impl Data<'_> {
+    fn counts(&self, call: &Call) -> bool {
+        let name = || plain(&self.functions[call.f as usize].name);
+        self.usage(call) == Usage::Updates
+            && ["add", "inc", "dec"]
+                .iter()
+                .any(|it| name().starts_with(it))
+    }
+
+    /// Whether the record has no field with these roles, not even one that is null.
+    fn lacks(&self, row: Option<Row>, roles: &[Role]) -> bool {
+        let has_role = |at| self.roles.of(at).is_some_and(|role| roles.contains(&role));
+        row.is_some_and(|row| !self.table.cells(row).any(|(at, _)| has_role(at)))
+    }
+
+    fn lacks_argument(&self, call: &Call) -> bool {
+        self.lacks(call.asked(), &[Role::Value, Role::New])
+    }
+
+    fn has_found(&self, call: &Call) -> bool {
+        self.usage(call) == Usage::Reads
+            && call.outcome == Meaning::Ok
+            && self.flag(call) == Some(true)
+    }
+
+    fn lacks_result(&self, call: &Call) -> bool {
+        self.has_found(call) && self.lacks(call.answered(), &[Role::Result, Role::Value])
+    }
+
+    /// The value that a call wrote or read.
+    fn stored(&self, call: &Call) -> Option<Value> {
+        let value = match self.usage(call) {
+            Usage::Reads if call.outcome == Meaning::Ok => self.result(call, &Value::Nil).ok(),
+            Usage::Writes => self.argument(call).ok(),
+            Usage::Swaps => self.argument(call).ok()?.as_items()?.last().cloned(),
+            _ => None,
+        };
+        value.filter(|value| !value.is_nil())
+    }
+}
+
+impl Zeros {
+    /// Adds the other readings to `guesses`.
+    pub fn infer(data: &Data, calls: &Calls, guesses: &mut Guesses) -> Zeros {
+        let any = |is_so: &dyn Fn(&Call) -> bool| calls.all.iter().any(is_so);
+        let is_bare = |call: &Call| data.lacks_argument(call) && data.stored(call).is_none();
+        let of_read = any(&|it| data.lacks_result(it) && data.stored(it).is_none());
+        let of_write =
+            any(&|it| matches!(data.usage(it), Usage::Writes | Usage::Swaps) && is_bare(it));
+        let of_amount = any(&|it| data.counts(it) && data.lacks_argument(it))
+            && any(&|it| data.counts(it) && data.argument(it).is_ok_and(|n| n.as_int().is_some()));
+        let of_old = data.roles.has(Role::Old)
+            && any(&|it| data.usage(it) == Usage::Swaps && data.lacks(it.asked(), &[Role::Old]));
+        if !(of_read || of_write || of_amount || of_old) {
+            return Zeros::default();
+        }
+        let stored = || calls.all.iter().filter_map(|call| data.stored(call));
+        let zero = stored().find(is_zero_of_type);
+        let zero = zero.or_else(|| stored().find_map(|value| zero_like(&value)));
+        let zero = zero.unwrap_or_default();
+        let shows_zero =
+            |it: &Call| data.has_found(it) && data.stored(it).is_some_and(|v| is_zero_of_type(&v));
+        let is_shown = of_read && !zero.is_nil() && !any(&shows_zero);
+        let [value, old] = [Role::Value, Role::Old].map(|it| data.table.map.meaning(it.name(), ""));
+        let mut offer = |role, what: &str, is_stricter| {
+            guesses.rivals.push(Rival {
+                question: format!("whether {what} that is left out is zero"),
+                this: entry(role, NIL),
+                other: entry(role, ZERO),
+                is_stricter,
+            });
+        };
+        if of_old && old.is_none() {
+            offer(Role::Old, "an expected value", false);
+        }
+        if of_amount && value.is_none() {
+            offer(Role::Value, "an amount", false);
+        }
+        if of_write && value.is_none() && !is_shown && any(&|it| data.has_found(it)) {
+            offer(Role::Value, "a written value", true);
+        }
+        if is_shown && value.is_none() {
+            guesses.notes.push(format!(
+                "a file that leaves out the value {zero}, because a read found its key and has no \
+                 value; use {} to override",
+                entry(Role::Value, NIL).option()
+            ));
+        }
+        let only_if = |is_so: bool, zero: &Value| if is_so { zero.clone() } else { Value::Nil };
+        Zeros {
+            value: only_if(value.map_or(is_shown, |it| it == ZERO), &zero),
+            amount: only_if(of_amount && value == Some(ZERO), &Value::Int(0)),
+            old: only_if(old == Some(ZERO), &zero),
+        }
+    }
+
+    /// The argument of a call, with what was left out of it.
+    pub fn in_argument(&self, data: &Data, call: &Call, mut argument: Value) -> Value {
+        let restore = |place: &mut Value, zero: &Value, is_left_out: &dyn Fn() -> bool| {
+            if place.is_nil() && !zero.is_nil() && is_left_out() {
+                place.clone_from(zero);
+            }
+        };
+        let lacks_value = || data.lacks_argument(call);
+        match (data.usage(call), &mut argument) {
+            (Usage::Swaps, Value::List(pair)) if pair.len() == 2 => {
+                restore(&mut pair[0], &self.old, &|| {
+                    data.lacks(call.asked(), &[Role::Old])
+                });
+                restore(&mut pair[1], &self.value, &lacks_value);
+            }
+            (Usage::Writes, value) => restore(value, &self.value, &lacks_value),
+            (_, amount) => restore(amount, &self.amount, &|| data.counts(call) && lacks_value()),
+        }
+        argument
+    }
+
+    /// The result of a call, or the zero that was left out in its place.
+    pub fn in_result(&self, data: &Data, call: &Call, result: Value) -> Value {
+        let is_left_out = result.is_nil() && !self.value.is_nil() && data.lacks_result(call);
+        if is_left_out { self.value.clone() } else { result }
+    }
+}
