@@ -142,9 +142,9 @@ pub(super) fn user(setting: &Setting) -> Option<String> {
 
 /// Becomes `user`, if that is the only way to start a program that refuses to run as root.
 pub(super) fn stop_being_root(user: &str) -> Result<(), String> {
-    match abilities::is_stuck_as_root().map_err(|error| error.to_string())? {
-        true => crate::host::process::become_user(user),
-        false => Ok(()),
+    match abilities::stuck_as_root().map_err(|error| error.to_string())? {
+        Some(remedy) => crate::host::process::become_user(user, &remedy),
+        None => Ok(()),
     }
 }
 

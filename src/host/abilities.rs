@@ -104,13 +104,14 @@ pub fn missing_for_namespaces() -> Result<Option<String>, SandboxError> {
     Ok(trial::isolation().err())
 }
 
-/// Whether we are root, and cannot make a program appear to run as another [`User`]. Fails in a
-/// multi-threaded process.
+/// If we are root and cannot make a program appear to run as another [`User`], what would allow
+/// that. Fails in a multi-threaded process.
 ///
 /// [`User`]: crate::host::process::User
-pub(crate) fn is_stuck_as_root() -> Result<bool, SandboxError> {
+pub(crate) fn stuck_as_root() -> Result<Option<String>, SandboxError> {
     require_single_thread()?;
-    Ok(nix::unistd::geteuid().is_root() && !trial::can_pretend())
+    let is_root = nix::unistd::geteuid().is_root();
+    Ok(is_root.then(trial::pretending).flatten())
 }
 
 /// Probes the host, which takes tens of milliseconds. `store` is the directory for runs and need

@@ -215,13 +215,16 @@ pub(super) fn isolation() -> Result<(), String> {
     )
 }
 
-/// Whether root can make a program appear to run as another user.
-pub(super) fn can_pretend() -> bool {
+/// The remedy, if root cannot make a program appear to run as another user.
+pub(super) fn pretending() -> Option<String> {
     let trial = || {
-        let entered = User::of(1, 1).enter();
-        Ok(entered.map_err(|error| Refused::io("unshare", &error, "no user namespace"))?)
+        let refused = |error: std::io::Error| {
+            let errno = nix::errno::Errno::from_raw(error.raw_os_error().unwrap_or(0));
+            Refused::namespaces("unshare(CLONE_NEWUSER)", errno, "no user namespace")
+        };
+        Ok(User::of(1, 1).enter().map_err(refused)?)
     };
-    in_child(trial).is_ok()
+    in_child(trial).err().map(|it| it.way_round)
 }
 
 /// Starts a no-op program with a fake clock.

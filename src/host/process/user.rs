@@ -66,20 +66,22 @@ fn find(name: &str) -> Result<unistd::User, String> {
 }
 
 /// Turns root into this user for good. The process and its programs keep root's capabilities, and
-/// so their access to root's files. The process must have a single thread.
-pub(crate) fn become_user(name: &str) -> Result<(), String> {
+/// so their access to root's files. The process must have a single thread. `for_namespaces` is the
+/// remedy that would make this unnecessary.
+pub(crate) fn become_user(name: &str, for_namespaces: &str) -> Result<(), String> {
     let user = find(name)?;
     let refused = |errno| Refused {
         way_round: format!(
-            "start faultbench as a plain user, in Docker with `--user {}`",
+            "start faultbench as a plain user, in Docker with `--user {}`, or allow user \
+             namespaces ({for_namespaces})",
             user.uid
         ),
         ..Refused::new(
             "switching users",
             errno,
             &format!(
-                "the target needs the user {name}, and root has neither user namespaces here nor \
-                 the capabilities SETUID, SETGID and SETPCAP"
+                "the target needs the user {name}, and root can neither create a user namespace here \
+                 nor become that user, which takes the capabilities SETUID, SETGID and SETPCAP"
             ),
         )
     };
