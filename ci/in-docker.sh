@@ -37,6 +37,15 @@ workload = "set"
 schedule = "kill:n2 at 1s for 100ms; clock:jump=1h:n1 at 2s for 1s; partition:n3 at 3s for 1s"
 time-limit = "6s"
 
+# PostgreSQL's backends start their own sessions, and overwrite their environment.
+[[case]]
+name = "paused"
+target = "postgres"
+nodes = 1
+workload = "set"
+schedule = "pause at 1s for 1s"
+time-limit = "4s"
+
 [[case]]
 name = "mariadb"
 target = "mariadb"

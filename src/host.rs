@@ -14,6 +14,7 @@
 pub mod abilities;
 mod activities;
 mod bpf;
+mod capabilities;
 mod cgroup;
 pub mod claim;
 pub mod clock;

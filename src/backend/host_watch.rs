@@ -44,8 +44,8 @@ pub(super) struct HostWatch {
 
 impl HostWatch {
     pub fn begin() -> HostWatch {
-        // That one belongs to an earlier run.
-        drop(shortage::take_refused_start());
+        // Those belong to an earlier run.
+        drop(shortage::take_refusals());
         HostWatch {
             before: LimitEvents::so_far(),
         }
@@ -53,22 +53,24 @@ impl HostWatch {
 
     /// What the host has denied the run, and the remedy.
     pub fn failure(self, run: &FinishedRun, plan: &Plan, dir: &RunDir) -> Option<String> {
-        let refused = shortage::take_refused_start().map(|it| it.to_string());
+        let is_intact = run.crashes.is_empty()
+            && run.facts.client_broken.is_none()
+            && run.facts.steps.problems().next().is_none();
+        let refusals = shortage::take_refusals();
+        let refused = refusals
+            .to_harness
+            .or(refusals.to_node.filter(|_| !is_intact));
         refused
-            .or_else(|| self.limit(run))
+            .map(|it| it.to_string())
+            .or_else(|| self.limit().filter(|_| !is_intact))
             .or_else(|| below_virtual_disks(run))
             .or_else(|| space(run, plan, dir))
     }
 
     /// Other programs share the limits, so these explain nothing unless something has broken down.
-    fn limit(&self, run: &FinishedRun) -> Option<String> {
+    fn limit(&self) -> Option<String> {
         let now = LimitEvents::so_far();
-        let is_intact = run.crashes.is_empty()
-            && run.facts.client_broken.is_none()
-            && run.facts.steps.problems().next().is_none();
-        let failure = if is_intact {
-            return None;
-        } else if now.oom_kills > self.before.oom_kills {
+        let failure = if now.oom_kills > self.before.oom_kills {
             "the host ran out of memory, and its kernel killed a process. Raise the container's \
              memory limit, or lower --jobs or --nodes"
         } else if now.refused_forks > self.before.refused_forks {

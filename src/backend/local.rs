@@ -142,6 +142,11 @@ pub(super) fn user(setting: &Setting) -> Option<String> {
 
 /// Becomes `user`, if that is the only way to start a program that refuses to run as root.
 pub(super) fn stop_being_root(user: &str) -> Result<(), String> {
+    if let Some(warning) = crate::host::process::lacks_name(user)
+        && matches!(abilities::missing_for_namespaces(), Ok(Some(_)))
+    {
+        errln!("warning: {warning}");
+    }
     match abilities::stuck_as_root().map_err(|error| error.to_string())? {
         Some(remedy) => crate::host::process::become_user(user, &remedy),
         None => Ok(()),

@@ -59,6 +59,25 @@ pub enum WayIn {
     Join(i32),
 }
 
+impl WayIn {
+    /// The real cause of a failed start. If a container ends while a process joins it, Linux fails
+    /// the fork with ENOMEM, although memory is not short. Call this from outside the container.
+    pub(super) fn cause_of(&self, error: io::Error) -> io::Error {
+        match self {
+            // An ending process loses its mount namespace before its PID namespace is closed.
+            WayIn::Join(pid) => namespace_of(*pid, "mnt").err().unwrap_or(error),
+            WayIn::Create(_) => error,
+        }
+    }
+}
+
+fn namespace_of(pid: i32, name: &str) -> io::Result<File> {
+    File::open(format!("/proc/{pid}/ns/{name}")).map_err(|error| match error.raw_os_error() {
+        Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => error,
+        _ => io::Error::other("the container is not running"),
+    })
+}
+
 impl Inside {
     /// Moves the calling thread into the container. Its next child is a process of the container.
     /// The thread cannot leave again, and cannot start threads.
@@ -85,9 +104,7 @@ impl Inside {
             }
             WayIn::Join(pid) => {
                 for (name, flag) in SHARED {
-                    let namespace = File::open(format!("/proc/{pid}/ns/{name}"));
-                    let gone = |_| io::Error::other("the container is not running");
-                    setns(namespace.map_err(gone)?, flag).map_err(failed("setns"))?;
+                    setns(namespace_of(*pid, name)?, flag).map_err(failed("setns"))?;
                 }
             }
         }
@@ -181,5 +198,30 @@ fn failed<E: Into<io::Error>>(what: &str) -> impl Fn(E) -> io::Error {
     move |error| {
         let error: io::Error = error.into();
         io::Error::new(error.kind(), format!("{what}: {error}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use nix::sys::wait::{Id, WaitPidFlag, waitid};
+    use nix::unistd::Pid;
+
+    use super::*;
+
+    #[test]
+    fn a_container_that_has_ended_is_no_lack_of_memory() {
+        let mut first = Command::new("sleep").arg("1d").spawn().unwrap();
+        let pid = first.id() as i32;
+        let cause = || WayIn::Join(pid).cause_of(io::Error::from_raw_os_error(libc::ENOMEM));
+        let while_running = cause();
+        first.kill().unwrap();
+        let unreaped = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
+        waitid(Id::Pid(Pid::from_raw(pid)), unreaped).unwrap();
+        let after_its_end = cause();
+        first.wait().unwrap();
+        assert_eq!(while_running.raw_os_error(), Some(libc::ENOMEM));
+        assert_eq!(after_its_end.to_string(), "the container is not running");
     }
 }

@@ -1,12 +1,15 @@
 //! Identifies our processes on hosts without namespaces. The mark is an environment variable that
-//! children inherit. A child that starts with a cleared environment has no mark.
+//! children inherit. A child may clear its environment, or overwrite it with its title, so a node's
+//! processes also inherit a unique value of `RLIMIT_LOCKS`, which Linux has not enforced since 2.4.
 
 use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
+use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -25,13 +28,35 @@ pub struct Mark {
     pub value: String,
 }
 
+/// A mark in the form of a soft limit on file locks.
+#[derive(Debug, Clone, Copy)]
+pub struct Limit(u64);
+
+impl Limit {
+    /// Marks this process, unless its hard limit forbids that. This only makes system calls.
+    pub fn set(self) {
+        if let Ok((_, RLIM_INFINITY)) = getrlimit(Resource::RLIMIT_LOCKS) {
+            let _ = setrlimit(Resource::RLIMIT_LOCKS, self.0, RLIM_INFINITY);
+        }
+    }
+
+    /// Whether the process at this /proc path has the mark, whoever its user is.
+    pub fn is_on(self, process: &Path) -> bool {
+        let limits = fs::read_to_string(process.join("limits")).unwrap_or_default();
+        let locks = limits
+            .lines()
+            .find_map(|it| it.strip_prefix("Max file locks"));
+        locks.and_then(|it| it.split_whitespace().next()?.parse().ok()) == Some(self.0)
+    }
+}
+
 fn is_living_child(process: &Path) -> bool {
     let lives = field(process, 0).is_some_and(|state| !matches!(&*state, "Z" | "X"));
     lives && field(process, 1) == Some(std::process::id().to_string())
 }
 
 /// Whether the process is in the session of `leader`. This check finds even a process that has lost
-/// the mark, which can happen when setting the process title overwrites the environment.
+/// its marks.
 pub fn is_in_session(process: &Path, leader: i32) -> bool {
     field(process, 3) == Some(leader.to_string())
 }
@@ -66,6 +91,13 @@ impl Mark {
         let environment = fs::read(process.join("environ")).unwrap_or_default();
         let mut words = environment.split(|byte| *byte == 0);
         words.any(|word| word == wanted.as_bytes())
+    }
+
+    /// The limit that stands for this mark. It is too high to mean anything else.
+    pub fn as_limit(&self) -> Limit {
+        let mut hasher = DefaultHasher::new();
+        self.value.hash(&mut hasher);
+        Limit(hasher.finish() >> 2 | 1 << 62)
     }
 
     /// Kills marked processes until none is left or the timeout expires. A child shows no mark

@@ -27,7 +27,7 @@ pub(super) use resources::own_scheduling;
 pub use spawn::{Spawn, try_clock};
 use tree::{Member, Tree};
 pub use user::User;
-pub(crate) use user::become_user;
+pub(crate) use user::{become_user, lacks_name};
 
 /// How long to wait for a signal to take effect. A thread in uninterruptible sleep, such as during
 /// disk I/O, handles signals only when it wakes.

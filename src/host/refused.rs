@@ -56,7 +56,7 @@ impl Refused {
     }
 
     /// Creates an error for a device that cannot be opened.
-    pub(super) fn device(path: &str, error: &std::io::Error, meaning: &str) -> Refused {
+    pub(in crate::host) fn device(path: &str, error: &std::io::Error, meaning: &str) -> Refused {
         let refused = Refused::io(&format!("open({path})"), error, meaning);
         Refused {
             way_round: Host::own().for_device(path, Errno::from_raw(refused.errno)),

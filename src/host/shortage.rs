@@ -13,7 +13,27 @@ use super::cgroup::Cgroups;
 use super::refused::Refused;
 
 /// A process has one cluster at a time, so this needs no owner.
-static REFUSED_START: Mutex<Option<Refused>> = Mutex::new(None);
+static REFUSALS: Mutex<Refusals> = Mutex::new(Refusals {
+    to_harness: None,
+    to_node: None,
+});
+
+/// The first refusal of each kind.
+#[derive(Debug, Default)]
+pub struct Refusals {
+    /// faultbench could not start or control a process.
+    pub to_harness: Option<Refused>,
+    /// A node could not start a program. It may have done without it.
+    pub to_node: Option<Refused>,
+}
+
+pub(super) fn note(refused: Refused) {
+    REFUSALS.lock().to_harness.get_or_insert(refused);
+}
+
+pub(super) fn note_for_node(refused: Refused) {
+    REFUSALS.lock().to_node.get_or_insert(refused);
+}
 
 /// Keeps the error of a process that could not start, unless the program itself may be the reason.
 pub(super) fn note_failed_start(error: &io::Error) {
@@ -28,14 +48,12 @@ pub(super) fn note_failed_start(error: &io::Error) {
         }
         _ => error.get_ref().and_then(|it| it.downcast_ref()).cloned(),
     };
-    if let Some(refused) = refused {
-        REFUSED_START.lock().get_or_insert(refused);
-    }
+    refused.into_iter().for_each(note);
 }
 
-/// The first refusal since the last call.
-pub fn take_refused_start() -> Option<Refused> {
-    REFUSED_START.lock().take()
+/// The refusals since the last call.
+pub fn take_refusals() -> Refusals {
+    std::mem::take(&mut REFUSALS.lock())
 }
 
 /// What has happened in this process's control groups. A count that cannot be read is zero.

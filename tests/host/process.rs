@@ -19,6 +19,7 @@ pub const TESTS: &[Test] = tests![
     a_daemon_is_paused_and_killed_too => harness::succeeds("daemon", As::Oneself),
     a_daemon_of_a_plain_user_is_paused_and_killed_too => harness::succeeds("daemon", As::PlainUser),
     a_daemon_of_another_user_is_paused_and_killed_too => daemon_of_another_user(),
+    a_daemon_without_its_environment_is_found_without_namespaces => harness::succeeds("unmarked-daemon", As::Oneself),
     a_fork_loop_can_be_paused => harness::succeeds("restless", As::Oneself),
     exit_kills_descendants => harness::succeeds("ends-by-itself", As::Oneself),
     drop_kills_descendants => harness::succeeds("dropped", As::Oneself),
@@ -31,6 +32,11 @@ pub const SCENARIOS: &[Scenario] = &[
     ("daemon", || daemon("setsid")),
     ("daemon-of-another-user", || {
         daemon("setsid setpriv --reuid=65534 --regid=65534 --clear-groups")
+    }),
+    ("unmarked-daemon", || {
+        // SAFETY: a scenario begins with a single thread.
+        unsafe { std::env::set_var("FAULTBENCH_RUN", "has no namespaces") };
+        daemon("setsid env -i")
     }),
     ("restless", restless),
     ("ends-by-itself", ends_by_itself),

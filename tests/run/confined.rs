@@ -10,7 +10,9 @@ use crate::trials::{Outcome, Skipped, Test, skip, tests};
 pub const TESTS: &[Test] = tests![
     doctor_names_a_listener_that_is_taken,
     root_that_cannot_switch_users_does_not_blame_the_store,
+    a_listener_that_is_taken_does_not_blame_the_store,
     [slow]
+    root_that_cannot_trace_does_not_blame_a_store_that_switches_users,
     root_without_user_namespaces_runs_a_server_that_refuses_root,
 ];
 
@@ -48,6 +50,40 @@ fn doctor_names_a_listener_that_is_taken() -> Outcome {
     let last = doctor.stdout.lines().last().unwrap_or_default();
     for words in ["Clock faults", "power cut", "one seccomp listener"] {
         assert!(last.contains(words), "{doctor}");
+    }
+    Ok(())
+}
+
+fn a_listener_that_is_taken_does_not_blame_the_store() -> Outcome {
+    let wrapper = format!("'{THIS_PROGRAM}' {BELOW_A_LISTENER}");
+    let run = ["run", "--network-mode=loopback", "--time-limit=1s"];
+    let run = Lab::new()?.wrapped(&wrapper, &run);
+    assert_eq!(run.code, Some(255), "{run}");
+    assert!(run.stdout.contains("one seccomp listener"), "{run}");
+    Ok(())
+}
+
+fn root_that_cannot_trace_does_not_blame_a_store_that_switches_users() -> Outcome {
+    let lab = with_store()?;
+    let target = r#"
+        nodes = 1
+        port = 8080
+        workloads = ["register"]
+        client.http = "http://{ip}:{port}/kv/{key}"
+        [[process]]
+        command = ["sleep", "1d"]
+        init = ["setpriv", "--reuid=65534", "sh", "-c", "sleep 1d & exec true"]
+    "#;
+    fs::write(lab.path("kv.toml"), target).unwrap();
+    let run = "run kv.toml --time-limit=1s --recovery-deadline=1s";
+    let with_namespaces = format!("{OF_DOCKER},+sys_admin,+net_admin");
+    for (capabilities, faults) in [(OF_DOCKER, "clock"), (&with_namespaces, "pause")] {
+        let run = as_root_with(&lab, capabilities, &format!("{run} --nemesis={faults}"));
+        assert_eq!(run.code, Some(255), "{run}");
+        assert!(
+            run.stdout.contains("ptrace") || run.stdout.contains("PTRACE"),
+            "{run}"
+        );
     }
     Ok(())
 }

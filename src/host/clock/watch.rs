@@ -15,8 +15,10 @@ use super::filter;
 use super::image::Image;
 use super::page::Page;
 use super::shim::PAGE;
+use crate::host::capabilities::Capabilities;
 use crate::host::listener::{self, Call, Installer, Interceptors, Listener};
 use crate::host::refused::Refused;
+use crate::host::shortage;
 
 /// How long to wait for an exec's result before checking whether the process has exited.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -143,12 +145,16 @@ impl Tree {
         }
     }
 
-    /// Sends the first exec's result to `first_program`. Errors of later execs are only logged.
+    /// Sends the first exec's result to `first_program`. Errors of later execs are logged, and
+    /// explain a breakdown if the capability for tracing is missing.
     fn report(&self, what: Result<(), Refused>) {
         if let Err(unheard) = self.first.send(what)
             && let Err(refused) = unheard.0
         {
             tracing::warn!("{refused}");
+            if !Capabilities::may_trace_all() {
+                shortage::note_for_node(refused);
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ use libc::sock_filter;
 use nix::errno::Errno;
 
 use crate::host::bpf::{end, jump, load};
+use crate::host::capabilities::Capabilities;
 use crate::host::files::resolve;
 use crate::host::process::user::User;
 use crate::host::processor::{ARCHITECTURE, OLD_CHOWN_CALLS};
@@ -175,25 +176,14 @@ impl Prepared {
     /// Keeps only the capabilities that an exec would leave.
     pub(super) fn drop_capabilities(&self) -> io::Result<()> {
         let is_root = nix::unistd::geteuid().is_root();
-        let kept = if is_root { self.privileges.capabilities as u32 } else { 0 };
-        // Version 3 for this thread, and its effective, permitted and inheritable sets in halves.
-        let mut header = [0x2008_0522_u32, 0];
-        let mut sets = [0_u32; 6];
-        // SAFETY: both arrays have the layout and the size that capget(2) describes.
-        unsafe {
-            Errno::result(libc::syscall(
-                libc::SYS_capget,
-                &raw mut header,
-                &raw mut sets,
-            ))?;
-            sets = [sets[1] & kept, sets[1] & kept, 0, 0, 0, 0];
-            Errno::result(libc::syscall(
-                libc::SYS_capset,
-                &raw mut header,
-                &raw const sets,
-            ))?;
-        }
-        Ok(())
+        let allowed = if is_root { self.privileges.capabilities } else { 0 };
+        let kept = Capabilities::get()?.permitted & allowed;
+        let sets = Capabilities {
+            effective: kept,
+            permitted: kept,
+            inheritable: 0,
+        };
+        Ok(sets.set()?)
     }
 
     /// Follows [`Self::pretend`].

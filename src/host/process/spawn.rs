@@ -13,7 +13,7 @@ use std::thread;
 use nix::errno::Errno;
 
 use super::log_pipe::LogPipe;
-use super::tree::{Tree, while_switching_users};
+use super::tree::{Entry, Tree, while_switching_users};
 use super::user::User;
 use super::{Process, ProcessError};
 use crate::host::clock::Clock;
@@ -21,7 +21,7 @@ use crate::host::container::{self, Inside, Steps};
 use crate::host::disk::Syncs;
 use crate::host::fabric::Diversion;
 use crate::host::listener::{Installer, Intercepted, Interceptors};
-use crate::host::terminal;
+use crate::host::{shortage, terminal};
 
 /// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
 /// `env` adds or overrides variables.
@@ -133,14 +133,14 @@ impl<'a> Spawn<'a> {
             error,
         };
         let tree = Tree::new()?;
-        if inside.is_some() && tree.namespace().is_none() {
+        if inside.is_some() && tree.mark().is_some() {
             let problem = io::Error::other("a container needs namespaces");
             return Err(cannot_start(problem));
         }
         let steps = inside.map(Inside::steps).transpose();
         let steps = steps.map_err(cannot_start)?;
         let network = self.namespace.map(|fd| fd.as_raw_fd());
-        let common = tree.namespace().map(|fd| fd.as_raw_fd());
+        let entry = tree.entry();
         let interceptors = self.interceptors(inside);
         let watch = self.clock.map(|clock| clock.watch(interceptors.clone()));
         let watch = watch.transpose()?;
@@ -149,7 +149,7 @@ impl<'a> Spawn<'a> {
         let installer = by_watch.or_else(|| intercepted.as_ref().map(Intercepted::installer));
         let user = self.user.clone().filter(|_| inside.is_none());
         let prepare = move || {
-            prepare(network, common, has_terminal)?;
+            prepare(network, &entry, has_terminal)?;
             steps.as_ref().map_or(Ok(()), Steps::while_privileged)?;
             user.as_ref().map_or(Ok(()), User::enter)?;
             installer.as_ref().map_or(Ok(()), Installer::install)?;
@@ -186,9 +186,10 @@ impl<'a> Spawn<'a> {
             // Report a clock error first, because it explains why the exec failed.
             watch.first_program(|| started.as_ref().is_ok_and(has_ended))?;
         }
-        intercepted.map_or(Ok(()), Intercepted::answer_for)?;
+        let answered = intercepted.map_or(Ok(()), Intercepted::answer_for);
+        answered.inspect_err(|refused| shortage::note(refused.clone()))?;
         started
-            .inspect_err(crate::host::shortage::note_failed_start)
+            .inspect_err(shortage::note_failed_start)
             .map_err(cannot_start)
     }
 
@@ -224,10 +225,11 @@ impl<'a> Spawn<'a> {
                 _ => error,
             })
         };
-        thread::scope(|scope| {
+        let started = thread::scope(|scope| {
             let thread = thread::Builder::new().spawn_scoped(scope, work)?;
             thread.join().unwrap_or_else(|panic| resume_unwind(panic))
-        })
+        });
+        started.map_err(|error| inside.way_in.cause_of(error))
     }
 }
 
@@ -257,14 +259,17 @@ fn log(path: Option<&Path>) -> Result<Stdio, ProcessError> {
 }
 
 /// Runs in the child between fork and exec, so it may only make system calls.
-fn prepare(network: Option<RawFd>, common: Option<RawFd>, has_terminal: bool) -> io::Result<()> {
+fn prepare(network: Option<RawFd>, tree: &Entry, has_terminal: bool) -> io::Result<()> {
     // SAFETY: these calls do not access our memory. A bad descriptor only causes an error.
     unsafe {
         if let Some(fd) = network {
             Errno::result(libc::setns(fd, libc::CLONE_NEWNET))?;
         }
-        if let Some(fd) = common {
-            Errno::result(libc::setns(fd, libc::CLONE_NEWUTS))?;
+        match tree {
+            Entry::Namespace(fd) => {
+                Errno::result(libc::setns(*fd, libc::CLONE_NEWUTS)).map(drop)?
+            }
+            Entry::Limit(limit) => limit.set(),
         }
         Errno::result(libc::setsid())?;
         if has_terminal {

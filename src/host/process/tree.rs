@@ -2,12 +2,12 @@
 //!
 //! The root process starts in a new UTS namespace (`uts_namespaces(7)`), which its descendants
 //! inherit. We scan /proc for that namespace. The scan misses only processes that switch to another
-//! UTS namespace, such as containers. Without namespaces, we look for a mark in the environment.
+//! UTS namespace, such as containers. Without namespaces, we look for an inherited mark.
 
 use std::fmt;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,8 +18,10 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::host::mark::{self, Mark};
+use crate::host::capabilities::Capabilities;
+use crate::host::mark::{self, Limit, Mark};
 use crate::host::refused::Refused;
+use crate::host::shortage;
 
 /// How long a scan waits for a process that is switching users.
 const HIDDEN_MS_MAX: usize = 2000;
@@ -45,6 +47,12 @@ pub(super) enum Tree {
     Marked(Mark),
 }
 
+/// What the root process takes on, between fork and exec, to belong to its tree.
+pub(super) enum Entry {
+    Namespace(RawFd),
+    Limit(Limit),
+}
+
 /// A living process of a tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Member {
@@ -66,11 +74,10 @@ impl Tree {
         made.expect("creating a namespace does not panic")
     }
 
-    /// The namespace to start the root process in.
-    pub(super) fn namespace(&self) -> Option<BorrowedFd<'_>> {
+    pub(super) fn entry(&self) -> Entry {
         match self {
-            Tree::Namespace { held, .. } => Some(held.as_fd()),
-            Tree::Marked(_) => None,
+            Tree::Namespace { held, .. } => Entry::Namespace(held.as_raw_fd()),
+            Tree::Marked(mark) => Entry::Limit(mark.as_limit()),
         }
     }
 
@@ -103,7 +110,9 @@ impl Tree {
                 Tree::Namespace { number, .. } => {
                     Ok(fs::metadata(of.join("ns/uts"))?.ino() == *number)
                 }
-                Tree::Marked(mark) => Ok(mark.is_on(of) || mark::is_in_session(of, first)),
+                Tree::Marked(mark) => Ok(mark::is_in_session(of, first)
+                    || mark.as_limit().is_on(of)
+                    || mark.is_on(of)),
             }
         };
         let is_denied = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
@@ -125,14 +134,19 @@ impl Tree {
             }
             // A permission error is harmless if the process has just exited.
             Err(_) if !is_alive(process) => Ok(false),
-            Err(error) => Err(io::Error::new(
-                error.kind(),
-                format!(
-                    "cannot inspect {} ({error}): tracking processes that switch users needs the \
-                     capability SYS_PTRACE",
-                    process.display()
-                ),
-            )),
+            Err(error) if is_denied(&error) => {
+                let call = format!("inspecting {}", process.display());
+                let meaning = "cannot track a process that has switched users or is not dumpable";
+                let refused = Refused::tracing(&call, Errno::EACCES, meaning);
+                if !Capabilities::may_trace_all() {
+                    shortage::note(refused.clone());
+                }
+                Err(io::Error::new(error.kind(), refused))
+            }
+            Err(error) => {
+                let problem = format!("cannot inspect {}: {error}", process.display());
+                Err(io::Error::new(error.kind(), problem))
+            }
             found => found,
         }
     }

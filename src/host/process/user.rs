@@ -13,6 +13,7 @@ use nix::errno::Errno;
 use nix::sys::prctl;
 use nix::unistd;
 
+use crate::host::capabilities::Capabilities;
 use crate::host::refused::Refused;
 
 /// The user that a program appears to run as.
@@ -65,6 +66,20 @@ fn find(name: &str) -> Result<unistd::User, String> {
     found.ok_or_else(|| format!("there is no user {name:?} on this machine"))
 }
 
+/// A warning if this process's user has no name, which servers such as PostgreSQL need.
+pub(crate) fn lacks_name(wanted: &str) -> Option<String> {
+    let own = unistd::geteuid();
+    let is_nameless = matches!(unistd::User::from_uid(own), Ok(None));
+    let wanted = find(wanted)
+        .ok()
+        .filter(|_| is_nameless && !own.is_root())?;
+    Some(format!(
+        "the target runs as the user id {own} instead of {}, and /etc/passwd lacks that id. If it \
+         does not start, run faultbench as root or as that user, in Docker with `--user {}`",
+        wanted.name, wanted.uid
+    ))
+}
+
 /// Turns root into this user for good. The process and its programs keep root's capabilities, and
 /// so their access to root's files. The process must have a single thread. `for_namespaces` is the
 /// remedy that would make this unnecessary.
@@ -100,24 +115,10 @@ fn switch_to(user: &unistd::User) -> Result<(), Errno> {
     unistd::setgroups(&[user.gid])?;
     unistd::setresgid(user.gid, user.gid, user.gid)?;
     unistd::setresuid(user.uid, user.uid, user.uid)?;
-    // Version 3 for this thread, and its effective, permitted and inheritable sets in halves.
-    let (mut header, mut sets) = ([0x2008_0522_u32, 0], [0_u32; 6]);
-    // SAFETY: both arrays have the layout and the size that capget(2) describes.
-    unsafe {
-        Errno::result(libc::syscall(
-            libc::SYS_capget,
-            &raw mut header,
-            &raw mut sets,
-        ))?;
-        (sets[2], sets[5]) = (sets[1], sets[4]);
-        Errno::result(libc::syscall(
-            libc::SYS_capset,
-            &raw mut header,
-            &raw const sets,
-        ))?;
-    }
-    let permitted = u64::from(sets[4]) << 32 | u64::from(sets[1]);
-    for capability in (0..u64::BITS).filter(|it| permitted >> it & 1 == 1) {
+    let mut sets = Capabilities::get()?;
+    sets.inheritable = sets.permitted;
+    sets.set()?;
+    for capability in (0..u64::BITS).filter(|it| sets.permitted >> it & 1 == 1) {
         control(libc::PR_CAP_AMBIENT, libc::PR_CAP_AMBIENT_RAISE, capability)?;
     }
     // The switch has cleared both.

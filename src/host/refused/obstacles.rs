@@ -9,8 +9,8 @@ use super::general_workaround;
 const APPARMOR: &str = "kernel.apparmor_restrict_unprivileged_userns";
 /// The profile that Ubuntu gives a process in a new user namespace.
 const LIMITING_PROFILE: &str = "unprivileged_userns";
-const DOCKER_OPTIONS: &str = "--user root --cap-add SYS_ADMIN --cap-add NET_ADMIN --device \
-                              /dev/fuse --security-opt apparmor=unconfined";
+const DOCKER_OPTIONS: &str = "--user root --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add \
+                              SYS_PTRACE --device /dev/fuse --security-opt apparmor=unconfined";
 
 /// The host's settings, as files below a root.
 pub(super) struct Host<'a> {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Once;
 
 use super::Files;
 use crate::host::disk::model::{Inode, PAGE_BYTES, SECTOR_BYTES};
@@ -23,6 +24,17 @@ impl Files {
             if range.start < size { check(&(range.start..end), unit) } else { Ok(()) }
         })
     }
+}
+
+/// A store may probe for the alignment, so this is only a warning.
+pub fn explain_once(write: &Range<u64>) {
+    static SAID: Once = Once::new();
+    SAID.call_once(|| {
+        tracing::warn!(
+            "a write with O_DIRECT to the bytes {write:?} fails with EINVAL, because its offset and \
+             length must be multiples of {SECTOR_BYTES}"
+        );
+    });
 }
 
 pub fn check(range: &Range<u64>, unit: u64) -> io::Result<()> {

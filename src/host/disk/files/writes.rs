@@ -68,6 +68,7 @@ impl Files {
         let is_mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
         let unit = if is_mapped { 1 } else { self.unit(open_flags) };
         if let Err(error) = direct::check(&range, unit) {
+            direct::explain_once(&range);
             return reply(Err(error));
         }
         let mut call = Call {
