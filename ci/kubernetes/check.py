@@ -188,6 +188,18 @@ def check_files() -> None:
     finish(gate("[[case]]\nplan = 'plan.json'", *ON), 254, "plan.json: cannot open it")
 
 
+def check_secret() -> None:
+    """A secret reaches the workers, is in no ConfigMap, and goes with its job."""
+    enforce("restricted")
+    text = '[[case]]\ntarget = "quorum"\nworkload = "register"\ntime-limit = "3s"\nwith = "r={secret:reads}"'
+    os.environ["FAULTBENCH_SECRET_READS"] = value = "0000000000002"
+    assert len(runs(finish(gate(text, *ON), 0))) == 1
+    del os.environ["FAULTBENCH_SECRET_READS"]
+    assert len(objects("secrets")) == 1 and value not in json.dumps(objects("jobs,configmaps"))
+    kubectl("delete", "job", objects("jobs")[0]["metadata"]["name"])
+    wait_until("the job's objects to go", lambda: not objects("pods,configmaps,secrets"))
+
+
 def check_lost_log() -> None:
     """An open-ended gate does not pass if a finished pod is gone before its log was read."""
     text, args = CORRECT.replace("1-10", "1-"), [*ON, "--time-limit=5s"]

@@ -35,30 +35,33 @@ impl Engine for Kubernetes {
 
     /// A YAML stream for `kubectl create`: the job's files, and the job that mounts them.
     fn describe(&self, job: &Job) -> Result<String, String> {
-        let [files, job] = manifest::objects(job)?;
+        let objects = manifest::objects(job)?.into_iter();
         // JSON is valid YAML. The leading `---` stops kubectl from parsing the stream as JSON.
-        Ok(format!("{SEPARATOR}{files:#}\n{SEPARATOR}{job:#}\n"))
+        Ok(objects.map(|it| format!("{SEPARATOR}{it:#}\n")).collect())
     }
 
-    /// Creates the job first, so that it can own the ConfigMap, which is then deleted with it.
+    /// Creates the job first, so that it can own its files, which are then deleted with it.
     fn submit(&self, described: &str) -> Result<String, String> {
         let create = |option, text| ask("kubectl", &["create", option, "--filename=-"], text);
         create("--dry-run=server", described)?;
         let stream = described.strip_prefix(SEPARATOR).unwrap_or(described);
-        let (files, job) = (stream.split_once(&format!("\n{SEPARATOR}")))
-            .ok_or("expected a ConfigMap and a Job")?;
-        let mut files: Value = files.parse().map_err(|error| format!("{error}"))?;
+        let mut objects = Vec::from_iter(stream.split(&format!("\n{SEPARATOR}")));
+        let job = objects.pop().unwrap_or_default();
+        let files: Result<Vec<Value>, _> = objects.into_iter().map(str::parse).collect();
+        let files = files.map_err(|error| format!("{error}"))?;
         let made = create("--output=name", job)?;
         let id = made.lines().find_map(|it| it.strip_prefix("job.batch/"));
         let id = id.ok_or_else(|| format!("kubectl created no job; it printed {made:?}"))?;
         let owned = get(&["job", id]).and_then(|job| {
             let uid = &job["metadata"]["uid"];
-            files["metadata"]["ownerReferences"] =
-                json!([{"apiVersion": "batch/v1", "kind": "Job", "name": id, "uid": uid}]);
-            ask("kubectl", &["create", "--filename=-"], &files.to_string())
+            files.into_iter().try_for_each(|mut object| {
+                object["metadata"]["ownerReferences"] =
+                    json!([{"apiVersion": "batch/v1", "kind": "Job", "name": id, "uid": uid}]);
+                ask("kubectl", &["create", "--filename=-"], &object.to_string()).map(drop)
+            })
         });
         match owned {
-            Ok(_) => Ok(id.to_owned()),
+            Ok(()) => Ok(id.to_owned()),
             Err(problem) => Err(format!("{problem}. {}", self.withdraw(id))),
         }
     }

@@ -1,4 +1,5 @@
-//! The objects of a job: an Indexed Job, and a ConfigMap with its file and the workers' script.
+//! The objects of a job: an Indexed Job, a ConfigMap with its file and the workers' script, and a
+//! Secret if the file names any.
 
 use std::fs;
 use std::time::Duration;
@@ -27,7 +28,7 @@ const USER: u32 = 65534;
 /// The label of all objects, and its value.
 pub(super) const LABEL: (&str, &str) = ("app.kubernetes.io/name", "faultbench");
 
-/// Mount points for the ConfigMap and the runs.
+/// Mount points for the job's files and the runs.
 const GATE: &str = "/gate";
 pub(super) const STORE: &str = "/store";
 const SCRIPT: &str = "worker.sh";
@@ -35,8 +36,8 @@ const KNOWN: &str = "known.toml";
 /// The script reads this file.
 const SECRETS: &str = "secrets.sh";
 
-/// The ConfigMap and the Job, which have the same name.
-pub(super) fn objects(job: &Job) -> Result<[Value; 2], String> {
+/// All objects have the same name. The Job is the last.
+pub(super) fn objects(job: &Job) -> Result<Vec<Value>, String> {
     let name = format!("faultbench-{}-{}", label(&job.name), job.tag);
     let metadata = json!({"name": name, "labels": {LABEL.0: LABEL.1}});
     let files = json!({
@@ -44,6 +45,15 @@ pub(super) fn objects(job: &Job) -> Result<[Value; 2], String> {
         "kind": "ConfigMap",
         "metadata": metadata,
         "data": files(job)?
+    });
+    let secrets = (!job.secrets.is_empty()).then(|| {
+        let export = |(name, value): &(String, String)| format!("export {name}={}\n", quote(value));
+        json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": metadata,
+            "stringData": {SECRETS: String::from_iter(job.secrets.iter().map(export))}
+        })
     });
     let count = job.resources.count();
     let job = json!({
@@ -61,7 +71,7 @@ pub(super) fn objects(job: &Job) -> Result<[Value; 2], String> {
             "template": {"metadata": {"labels": metadata["labels"]}, "spec": pod(job, &name)?}
         }
     });
-    Ok([files, job])
+    Ok([files].into_iter().chain(secrets).chain([job]).collect())
 }
 
 fn files(job: &Job) -> Result<Value, String> {
@@ -69,10 +79,6 @@ fn files(job: &Job) -> Result<Value, String> {
     if let Some(path) = &job.known {
         let text = fs::read_to_string(path).map_err(|error| format!("--known {path}: {error}"))?;
         files[KNOWN] = text.into();
-    }
-    if !job.secrets.is_empty() {
-        let export = |(name, value): &(String, String)| format!("export {name}={}\n", quote(value));
-        files[SECRETS] = String::from_iter(job.secrets.iter().map(export)).into();
     }
     Ok(files)
 }
@@ -101,6 +107,12 @@ fn pod(job: &Job, name: &str) -> Result<Value, String> {
         Some(claim) => json!({"name": "store", "persistentVolumeClaim": {"claimName": claim}}),
         None => json!({"name": "store", "emptyDir": {}}),
     };
+    let secrets = (!job.secrets.is_empty()).then(|| json!({"secret": {"name": name}}));
+    let files = Vec::from_iter(
+        [json!({"configMap": {"name": name}})]
+            .into_iter()
+            .chain(secrets),
+    );
     let [of_pod, of_container] = security(resources);
     Ok(json!({
         "restartPolicy": "Never",
@@ -121,7 +133,7 @@ fn pod(job: &Job, name: &str) -> Result<Value, String> {
                 {"name": "store", "mountPath": STORE}
             ]
         }],
-        "volumes": [{"name": "gate", "configMap": {"name": name}}, kept]
+        "volumes": [{"name": "gate", "projected": {"sources": files}}, kept]
     }))
 }
 

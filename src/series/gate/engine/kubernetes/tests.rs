@@ -64,6 +64,17 @@ fn only_a_job_that_asks_for_it_runs_as_root() {
     }
 }
 
+#[test]
+fn only_a_secret_holds_the_values_of_secrets() {
+    let mut job = with("");
+    job.secrets = vec![("FAULTBENCH_SECRET_PIN".into(), "hunter2".into())];
+    let objects = manifest::objects(&job).unwrap();
+    let holders = objects
+        .iter()
+        .filter(|it| it.to_string().contains("hunter2"));
+    assert_eq!(Vec::from_iter(holders.map(|it| &it["kind"])), ["Secret"]);
+}
+
 /// Runs the pods' script on a shard that has saved one run, with so many bytes of a node's data.
 /// Returns its log as it would be in a pod.
 fn log_of_a_shard(data_bytes: usize) -> String {
