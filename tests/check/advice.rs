@@ -100,6 +100,105 @@ fn a_call_without_its_flag_may_have_answered_false() {
 }
 
 #[test]
+fn a_cas_may_have_been_refused_in_a_file_without_any_flag() {
+    let history = calls(&[PUT, r#""op":"cas","old":"z","new":"b""#, GET_A]);
+    settles(&history, ["--map 'cas:=no'", "--map 'cas:=ok'"]);
+    let with_status = history.replace(r#""start""#, r#""status":"ok","start""#);
+    expect(&[], &with_status, 1, "VIOLATION");
+}
+
+#[test]
+fn a_flag_that_is_false_may_be_a_failure_or_an_absent_key() {
+    let ok = |fields: &str| format!(r#"{fields},"ok":true"#);
+    let denied = r#""op":"put","value":"b","ok":false"#;
+    let history = |put: &str, last| calls(&[&ok(PUT), put, &ok(last)]);
+    let of_put = ["--map 'put:false=info'", "--map 'put:false=fail'"];
+    settles(&history(denied, GET_B), of_put);
+    expect(&[], &history(denied, GET_A), 0, "valid");
+    let timed_out = history(&format!(r#"{denied},"error":"timeout""#), GET_B);
+    expect(&["--map", "put:false=fail"], &timed_out, 0, "valid");
+    let answered = [(0, "put", "1", "false"), (1, "get", "null", "1")];
+    settles(&events(&answered), of_put);
+
+    let [unfound, empty] = [r#""op":"get","ok":false"#, r#""op":"get","ok":true"#];
+    let of_get = ["--map 'get:false=fail'", "--map 'get:false=absent'"];
+    settles(&calls(&[&ok(PUT), &ok(GET_A), unfound]), of_get);
+    expect(&[], &calls(&[unfound, &ok(PUT), &ok(GET_A)]), 0, "valid");
+    expect(
+        &[],
+        &calls(&[empty, &ok(PUT), &ok(GET_A), unfound]),
+        0,
+        "valid",
+    );
+}
+
+#[test]
+fn an_update_may_answer_the_previous_total() {
+    let history = |[add, subtract]: [&str; 2], last| {
+        calls(&[
+            r#""op":"get","result":0"#,
+            &format!(r#""op":"{add}","value":5,"result":0"#),
+            &format!(r#""op":"{add}","value":3,"result":5"#),
+            &format!(r#""op":"{subtract}","value":2,"result":{last}"#),
+            r#""op":"get","result":6"#,
+        ])
+    };
+    for [add, subtract] in [["incr", "decr"], ["add", "sub"]] {
+        let [previous, new] = [
+            format!("--map 'f:{add}=get-and-add' --map 'f:{subtract}=get-and-subtract'"),
+            format!("--map 'f:{add}=add-and-get' --map 'f:{subtract}=subtract-and-get'"),
+        ];
+        settles(&history([add, subtract], 8), [&previous, &new]);
+        expect(&[], &history([add, subtract], 7), 1, "VIOLATION");
+    }
+    expect(&[], &history(["fetch_add", "fetch_sub"], 8), 0, "valid");
+    expect(&[], &history(["fetch_add", "fetch_sub"], 6), 1, "VIOLATION");
+    let among_strings = |total| {
+        let add = format!(r#""key":"n","op":"faa","value":3,"result":{total}"#);
+        calls(&[&format!(r#""key":"s",{PUT}"#), &add])
+    };
+    expect(&[], &among_strings(0), 0, "valid");
+    expect(&[], &among_strings(3), 1, "VIOLATION");
+}
+
+#[test]
+fn an_empty_string_may_differ_from_an_absent_key() {
+    let history = |last| {
+        let found = format!(r#"{GET_A},"found":true"#);
+        calls(&[PUT, &found, r#""op":"put","value":"""#, last])
+    };
+    settles(
+        &history(r#""op":"get","found":false"#),
+        ["--model kv", "--model cas-register"],
+    );
+    let kept = history(r#""op":"get","result":"","found":true"#);
+    expect(&[], &kept, 0, "valid");
+}
+
+#[test]
+fn a_refusal_that_shows_the_expected_value_is_not_valid() {
+    let history = |held: &str| {
+        let put = format!(r#""op":"put","value":"{held}""#);
+        calls(&[
+            PUT,
+            GET_A,
+            &put,
+            &format!(r#"{CAS},"result":{{"mismatch":"a"}}"#),
+        ])
+    };
+    let exits = |held| {
+        [
+            &[][..],
+            &["--failed-cas-informs=false"],
+            &["--failed-cas-informs"],
+        ]
+        .map(|it| check(&[it, &["--map=current=cas", "-"]].concat(), &history(held)).0)
+    };
+    assert_eq!(exits("a"), [2, 0, 1]);
+    assert_eq!(exits("c"), [1, 1, 2]);
+}
+
+#[test]
 fn completions_may_be_whole_calls() {
     let stale = calls(&[
         r#""type":"ok","f":"write","value":1"#,
@@ -125,6 +224,10 @@ fn completions_may_be_whole_calls() {
 fn guesses_about_values_are_settled() {
     let doubled = [(0, "add-and-get", "3", "6"), (1, "read", "null", "6")];
     settles(&events(&doubled), ["--init 3", "--init 0"]);
+    let retried = [(0, "get-and-add", "3", "6"), (1, "read", "null", "9")];
+    settles(&events(&retried), ["--init 6", "--init 0"]);
+    let opened = [(0, "add-and-get", "3", "103"), (1, "read", "null", "103")];
+    expect(&[], &events(&opened), 0, "starts at 100");
     let queue = [(1, "dequeue", "null", "-1"), (0, "enqueue", "1", "1")];
     settles(
         &events(&queue),
@@ -298,12 +401,13 @@ fn a_value_that_is_left_out_may_be_zero() {
         0,
         "valid",
     );
-    expect(&[], &calls(&[create, swap, create]), 1, "VIOLATION");
+    let twice = [create, swap, r#""op":"get","result":2"#, create];
+    expect(&[], &calls(&twice), 1, "VIOLATION");
     let only_creates = calls(&[create, found_one]);
     expect(&[], &only_creates, 254, "--map 'old:=nil'");
     expect(&["--map", "old:=nil,cas:=ok"], &only_creates, 0, "valid");
     settles(
-        &calls(&[absent, zero, create, swap]),
+        &calls(&[absent, zero, create, swap, r#""op":"get","result":2"#]),
         ["--map 'old:=zero'", "--map 'old:=nil'"],
     );
 }

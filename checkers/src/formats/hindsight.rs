@@ -4,17 +4,28 @@ use rustc_hash::FxHashMap;
 
 use super::by_time::Line;
 use super::lexicon::{Meaning, Usage};
-use super::map::Map;
+use super::map::{Map, Rival};
 use super::swaps;
 use crate::history::events::{HARNESS, HISTORY};
 use crate::history::{Op, OpType, Process, Value};
 
-pub(super) fn revise(lines: &mut [Line], map: &Map) {
-    if !map.current.is_empty() {
-        read_refusals(lines, map);
-    }
+/// Returns the other reading, if there is one.
+pub(super) fn revise(lines: &mut [Line], map: &Map) -> Option<Rival> {
+    let has_matched = !map.current.is_empty() && read_refusals(lines, map);
     if map.finals == Some(true) {
         mark_last_reads(lines);
+    }
+    let judged = has_matched.then(Rival::of_failed_cas)?;
+    match map.failed_cas_informs {
+        None => Some(judged),
+        // If the key did hold another value, the call has shown a wrong one.
+        Some(true) => Some(Rival {
+            question: "which value a refused compare-and-set found".to_owned(),
+            this: judged.other,
+            other: judged.this,
+            is_stricter: true,
+        }),
+        Some(false) => None,
     }
 }
 
@@ -43,8 +54,10 @@ fn mark_last_reads(lines: &mut [Line]) {
     }
 }
 
-/// Turns each refused compare-and-set that answers a value into a read of that value.
-fn read_refusals(lines: &mut [Line], map: &Map) {
+/// Turns each refused compare-and-set that answers a value into a read of that value. Returns
+/// whether one answers the value that it expected. Such a call stays a refusal if those are judged.
+fn read_refusals(lines: &mut [Line], map: &Map) -> bool {
+    let mut has_matched = false;
     let mut ops = lines.iter().map(|line| &line.op);
     let read = ops.find(|op| is_client(op) && is_read(op));
     let read = read.map_or("read".into(), |op| op.f.clone());
@@ -57,8 +70,17 @@ fn read_refusals(lines: &mut [Line], map: &Map) {
         if op.kind == OpType::Invoke {
             open.insert(op.process.clone(), at);
         } else if let Some(asked) = open.remove(&op.process)
-            && let Some(Found { key, value }) = found(&lines[asked].op, op)
+            && let Some(Found {
+                key,
+                value,
+                is_expected,
+            }) = found(&lines[asked].op, op)
         {
+            has_matched |= is_expected;
+            if is_expected && map.failed_cas_informs == Some(true) {
+                (lines[at].op.kind, lines[at].op.error) = (OpType::Fail, None);
+                continue;
+            }
             for (at, value) in [(asked, Value::Nil), (at, value)] {
                 let op = &mut lines[at].op;
                 op.f = read.clone();
@@ -71,6 +93,7 @@ fn read_refusals(lines: &mut [Line], map: &Map) {
             lines[at].op.error = None;
         }
     }
+    has_matched
 }
 
 /// The value that a refused compare-and-set found.
@@ -78,6 +101,7 @@ struct Found {
     /// Present if the key is part of the call's value.
     key: Option<Value>,
     value: Value,
+    is_expected: bool,
 }
 
 fn found(asked: &Op, answered: &Op) -> Option<Found> {
@@ -118,5 +142,6 @@ fn found(asked: &Op, answered: &Op) -> Option<Found> {
     (is_refused && (is_like(old) || is_like(new))).then(|| Found {
         key: key.cloned(),
         value: value.clone(),
+        is_expected: value == old,
     })
 }

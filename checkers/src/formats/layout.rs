@@ -172,12 +172,9 @@ impl Layout {
             .extend(spans::rivals((&table, &mut roles), &calls));
         let habits = data::habits(&table, &roles, &calls);
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
-            guesses.notes.extend(
-                habits
-                    .may_answer_totals()
-                    .then(|| function.with_total(&table.map))
-                    .flatten(),
-            );
+            if habits.may_answer_totals() {
+                function.with_total(&table.map, guesses);
+            }
         }
         let mut layout = Layout {
             habits,

@@ -3,6 +3,7 @@
 //! Entries are separated by commas or newlines. `ROLE=FIELD` says what a field is for, and
 //! `FIELD:WORD=MEANING` says what a word in a field means. A backslash escapes the next character.
 
+mod rival;
 mod text;
 
 use std::borrow::Cow;
@@ -11,6 +12,10 @@ use super::hints::ErrorText;
 use super::lexicon::{Meaning, Role, Usage};
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
+pub use rival::Rival;
+
+/// The word in the entries `FUNCTION:false=MEANING`.
+const FALSE: &str = "false";
 
 /// Says where a file keeps the parts of an operation, and what its words mean. The reader infers
 /// whatever the map leaves open.
@@ -231,9 +236,11 @@ impl Map {
     /// Whether the map says anything that only the reader of layouts can follow.
     pub(super) fn needs_layout(&self) -> bool {
         let mut words = self.words.iter();
+        let is_of_write =
+            |it: &Word| it.word == FALSE && Usage::of(&it.field) == Some(Usage::Writes);
         self.is_whole
             || self.fields.iter().any(|(role, _)| *role != Role::Ignore)
-            || words.any(|word| !PARTS.contains(&word.field.as_str()))
+            || words.any(|it| !PARTS.contains(&it.field.as_str()) && !is_of_write(it))
             || !self.records.is_empty()
     }
 
@@ -248,6 +255,11 @@ impl Map {
         let mut entries = self.words.iter().rev();
         let entry = entries.find(|it| it.field.eq_ignore_ascii_case(field) && it.word == word);
         entry.map(|entry| entry.meaning.as_str())
+    }
+
+    /// The outcome that an entry gives the calls of `f` that answer false.
+    pub(crate) fn if_false(&self, f: &str) -> Option<Meaning> {
+        self.meaning(f, FALSE).and_then(Meaning::from_name)
     }
 
     /// What the last matching entry of the form `error:*WORDS*` says.
@@ -327,55 +339,5 @@ impl Map {
             Meaning::No | Meaning::Info | Meaning::Invoke => OpType::Info,
         };
         op.error = op.error.take().filter(|_| op.kind != OpType::Ok);
-    }
-}
-
-/// Another plausible reading of a file, which could give another verdict.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Rival {
-    /// The open question, to follow "the file does not say".
-    pub question: String,
-    /// The entries that keep the present reading.
-    pub this: Map,
-    pub other: Map,
-    /// Whether the other reading can turn `valid` into a violation, rather than the reverse.
-    pub is_stricter: bool,
-}
-
-impl Rival {
-    /// The reading in which clients take turns within a tick of the clock.
-    pub(super) fn of_ties(is_stricter: bool) -> Rival {
-        let map = |ties| Map {
-            ties: Some(ties),
-            ..Map::default()
-        };
-        Rival {
-            question: "in which order operations with equal times happened".to_owned(),
-            this: map(Ties::Overlap),
-            other: map(Ties::Ordered),
-            is_stricter,
-        }
-    }
-
-    /// This reading twice, if it can turn either verdict into the other.
-    pub(super) fn both_ways(self) -> [Rival; 2] {
-        [false, true].map(|is_stricter| Rival {
-            is_stricter,
-            ..self.clone()
-        })
-    }
-
-    pub(crate) fn is_of_ties(&self) -> bool {
-        self.other.ties.is_some()
-    }
-
-    /// The reading in which an ignored field is the key.
-    pub(super) fn of_key(field: &str) -> Rival {
-        Rival {
-            question: format!("whether `{field}` is the key"),
-            this: Map::of_field(Role::Ignore, field),
-            other: Map::of_field(Role::Key, field),
-            is_stricter: false,
-        }
     }
 }

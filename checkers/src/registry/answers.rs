@@ -12,8 +12,8 @@ pub(super) struct Answers {
     pub results: Option<Map>,
     /// Present if "not found" answers a read. The user's map may exempt an error.
     pub absences: Option<Map>,
-    /// Whether false from a write means that it was refused.
-    pub has_refusals: bool,
+    /// The writing functions that answer false, and the outcome of such a call.
+    pub refusals: Vec<(String, OpType)>,
     /// Whether true only acknowledges a call, and says nothing about the object.
     pub has_acknowledgments: bool,
     /// Present if clients cannot tell some values from nil.
@@ -93,10 +93,9 @@ impl Answers {
             (OpType::Ok, true, Usage::Writes | Usage::Updates) if self.has_acknowledgments => {
                 Some(OpType::Ok)
             }
-            // A full queue says false. From a store, false may also hide a timeout.
-            (OpType::Ok, false, Usage::Writes) if self.has_refusals => {
-                let is_queue = ["enqueue", "offer", "push"].contains(&&*op.f);
-                Some(if is_queue { OpType::Fail } else { OpType::Info })
+            (OpType::Ok, false, Usage::Writes) => {
+                let refusal = self.refusals.iter().find(|(f, _)| *f == op.f);
+                refusal.map(|(_, outcome)| *outcome)
             }
             _ => None,
         }

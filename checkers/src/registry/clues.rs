@@ -3,16 +3,16 @@
 
 mod absent;
 
-use super::alternative::{Alternative, Choice};
+use std::collections::BTreeSet;
+
 use super::answers::is_absence;
 use super::claims::Judged;
 use super::errors::Errors;
 use super::understand::Understood;
-use crate::formats::Map;
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{Meaning, Usage, plain};
 use crate::formats::map::{result_of, word_of};
-use crate::formats::swaps;
+use crate::formats::{Map, Rival, swaps};
 use crate::{Op, OpType, Value};
 use absent::may_find_nothing;
 
@@ -65,8 +65,9 @@ pub(super) struct Clues {
     /// Whether a write was invoked without a value, and whether any call was invoked with one.
     has_bare_write: bool,
     has_argument: bool,
-    /// Whether a write answered false, and whether one answered true.
-    write_answers: [bool; 2],
+    /// The writing functions that answered false, and whether any answered true.
+    refusing_writes: BTreeSet<String>,
+    has_acknowledgments: bool,
     absence: Option<String>,
     errors: Errors,
     has_read_nil: bool,
@@ -129,7 +130,9 @@ impl Clues {
                 }
             }
             Value::Bool(is_so) if Usage::of(&op.f) == Some(Usage::Writes) => {
-                self.write_answers[usize::from(*is_so)] = true;
+                self.has_acknowledgments |= is_so;
+                self.refusing_writes
+                    .extend((!is_so).then(|| op.f.to_string()));
             }
             _ => {}
         }
@@ -248,12 +251,7 @@ impl Clues {
             }
         }
         if !self.has_written_booleans {
-            let answers = &mut understood.words.answers;
-            [answers.has_refusals, answers.has_acknowledgments] = self.write_answers;
-            let note = "writes that are refused if they answer false; use --map 'result:false=ok' to override";
-            understood
-                .notes
-                .extend(answers.has_refusals.then(|| note.to_owned()));
+            self.conclude_booleans(understood, map);
         }
         understood.notes.extend(self.errors.with_value.clone());
         self.conclude_absent(understood, map, has_init);
@@ -265,11 +263,39 @@ impl Clues {
             .alternatives
             .extend(self.errors.as_lost_answers(map));
         if self.has_refused_swap && is_register && map.failed_cas_informs().is_none() {
-            let [this, other] = [false, true].map(|it| Choice::Map(Map::of_failed_cas(it)));
-            let question = "whether a refused compare-and-set proves that the value was another";
-            let judged = Alternative::stricter(question, this, other);
-            understood.alternatives.push(judged);
+            understood.alternatives.push(Rival::of_failed_cas().into());
         }
+    }
+
+    /// Decides what true and false from a write mean.
+    fn conclude_booleans(&self, understood: &mut Understood, map: &Map) {
+        const NOTE: &str = "writes that are refused if they answer false; use --map \
+                            'result:false=ok' to override";
+        understood.words.answers.has_acknowledgments = self.has_acknowledgments;
+        for f in &self.refusing_writes {
+            let outcome = match map.if_false(f) {
+                Some(Meaning::Ok) => OpType::Ok,
+                Some(Meaning::Fail) => OpType::Fail,
+                Some(_) => OpType::Info,
+                // A full queue says false. From a store, false may also hide a timeout.
+                None if ["enqueue", "offer", "push"].contains(&&**f) => OpType::Fail,
+                None => {
+                    let rival = Rival::of_false(f, [Meaning::Info, Meaning::Fail]);
+                    understood.alternatives.push(rival.into());
+                    OpType::Info
+                }
+            };
+            understood.words.answers.refusals.push((f.clone(), outcome));
+        }
+        let mut writes = self.refusing_writes.iter();
+        let is_guessed = writes.any(|f| map.if_false(f).is_none());
+        understood.notes.extend(is_guessed.then(|| NOTE.to_owned()));
+    }
+
+    /// Whether clients write "", and the store has another answer for an absent key.
+    pub fn tell_empty_from_absent(&self) -> bool {
+        let is_empty = |it: &Suspect| it.is_written && it.value.as_name() == Some("");
+        self.has_read_nil && self.suspects.iter().any(is_empty)
     }
 }
 

@@ -263,6 +263,16 @@ impl Survey {
         let is_open = |it: &Alternative| !(has_init && matches!(it.other, Choice::Init(_)));
         understood.alternatives.retain(is_open);
         self.clues.conclude(&mut understood, map, has_init);
+        // The model `kv` cannot tell the two apart.
+        let is_open = asked.model.is_none() && understood.model.name == "kv";
+        if is_open && self.clues.tell_empty_from_absent() {
+            understood
+                .alternatives
+                .extend(self.as_registers().map(|registers| {
+                    let [this, other] = ["kv", registers.name].map(Choice::Model);
+                    Alternative::stricter("whether \"\" differs from an absent key", this, other)
+                }));
+        }
         replaced::conclude(&self.sample, &mut understood, map);
         self.echoes.conclude(&mut understood, map);
         let bystanders = words::bystanders(&self.sample, &understood.words);

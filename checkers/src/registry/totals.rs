@@ -1,12 +1,17 @@
-//! Finds the new total in what the updates of a counter answer.
+//! Finds the totals in what the updates of a counter answer.
 
 use std::collections::{BTreeSet, HashMap};
 
+use super::alternative::{Alternative, Choice};
 use crate::{Op, OpType, Value};
 
 /// Whether a function of a model changes a counter.
 pub(super) fn counts(f: &str) -> bool {
-    matches!(f, "add" | "increment" | "decrement" | "add-and-get")
+    matches!(f, "add" | "increment" | "decrement") || answers_total(f)
+}
+
+fn answers_total(f: &str) -> bool {
+    matches!(f, "add-and-get" | "get-and-add")
 }
 
 /// The function, the argument and the answer of each successful update.
@@ -25,14 +30,46 @@ fn updates(ops: &[Op]) -> Vec<(&str, &Value, &Value)> {
     all
 }
 
-/// The functions that answer another number than their amount, and so the new total.
+/// The functions that answer another number than their amount, and so a total.
 pub(super) fn answering(ops: &[Op]) -> BTreeSet<&str> {
     let size = |value: &Value| value.as_int().map(i64::unsigned_abs);
     let is_other = |(f, argument, answer): &(&str, &Value, &Value)| {
-        *f != "add-and-get" && size(answer).is_some() && size(argument) != size(answer)
+        !answers_total(f) && size(answer).is_some() && size(argument) != size(answer)
     };
     let others = updates(ops).into_iter().filter(is_other);
     others.map(|(f, ..)| f).collect()
+}
+
+/// The reading in which a counter starts at 0, and its first update was lost or repeated.
+pub(super) fn from_zero(held: &Value, ops: &[Op]) -> Option<Alternative> {
+    /// A larger offset is more likely an opening balance than the work of retries.
+    const REPEATS_MAX: i64 = 3;
+    let amount = ops
+        .first()
+        .filter(|op| answers_total(&op.f))?
+        .value
+        .as_int()?;
+    let is_offset = |times: i64| amount.checked_mul(times) == held.as_int();
+    let [this, other] = [held.clone(), Value::Int(0)].map(Choice::Init);
+    (-1..=REPEATS_MAX)
+        .any(is_offset)
+        .then(|| Alternative::stricter("at which value its counter starts", this, other))
+}
+
+/// Infers a counter's initial value if the history starts with an update that answers a total.
+pub(super) fn opening(ops: &[Op]) -> Option<Value> {
+    let [asked, answered, ..] = ops else {
+        return None;
+    };
+    let is_call = asked.kind == OpType::Invoke && answered.kind == OpType::Ok;
+    let added = match &*asked.f {
+        _ if !is_call || asked.process != answered.process => return None,
+        "add-and-get" => asked.value.as_int()?,
+        "get-and-add" => 0,
+        _ => return None,
+    };
+    let before = answered.value.as_int()?.checked_sub(added)?;
+    (before != 0).then_some(Value::Int(before))
 }
 
 /// Answers of the form `[amount total]` or `[total amount]`. Their invocations have the amount,

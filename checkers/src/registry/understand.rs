@@ -14,11 +14,11 @@ use super::totals::{self, Pairs};
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
-use crate::formats::swaps;
+use crate::formats::{Rival, swaps};
 use crate::history::events::says_sessions_only;
 use crate::invariants::{dumps, lock_safety};
 use crate::linearizable::expiring::{self, Tolerance};
-use crate::{Op, OpType, Value};
+use crate::{Op, Value};
 
 /// The user's explicit choices. Fields left as `None` are inferred.
 #[derive(Debug, Clone, Copy, Default)]
@@ -139,11 +139,9 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         ..Words::default()
     };
     let is_named = asked.independent.or((hint == Some(true)).then_some(false));
-    if model.functions.contains(&"add-and-get") {
-        words.totals = Pairs::of(&said(&words, &seen), is_separated);
-        notes.extend(words.totals.map(|_| AMOUNTS.to_owned()));
-    }
-    notes.extend(learn_results(&mut words, model, &seen, is_named));
+    let mut of_counters = learn_totals(&mut words, model, &seen, is_separated);
+    notes.extend(words.totals.map(|_| AMOUNTS.to_owned()));
+    notes.extend(learn_locks(&mut words, model, &seen, is_named));
     let ours = said(&words, &seen);
     let hint = hint.filter(|_| !words.locks.are_named());
     let named = words.locks.are_named().then_some(true);
@@ -163,13 +161,14 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     notes.extend(is_alone(true).then(|| ENDS_ALONE.to_owned()));
     let held = infer_initial(model, &ours, &seen.ops, together);
     let (init, note) = held.unzip();
+    of_counters.extend(init.as_ref().and_then(|it| totals::from_zero(it, &ours)));
     notes.extend(note);
     let is_keyed_open =
         asked.independent.or(hint).or(named).is_none() && model.has_keys() && are_pairs(&ours);
     let is_text_open = !is_asked && texts == QuotedNumbers::Some;
     let pairs = is_keyed_open.then_some(is_keyed);
     let mut alternatives = alternatives(pairs, is_text_open, (model, choice.weaker));
-    alternatives.extend(init.as_ref().and_then(|held| from_zero(held, &ours)));
+    alternatives.append(&mut of_counters);
     Ok(Understood {
         alternatives,
         model,
@@ -188,17 +187,28 @@ fn said(words: &Words, seen: &Sample<'_>) -> Vec<Op> {
     said.collect()
 }
 
-/// Learns what the values of counters and locks mean. Returns notes for the user.
-fn learn_results(
+/// Learns what the updates of counters answer. Returns the other readings.
+fn learn_totals(
+    words: &mut Words,
+    model: &ModelKind,
+    seen: &Sample<'_>,
+    is_separated: bool,
+) -> Vec<Alternative> {
+    if !model.functions.contains(&"add-and-get") {
+        return Vec::new();
+    }
+    words.totals = Pairs::of(&said(words, seen), is_separated);
+    let ops = said(words, seen);
+    count_totals(words, &ops)
+}
+
+/// Learns what the values of locks mean. Returns notes for the user.
+fn learn_locks(
     words: &mut Words,
     model: &ModelKind,
     seen: &Sample<'_>,
     are_locks_named: Option<bool>,
 ) -> Vec<String> {
-    if model.functions.contains(&"add-and-get") {
-        let ops = said(words, seen);
-        count_totals(words, &ops);
-    }
     if model.functions != lock_safety::FUNCTIONS {
         return Vec::new();
     }
@@ -302,24 +312,28 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
     pairs >= PAIRS_MIN && keys.len() * 2 <= pairs
 }
 
-/// Finds the functions that return the counter's new total, and treats them as `add-and-get`.
-fn count_totals(words: &mut Words, ops: &[Op]) {
+/// Treats the functions that answer a total as `add-and-get`. Returns the readings in which they
+/// answer the previous total instead.
+fn count_totals(words: &mut Words, ops: &[Op]) -> Vec<Alternative> {
+    let mut others = Vec::new();
     for f in totals::answering(ops) {
+        let is_negative = f == "decrement";
         let total = MappedFunction {
             name: "add-and-get",
-            is_negative: f == "decrement",
+            is_negative,
         };
-        let renamed = words.functions.iter_mut();
-        let renamed: Vec<&mut MappedFunction> = renamed
-            .map(|(_, ours)| ours)
-            .filter(|ours| ours.name == f)
-            .collect();
-        if renamed.is_empty() {
-            words.functions.push((f.to_owned(), total));
-        } else {
-            renamed.into_iter().for_each(|ours| *ours = total);
+        let aliases = words.functions.iter().filter(|(_, ours)| ours.name == f);
+        let mut names = Vec::from_iter(aliases.map(|(theirs, _)| theirs.clone()));
+        if names.is_empty() {
+            names.push(f.to_owned());
+        }
+        words.functions.retain(|(_, ours)| ours.name != f);
+        for name in names {
+            others.push(Rival::of_previous_total(&name, is_negative).into());
+            words.functions.push((name, total));
         }
     }
+    others
 }
 
 /// Infers the initial value of counters, with a note for the user.
@@ -334,31 +348,9 @@ fn infer_initial(
             "counters that start at -1, because some reads return -1; use --init to override";
         return Some((absent, note.to_owned()));
     }
-    let held = opening(ours).filter(|_| model.name == "counter")?;
+    let held = totals::opening(ours).filter(|_| model.name == "counter")?;
     let note = format!(
         "a counter that starts at {held}, as the first result implies; use --init to override"
     );
     Some((held, note))
-}
-
-/// The reading in which a counter starts at 0, and its first update was lost or applied twice.
-fn from_zero(held: &Value, ops: &[Op]) -> Option<Alternative> {
-    let first = ops.first().filter(|op| op.f == "add-and-get")?;
-    let [this, other] = [held.clone(), Value::Int(0)].map(Choice::Init);
-    (held.as_int()?.unsigned_abs() == first.value.as_int()?.unsigned_abs())
-        .then(|| Alternative::stricter("at which value its counter starts", this, other))
-}
-
-/// Infers a counter's initial value if the history starts with an `add-and-get` and its result.
-fn opening(ops: &[Op]) -> Option<Value> {
-    let [asked, answered, ..] = ops else {
-        return None;
-    };
-    let is_call = asked.kind == OpType::Invoke && answered.kind == OpType::Ok;
-    let returns_sum = is_call && asked.process == answered.process && asked.f == "add-and-get";
-    let before = answered
-        .value
-        .as_int()?
-        .checked_sub(asked.value.as_int()?)?;
-    (returns_sum && before != 0).then_some(Value::Int(before))
 }

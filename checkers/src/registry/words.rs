@@ -213,6 +213,15 @@ const SUBTRACT_AND_GET: Names = (
     &["decandget", "decrandget", "decrementandget", "subandget"],
 );
 
+const GET_AND_ADD: Names = (
+    "get-and-add",
+    &["fetchadd", "fetchandadd", "faa", "getandincrement"],
+);
+const GET_AND_SUBTRACT: Names = (
+    "get-and-subtract",
+    &["fetchsub", "fetchandsub", "getanddecrement"],
+);
+
 /// The [normalized](plain_name) function aliases of common models.
 const VOCABULARIES: &[(&str, &[Names])] = &[
     (
@@ -237,6 +246,8 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
             INCREMENT,
             ADD_AND_GET,
             SUBTRACT_AND_GET,
+            GET_AND_ADD,
+            GET_AND_SUBTRACT,
             ("add", &["credit", "deposit", "plus"]),
             (
                 "decrement",
@@ -286,6 +297,8 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
             ("decrement", &["dec", "decr", "decrby"]),
             ADD_AND_GET,
             SUBTRACT_AND_GET,
+            GET_AND_ADD,
+            GET_AND_SUBTRACT,
             ("get-and-set", &["getset", "getandput", "swap"]),
             (
                 "cas",
@@ -338,6 +351,7 @@ fn ours(model: &ModelKind, names: &[Names], theirs: &str) -> Option<MappedFuncti
     let opposite = match *name {
         "decrement" => named("add"),
         "subtract-and-get" => named("add-and-get"),
+        "get-and-subtract" => named("get-and-add"),
         _ => None,
     };
     let is_negative = named(name).is_none();

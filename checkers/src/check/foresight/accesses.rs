@@ -91,12 +91,14 @@ impl Reads {
         self.each_step(invocation, &mut |it| match (it.f, it.value.as_items()) {
             ("cas", Some([_, new])) => visit(it.with(new)),
             // The total of a counter among strings may end with any digit.
-            ("increment" | "decrement" | "add-and-get", _) if self == Reads::Strings => {
+            ("increment" | "decrement" | "add-and-get" | "get-and-add", _)
+                if self == Reads::Strings =>
+            {
                 (0..10).for_each(|digit| visit(it.with(&Value::Int(digit))));
             }
             ("w" | "write" | "put" | "append" | "add" | "broadcast" | "enqueue" | "push", _)
             | ("insert" | "inc" | "increment" | "decrement" | "get-and-set", _)
-            | ("add-and-get" | "get-and-append" | "append-and-get", _) => visit(it),
+            | ("add-and-get" | "get-and-add" | "get-and-append" | "append-and-get", _) => visit(it),
             _ => {}
         });
     }
@@ -124,7 +126,7 @@ impl Reads {
             }
             ("scan", _) => each_row(it.value, visit),
             ("r" | "read" | "get" | "dequeue" | "pop" | "delete-min" | "get-and-set", _)
-            | ("add-and-get" | "get-and-append", _) => visit(it),
+            | ("add-and-get" | "get-and-add" | "get-and-append", _) => visit(it),
             _ => {}
         });
     }

@@ -23,19 +23,20 @@ pub(super) struct Function {
 
 impl Function {
     /// Renames a command that answers a number, if Redis and memcached define that to be the new
-    /// total. Returns a note for the user.
-    pub fn with_total(&mut self, map: &Map) -> Option<String> {
-        let name = match &*self.name {
-            f if map.is_void(f) => return None,
-            "incr" | "incrby" => "incr-and-get",
-            "decr" | "decrby" => "decr-and-get",
-            _ => return None,
+    /// total.
+    pub fn with_total(&mut self, map: &Map, guesses: &mut Guesses) {
+        let (name, subtracts) = match &*self.name {
+            f if map.is_void(f) => return,
+            "incr" | "incrby" => ("incr-and-get", false),
+            "decr" | "decrby" => ("decr-and-get", true),
+            _ => return,
         };
         let f = std::mem::replace(&mut self.name, name.into());
         let void = Map::of_void(&f).option();
-        Some(format!(
+        guesses.notes.push(format!(
             "`{f}` operations that answer the new total; use {void} to ignore their responses"
-        ))
+        ));
+        guesses.rivals.push(Rival::of_previous_total(&f, subtracts));
     }
 }
 

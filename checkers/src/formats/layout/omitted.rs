@@ -258,8 +258,12 @@ impl File<'_> {
             let flags = fields(&[Role::Status, Role::Found, Role::Applied, Role::Result]);
             flags.filter(move |at| self.table.columns[**at].words.contains(&Value::Bool(truth)))
         };
+        let has_status = |call: &usize| {
+            self.roles.are_standard
+                || fields(&[Role::Status]).any(|at| self.cell(*call, *at).is_some())
+        };
         let is_open = function.name != "txn"
-            && having(true).next().is_some()
+            && (having(true).next().is_some() || !own.iter().any(has_status))
             && having(false).next().is_none()
             && !own
                 .iter()

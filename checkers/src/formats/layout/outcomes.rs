@@ -35,6 +35,7 @@ pub(super) fn decide(
         functions: &calls.functions.all,
         known: FxHashMap::default(),
         successes: FxHashSet::default(),
+        has_other_absence: roles.has(Role::Found),
         guesses,
     };
     for call in &calls.all {
@@ -87,17 +88,25 @@ struct Clues<'a> {
     known: FxHashMap<(Col, usize), Option<Meaning>>,
     /// The fields that say, for some call of a function, that it succeeded.
     successes: FxHashSet<(Col, u32)>,
+    /// Whether the file has another way than `ok: false` to say that a read found nothing.
+    has_other_absence: bool,
     guesses: &'a mut Guesses,
 }
 
 impl Clues<'_> {
     fn note_successes(&mut self, call: &Call) {
-        for column in self.roles.all(Role::Status) {
-            let cell = call
-                .answered()
-                .and_then(|row| self.table.cell(row, *column));
+        let (table, roles) = (self.table, self.roles);
+        let Some(row) = call.answered() else {
+            return;
+        };
+        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        for column in roles.all(Role::Status) {
+            let cell = table.cell(row, *column);
             if cell.and_then(|value| self.meaning(*column, value)) == Some(Meaning::Ok) {
                 self.successes.insert((*column, call.f));
+                self.has_other_absence |= reads
+                    && plain(&table.columns[*column].name) == "ok"
+                    && !has_data((table, roles), row);
             }
         }
     }
@@ -276,6 +285,13 @@ impl Clues<'_> {
     /// unused field of a struct.
     fn refused(&mut self, call: &Call, (row, at): (Row, Col), value: &Value) -> Settled<Meaning> {
         let (path, word) = (&self.table.columns[at].path, word_of(value));
+        if let Some(said) = self
+            .table
+            .map
+            .if_false(&self.functions[call.f as usize].name)
+        {
+            return Ok(said);
+        }
         if self.said(at, &word).is_some() {
             return Ok(Meaning::No);
         }
@@ -289,7 +305,9 @@ impl Clues<'_> {
             Usage::Writes | Usage::Updates => !writes_succeed,
             _ => false,
         };
-        if !is_unclear || &*plain(&self.table.columns[at].name) != "ok" {
+        let is_ok = plain(&self.table.columns[at].name) == "ok";
+        if !is_unclear || !is_ok {
+            self.doubt_false(call, row, is_ok);
             return Ok(Meaning::No);
         }
         let found = format!("`{path}` is {word}");
@@ -298,6 +316,22 @@ impl Clues<'_> {
         let roles = [Role::Found, Role::Applied].map(|role| Map::of_field(role, path));
         let choices = [Map::of_word(path, &word, "no")].into_iter().chain(roles);
         Err(Refusal::of(self.table, row, [&found, expected], choices))
+    }
+
+    /// Offers the stricter reading of a flag that is false. `is_ok` means that its name is `ok`.
+    fn doubt_false(&mut self, call: &Call, row: Row, is_ok: bool) {
+        let function = &self.functions[call.f as usize];
+        let readings = match function.usage {
+            // In Go, `ok` also says whether a lookup found anything.
+            Usage::Reads if is_ok && !self.has_other_absence => [Meaning::Fail, Meaning::Absent],
+            Usage::Reads | Usage::Swaps | Usage::Tries => return,
+            _ if !omitted::changes_store(function) || self.is_said_to_be_known(row) => return,
+            _ => [Meaning::Info, Meaning::Fail],
+        };
+        let rival = Rival::of_false(&function.name, readings);
+        if !self.guesses.rivals.contains(&rival) {
+            self.guesses.rivals.push(rival);
+        }
     }
 
     /// An unlisted status is an unknown outcome, if the function's word for success is another.
@@ -314,12 +348,7 @@ impl Clues<'_> {
             return Ok(Meaning::Ok);
         }
         let reads = self.functions[call.f as usize].usage == Usage::Reads;
-        let mut data = [Role::Result, Role::Value].into_iter();
-        let has_data = data.any(|role| {
-            self.roles
-                .cell(self.table, row, role)
-                .is_some_and(|v| !is_zero(v))
-        });
+        let has_data = has_data((self.table, self.roles), row);
         let may_be_absent = reads && ErrorText::of(value).absence().is_some();
         let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
         let table = self.table;
@@ -357,6 +386,11 @@ impl Clues<'_> {
         }
         Ok(Meaning::Info)
     }
+}
+
+fn has_data((table, roles): (&Table, &Roles), row: Row) -> bool {
+    let mut data = [Role::Result, Role::Value].into_iter();
+    data.any(|role| roles.cell(table, row, role).is_some_and(|it| !is_zero(it)))
 }
 
 /// Each rival reading costs another check of the history.

@@ -143,7 +143,8 @@ impl OpReader {
             }
             events = merged.collect();
         }
-        hindsight::revise(&mut events, &self.map);
+        let rival = hindsight::revise(&mut events, &self.map);
+        self.guesses.rivals.extend(rival);
         Ok(Box::new(events.into_iter()))
     }
 

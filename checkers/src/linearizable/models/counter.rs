@@ -1,5 +1,5 @@
-//! Counters with `add n`, `increment`, `decrement`, `read` and `add-and-get n`. The amount for
-//! `increment` and `decrement` defaults to 1. `add-and-get` returns the new value.
+//! Counters with `add n`, `increment`, `decrement`, `read`, `add-and-get n` and `get-and-add n`.
+//! The last two return the new and the previous value. Except for `add`, the amount defaults to 1.
 
 mod bounds;
 
@@ -50,6 +50,15 @@ impl Model for Counter {
     }
 }
 
+/// The total after an update by `amount`, if its answer tells.
+pub(super) fn total_after(amount: i64, answer: &Op) -> Result<Option<i64>, OpError> {
+    Ok(match &*answer.f {
+        "add-and-get" => Some(number(answer)?),
+        "get-and-add" => Some(number(answer)?.saturating_add(amount)),
+        _ => None,
+    })
+}
+
 pub(crate) struct Counters {
     init: i64,
 }
@@ -81,7 +90,7 @@ impl Vocabulary for Counters {
         match op.f.as_ref() {
             "read" => Ok(CounterOp::Read(0)),
             "add" => number(op).map(CounterOp::Add),
-            "increment" | "add-and-get" => number_or(op, 1).map(CounterOp::Add),
+            "increment" | "add-and-get" | "get-and-add" => number_or(op, 1).map(CounterOp::Add),
             _ => number_or(op, 1).map(|n| CounterOp::Add(n.saturating_neg())),
         }
     }
@@ -91,8 +100,9 @@ impl Vocabulary for Counters {
             // Clients return nil for a counter that was never written.
             CounterOp::Read(_) if op.value.is_nil() => Ok(Some(CounterOp::Read(self.init))),
             CounterOp::Read(_) => number(op).map(|n| Some(CounterOp::Read(n))),
-            CounterOp::Add(n) if op.f == "add-and-get" => {
-                number(op).map(|found| Some(CounterOp::AddAndGet(*n, found)))
+            CounterOp::Add(n) => {
+                let total = total_after(*n, op)?;
+                Ok(Some(total.map_or(*call, |it| CounterOp::AddAndGet(*n, it))))
             }
             add => Ok(Some(*add)),
         }
@@ -110,7 +120,7 @@ impl Vocabulary for Counters {
     fn describe(&self, op: &CounterOp) -> String {
         match op {
             CounterOp::Add(n) => format!("add of {n}"),
-            CounterOp::AddAndGet(n, found) => format!("add-and-get of {n} that returned {found}"),
+            CounterOp::AddAndGet(n, total) => format!("add of {n} to a total of {total}"),
             CounterOp::Read(n) => format!("read of {n}"),
         }
     }

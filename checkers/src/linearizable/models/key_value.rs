@@ -4,7 +4,7 @@
 //! for a missing key. Nil is also treated as the empty string. A `delete` may answer whether
 //! the key existed. `get-and-set` and `get-and-append` answer the previous value, and
 //! `append-and-get` the new one. As in Redis, a key that is missing or holds an integer is also a
-//! counter, with `increment`, `decrement` and `add-and-get`.
+//! counter, with `increment`, `decrement`, `add-and-get` and `get-and-add`.
 //!
 //! To keep the search small, a value gets its own state only if it is a prefix of an observed
 //! string. Appends cannot turn any other value into an observed string, so all other values share
@@ -18,7 +18,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::{OpError, Params};
 use crate::linearizable::model::{Decision, Interval, Model, replays};
-use crate::linearizable::models::{number, number_or};
+use crate::linearizable::models::counter::total_after;
+use crate::linearizable::models::number_or;
 use crate::linearizable::register::zones::Zones;
 use crate::linearizable::register::{Register, RegisterOp, has_compared, old_and_new};
 use crate::linearizable::vocabulary::{Direct, Vocabulary};
@@ -253,7 +254,7 @@ impl Vocabulary for KeyValues {
                 KeyValueOp::Append(self.id(&op.value))
             }
             "delete" => KeyValueOp::Put(EMPTY),
-            "increment" | "decrement" | "add-and-get" => {
+            "increment" | "decrement" | "add-and-get" | "get-and-add" => {
                 let amount = number_or(op, 1)?;
                 self.has_counters = true;
                 let sign = if op.f == "decrement" { -1 } else { 1 };
@@ -300,9 +301,7 @@ impl Vocabulary for KeyValues {
                     whole: self.find(whole),
                 }
             }
-            KeyValueOp::Add(amount, _) if op.f == "add-and-get" => {
-                KeyValueOp::Add(*amount, Some(number(op)?))
-            }
+            KeyValueOp::Add(amount, _) => KeyValueOp::Add(*amount, total_after(*amount, op)?),
             other => *other,
         }))
     }
@@ -352,7 +351,7 @@ impl Vocabulary for KeyValues {
             KeyValueOp::Differs(id) => format!("failed cas from {}", text(id)),
             KeyValueOp::Add(amount, None) => format!("increment by {amount}"),
             KeyValueOp::Add(amount, Some(total)) => {
-                format!("increment by {amount} that returned {total}")
+                format!("increment by {amount} to a total of {total}")
             }
         }
     }

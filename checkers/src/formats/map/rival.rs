@@ -1,0 +1,88 @@
+//! Other readings of a file, each as the entries of a map.
+
+use super::{FALSE, Map, Ties};
+use crate::formats::lexicon::{Meaning, Role};
+
+/// Another plausible reading of a file, which could give another verdict.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Rival {
+    /// The open question, to follow "the file does not say".
+    pub question: String,
+    /// The entries that keep the present reading.
+    pub this: Map,
+    pub other: Map,
+    /// Whether the other reading can turn `valid` into a violation, rather than the reverse.
+    pub is_stricter: bool,
+}
+
+impl Rival {
+    /// The reading in which clients take turns within a tick of the clock.
+    pub(in crate::formats) fn of_ties(is_stricter: bool) -> Rival {
+        let map = |ties| Map {
+            ties: Some(ties),
+            ..Map::default()
+        };
+        Rival {
+            question: "in which order operations with equal times happened".to_owned(),
+            this: map(Ties::Overlap),
+            other: map(Ties::Ordered),
+            is_stricter,
+        }
+    }
+
+    /// This reading twice, if it can turn either verdict into the other.
+    pub(in crate::formats) fn both_ways(self) -> [Rival; 2] {
+        [false, true].map(|is_stricter| Rival {
+            is_stricter,
+            ..self.clone()
+        })
+    }
+
+    pub(crate) fn is_of_ties(&self) -> bool {
+        self.other.ties.is_some()
+    }
+
+    /// The reading in which a call of `f` that answers false has the outcome `other`.
+    pub(crate) fn of_false(f: &str, [this, other]: [Meaning; 2]) -> Rival {
+        Rival {
+            question: format!("what it means that a `{f}` answers false"),
+            this: Map::of_word(f, FALSE, this.name()),
+            other: Map::of_word(f, FALSE, other.name()),
+            is_stricter: true,
+        }
+    }
+
+    /// The reading in which the number that `f` answers is the total before it, and not after.
+    pub(crate) fn of_previous_total(f: &str, subtracts: bool) -> Rival {
+        let [this, other] = match subtracts {
+            true => ["subtract-and-get", "get-and-subtract"],
+            false => ["add-and-get", "get-and-add"],
+        };
+        Rival {
+            question: format!("whether `{f}` answers the new total or the previous one"),
+            this: Map::of_word("f", f, this),
+            other: Map::of_word("f", f, other),
+            is_stricter: false,
+        }
+    }
+
+    /// The reading in which the store compared the value of each compare-and-set that it refused.
+    pub(crate) fn of_failed_cas() -> Rival {
+        Rival {
+            question: "whether a refused compare-and-set proves that the value was another".into(),
+            this: Map::of_failed_cas(false),
+            other: Map::of_failed_cas(true),
+            is_stricter: true,
+        }
+    }
+
+    /// The reading in which an ignored field is the key.
+    pub(in crate::formats) fn of_key(field: &str) -> Rival {
+        Rival {
+            question: format!("whether `{field}` is the key"),
+            this: Map::of_field(Role::Ignore, field),
+            other: Map::of_field(Role::Key, field),
+            is_stricter: false,
+        }
+    }
+}
