@@ -173,6 +173,49 @@ fn an_empty_string_may_differ_from_an_absent_key() {
     );
     let kept = history(r#""op":"get","result":"","found":true"#);
     expect(&[], &kept, 0, "valid");
+
+    let deleted = |last| {
+        let found = format!(r#"{GET_A},"found":true"#);
+        calls(&[PUT, &found, r#""op":"delete""#, last])
+    };
+    let came_back = deleted(r#""op":"get","found":true"#);
+    settles(&came_back, ["--model kv", "--model expiring-kv"]);
+    let gone = deleted(r#""op":"get","result":"","found":false"#);
+    expect(&[], &gone, 0, "valid");
+}
+
+#[test]
+fn a_total_that_is_left_out_may_be_zero() {
+    let history = |f: &str, answers: [&str; 3], last: i32| {
+        let update = |(amount, answer)| format!(r#""op":"{f}","value":{amount}{answer}"#);
+        let [a, b, c] = [(2, answers[0]), (3, answers[1]), (last, answers[2])].map(update);
+        calls(&[&a, &b, &c, &format!(r#""op":"get","result":{}"#, 5 + last)])
+    };
+    let new = [r#","result":2"#, r#","result":5"#, ""];
+    let previous = ["", r#","result":2"#, r#","result":5"#];
+    for f in ["incr", "add"] {
+        expect(&[], &history(f, new, -5), 0, "valid");
+        let void = format!("--map 'void={f}'");
+        settles(&history(f, new, -4), [&void, "--map 'result:=zero'"]);
+        let map = format!("--map=f:{f}=get-and-add");
+        expect(&[], &history(f, previous, 1), 2, "=get-and-add");
+        expect(&[&map], &history(f, previous, 1), 0, "valid");
+    }
+    expect(&[], &history("faa", previous, 1), 0, "valid");
+}
+
+#[test]
+fn a_flag_that_no_record_has_can_be_named() {
+    let ok = |fields: &str| format!(r#"{fields},"ok":true"#);
+    let history = |last| {
+        calls(&[
+            &ok(PUT),
+            &ok(r#""op":"cas","old":"z","new":"b""#),
+            &ok(last),
+        ])
+    };
+    expect(&["--map=applied=swapped"], &history(GET_A), 0, "valid");
+    expect(&["--map=applied=swapped"], &history(GET_B), 1, "VIOLATION");
 }
 
 #[test]
@@ -403,6 +446,15 @@ fn a_value_that_is_left_out_may_be_zero() {
     );
     let twice = [create, swap, r#""op":"get","result":2"#, create];
     expect(&[], &calls(&twice), 1, "VIOLATION");
+    settles(
+        &calls(&[
+            absent,
+            zero,
+            r#""op":"cas","new":2"#,
+            r#""op":"get","result":2"#,
+        ]),
+        ["--map 'old:=zero'", "--map 'old:=nil'"],
+    );
     let only_creates = calls(&[create, found_one]);
     expect(&[], &only_creates, 254, "--map 'old:=nil'");
     expect(&["--map", "old:=nil,cas:=ok"], &only_creates, 0, "valid");

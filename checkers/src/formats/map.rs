@@ -257,6 +257,15 @@ impl Map {
         entry.map(|entry| entry.meaning.as_str())
     }
 
+    /// Whether the map gives any field this role.
+    pub(super) fn names(&self, role: Role) -> bool {
+        self.fields.iter().any(|(it, _)| *it == role)
+    }
+
+    pub(crate) fn has_found_flag(&self) -> bool {
+        self.names(Role::Found)
+    }
+
     /// The outcome that an entry gives the calls of `f` that answer false.
     pub(crate) fn if_false(&self, f: &str) -> Option<Meaning> {
         self.meaning(f, FALSE).and_then(Meaning::from_name)

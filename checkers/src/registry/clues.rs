@@ -292,10 +292,12 @@ impl Clues {
         understood.notes.extend(is_guessed.then(|| NOTE.to_owned()));
     }
 
-    /// Whether clients write "", and the store has another answer for an absent key.
-    pub fn tell_empty_from_absent(&self) -> bool {
-        let is_empty = |it: &Suspect| it.is_written && it.value.as_name() == Some("");
-        self.has_read_nil && self.suspects.iter().any(is_empty)
+    /// Whether "" is a value, and the store has another answer for an absent key. `has_flag` means
+    /// that reads say whether they found their key.
+    pub fn tell_empty_from_absent(&self, has_flag: bool) -> bool {
+        let mut suspects = self.suspects.iter();
+        let empty = suspects.find(|it| it.value.as_name() == Some(""));
+        empty.is_some_and(|it| has_flag || it.is_written && self.has_read_nil)
     }
 }
 

@@ -21,6 +21,7 @@ use super::{replaced, words};
 use crate::formats::Map;
 use crate::formats::lexicon::Usage;
 use crate::history::value::{MicroF, MicroValue};
+use crate::linearizable::expiring;
 use crate::{Op, OpType, Process, Value};
 
 /// How many events of clients count as the first. Large transactions are slow to read, so each step
@@ -245,10 +246,29 @@ impl Survey {
 
     /// The model of registers, if it has a word for each function. It takes more options than `kv`.
     pub fn as_registers(&self) -> Option<&'static ModelKind> {
+        self.as_model("cas-register")
+    }
+
+    fn as_model(&self, name: &str) -> Option<&'static ModelKind> {
         let mut functions = Sample::of(&self.sample).functions;
         let notes = words::notes(&self.sample);
         functions.retain(|f| notes.iter().all(|note| note != f));
-        model_named("cas-register").filter(|model| words::in_words_of(model, &functions).is_some())
+        model_named(name).filter(|model| words::in_words_of(model, &functions).is_some())
+    }
+
+    /// Adds a reading with a model that tells "" from an absent key, if the file does and `kv` was
+    /// inferred. `layout` is the map by which the file was read.
+    pub fn doubt_empty(&self, understood: &mut Understood, layout: Option<&Map>) {
+        let has_flag = layout.is_some_and(Map::has_found_flag);
+        if understood.model.name == "kv"
+            && self.clues.tell_empty_from_absent(has_flag)
+            && let Some(exact) = (self.as_registers()).or_else(|| self.as_model(expiring::NAME))
+        {
+            let [this, other] = ["kv", exact.name].map(Choice::Model);
+            let question = "whether \"\" differs from an absent key";
+            let alternative = Alternative::stricter(question, this, other);
+            understood.alternatives.push(alternative);
+        }
     }
 
     /// Infers how to interpret the events so far. `map` and `has_init` say what else the user has
@@ -263,16 +283,6 @@ impl Survey {
         let is_open = |it: &Alternative| !(has_init && matches!(it.other, Choice::Init(_)));
         understood.alternatives.retain(is_open);
         self.clues.conclude(&mut understood, map, has_init);
-        // The model `kv` cannot tell the two apart.
-        let is_open = asked.model.is_none() && understood.model.name == "kv";
-        if is_open && self.clues.tell_empty_from_absent() {
-            understood
-                .alternatives
-                .extend(self.as_registers().map(|registers| {
-                    let [this, other] = ["kv", registers.name].map(Choice::Model);
-                    Alternative::stricter("whether \"\" differs from an absent key", this, other)
-                }));
-        }
         replaced::conclude(&self.sample, &mut understood, map);
         self.echoes.conclude(&mut understood, map);
         let bystanders = words::bystanders(&self.sample, &understood.words);

@@ -102,6 +102,9 @@ impl Choices {
             asked.model = survey.as_registers();
             understood = survey.understand(asked, &self.map, has_init)?;
         }
+        if asked.model.is_none() {
+            survey.doubt_empty(&mut understood, reader.layout());
+        }
         if request.params.consistency.is_empty() {
             survey.doubt_finals(&mut understood, reader.format(), &self.map);
         }

@@ -19,9 +19,15 @@ use crate::history::Value;
 pub(super) struct Function {
     pub name: Cow<'static, str>,
     pub usage: Usage,
+    renamed: Option<Cow<'static, str>>,
 }
 
 impl Function {
+    /// Its name before [`Self::with_total`], by which a map refers to it.
+    pub fn name_in_map(&self) -> &str {
+        self.renamed.as_deref().unwrap_or(&self.name)
+    }
+
     /// Renames a command that answers a number, if Redis and memcached define that to be the new
     /// total.
     pub fn with_total(&mut self, map: &Map, guesses: &mut Guesses) {
@@ -37,6 +43,7 @@ impl Function {
             "`{f}` operations that answer the new total; use {void} to ignore their responses"
         ));
         guesses.rivals.push(Rival::of_previous_total(&f, subtracts));
+        self.renamed = Some(f);
     }
 }
 
@@ -109,6 +116,7 @@ impl Functions {
             self.all.push(Function {
                 name: interned(name),
                 usage: Usage::of(name).unwrap_or(Usage::Other),
+                renamed: None,
             });
             self.all.len() - 1
         }) as u32

@@ -163,9 +163,23 @@ impl File<'_> {
 
     /// `own` are the function's calls with a completion. `is_asked` means that the map names it.
     fn silence(&self, function: &Function, own: &[usize], is_asked: bool) -> Option<Silence> {
-        self.without_success(function, own)
+        self.without_named_flag(function, own)
+            .or_else(|| self.without_success(function, own))
             .or_else(|| self.without_answer(function, own))
             .or_else(|| self.without_any(function, own, is_asked))
+    }
+
+    /// The map names the flag of conditional calls, and no record has it, so it is never true.
+    fn without_named_flag(&self, function: &Function, own: &[usize]) -> Option<Silence> {
+        let is_missing = self.table.map.names(Role::Applied) && !self.roles.has(Role::Applied);
+        let is_silent = |call: &usize| self.said[*call] == Said::Nothing;
+        (is_missing && is_conditional(function)).then(|| Silence {
+            field: None,
+            calls: own.iter().copied().filter(is_silent).collect(),
+            this: Meaning::No,
+            other: None,
+            is_likely: false,
+        })
     }
 
     /// Some calls have a flag such as `ok: true`, and others lack it.

@@ -3,7 +3,10 @@
 //!
 //! A read that found its key and has no value shows that the writer does so. Without one, an
 //! argument that is left out is nil, and zero is another reading. The entries `value:=` and `old:=`
-//! of a map say `zero` or `nil`. A field that is null is not left out.
+//! of a map say `zero` or `nil`. A total that is left out is zero, and the other reading ignores
+//! all totals. A field that is null is not left out.
+
+use std::collections::BTreeSet;
 
 use super::calls::{Call, Calls};
 use super::data::Data;
@@ -67,6 +70,18 @@ impl Data<'_> {
             && self.flag(call) == Some(true)
     }
 
+    /// Whether other calls of this update answer a total, and this one answers nothing.
+    fn lacks_total(&self, call: &Call) -> bool {
+        let function = &self.functions[call.f as usize];
+        let name = || plain(function.name_in_map());
+        let words = ["add", "faa", "inc", "dec", "sub", "credit", "debit"];
+        self.habits[call.f as usize].may_answer_totals()
+            && call.outcome == Meaning::Ok
+            && self.lacks(call.answered(), &[Role::Result])
+            && words.iter().any(|it| name().contains(it))
+            && !self.table.map.is_void(function.name_in_map())
+    }
+
     fn lacks_result(&self, call: &Call) -> bool {
         self.has_found(call) && self.lacks(call.answered(), &[Role::Result, Role::Value])
     }
@@ -83,9 +98,26 @@ impl Data<'_> {
     }
 }
 
+/// The readings in which the functions that leave out a total answer none.
+fn rivals_of_totals(data: &Data, calls: &Calls) -> Vec<Rival> {
+    if data.table.map.meaning(Role::Result.name(), "") == Some(ZERO) {
+        return Vec::new();
+    }
+    let lacking = calls.all.iter().filter(|call| data.lacks_total(call));
+    let names = lacking.map(|call| data.functions[call.f as usize].name_in_map());
+    let rival = |f: &str| Rival {
+        question: format!("whether a total that `{f}` leaves out is zero"),
+        this: entry(Role::Result, ZERO),
+        other: Map::of_void(f),
+        is_stricter: false,
+    };
+    BTreeSet::from_iter(names).into_iter().map(rival).collect()
+}
+
 impl Zeros {
     /// Adds the other readings to `guesses`.
     pub fn infer(data: &Data, calls: &Calls, guesses: &mut Guesses) -> Zeros {
+        guesses.rivals.extend(rivals_of_totals(data, calls));
         let any = |is_so: &dyn Fn(&Call) -> bool| calls.all.iter().any(is_so);
         let is_bare = |call: &Call| data.lacks_argument(call) && data.stored(call).is_none();
         let of_read = any(&|it| data.lacks_result(it) && data.stored(it).is_none());
@@ -93,7 +125,7 @@ impl Zeros {
             any(&|it| matches!(data.usage(it), Usage::Writes | Usage::Swaps) && is_bare(it));
         let of_amount = any(&|it| data.counts(it) && data.lacks_argument(it))
             && any(&|it| data.counts(it) && data.argument(it).is_ok_and(|n| n.as_int().is_some()));
-        let of_old = data.roles.has(Role::Old)
+        let of_old = (data.roles.has(Role::Old) || data.roles.has(Role::New))
             && any(&|it| data.usage(it) == Usage::Swaps && data.lacks(it.asked(), &[Role::Old]));
         if !(of_read || of_write || of_amount || of_old) {
             return Zeros::default();
@@ -161,6 +193,9 @@ impl Zeros {
 
     /// The result of a call, or the zero that was left out in its place.
     pub fn in_result(&self, data: &Data, call: &Call, result: Value) -> Value {
+        if data.lacks_total(call) {
+            return Value::Int(0);
+        }
         let is_left_out = result.is_nil() && !self.value.is_nil() && data.lacks_result(call);
         if is_left_out { self.value.clone() } else { result }
     }

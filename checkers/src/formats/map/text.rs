@@ -19,7 +19,9 @@ impl Map {
         match (name, word, value) {
             (.., "") => return Err("expected something after the `=`".to_owned()),
             // `value` says that a result is just what it is.
-            ("result", Some(word), "value") => self.add(&Map::of_word(name, word, value)),
+            ("result", Some(word), "value") | ("result", Some(word @ ""), "zero") => {
+                self.add(&Map::of_word(name, word, value));
+            }
             ("result" | "error", Some(_), _) if Meaning::from_name(value).is_none() => {
                 return Err(one_of(&Meaning::NAMES.map(|(_, name)| name)));
             }
