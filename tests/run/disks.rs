@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::blame::{expect, with_disks};
-use crate::lab::Lab;
+use crate::lab::{Lab, until_covered};
 use crate::real;
 use crate::trials::{Outcome, Skipped, Test, tests};
 
@@ -18,6 +18,7 @@ pub const TESTS: &[Test] = tests![
     a_store_may_exit_or_refuse_after_an_error,
     a_short_write_must_be_noticed,
     a_read_can_fail,
+    a_kill_keeps_writes_through_a_memory_map,
     damage_may_be_refused_but_not_skipped,
     damage_spares_the_supplied_files,
     no_fault_follows_a_link_out_of_the_run,
@@ -198,5 +199,22 @@ fn no_fault_follows_a_link_out_of_the_run() -> Outcome {
             "{ran}"
         );
     }
+    Ok(())
+}
+
+fn a_kill_keeps_writes_through_a_memory_map() -> Outcome {
+    with_disks()?;
+    let lab = real::lab(&["python3"])?;
+    let target = TARGET.replace("journal.toml", "mapped.toml");
+    let run = |states: &str| {
+        until_covered(|factor| {
+            let limit = format!("--time-limit={factor}s");
+            lab.run(&["--target", &target, "--rate=40", &limit, states])
+        })
+    };
+    expect(&run("--schedule=crash-states:kills=6"), 0, "; 0 failed");
+    let cut = run("--schedule=crash-states=6");
+    expect(&cut, 1, "a sync of `elements` is missing");
+    assert!(!cut.stdout.contains("every write"), "{cut}");
     Ok(())
 }

@@ -91,6 +91,20 @@ impl<'a> Crash<'a> {
         })
     }
 
+    /// The writes through a memory map that this point lacks although a kill may keep them, if the
+    /// store does not have these symptoms with them.
+    pub async fn lacks_mapped(
+        &self,
+        trials: &mut Trials<'_>,
+        symptoms: &[Symptom],
+    ) -> Result<Option<Vec<Loss>>, String> {
+        let Some(unseen) = self.states.unseen_writes(self.recipe) else {
+            return Ok(None);
+        };
+        let remain = are_alike(&self.symptoms(trials, &unseen.kept).await?, symptoms);
+        Ok((!remain).then_some(unseen.lost))
+    }
+
     /// A loss can merely take the files back to a moment at which a kill does the same harm. No
     /// sync is missing then.
     pub async fn earlier_kill(
@@ -106,6 +120,7 @@ impl<'a> Crash<'a> {
             if state.losses.all.is_empty()
                 && let Tried::Failed(failure) = crash.try_on(trials, &state).await?
                 && are_alike(&failure.symptoms, symptoms)
+                && crash.lacks_mapped(trials, symptoms).await?.is_none()
             {
                 return Ok(Some(Kill {
                     crash,
@@ -147,14 +162,8 @@ impl<'a> Crash<'a> {
             ..Account::default()
         };
         let losses = &state.losses.all;
-        let clean = self.states.shaped(self.recipe, Shape::Nothing);
-        let survivors = Vec::from_iter(
-            clean
-                .losses
-                .all
-                .iter()
-                .filter_map(|it| survivor(it, losses)),
-        );
+        let unsynced = self.states.shaped(self.recipe, Shape::Nothing).losses.all;
+        let survivors = Vec::from_iter(unsynced.iter().filter_map(|it| survivor(it, losses)));
         if !survivors.is_empty() {
             let more = if survivors.len() > FILES_MAX { ", and more" } else { "" };
             let named = survivors[..survivors.len().min(FILES_MAX)].join(", ");
@@ -173,7 +182,8 @@ impl<'a> Crash<'a> {
         }
         let whole = self.states.shaped(self.recipe, Shape::All);
         if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {
-            self.without_a_cut(&whole, &mut account);
+            let mapped = self.lacks_mapped(trials, symptoms).await?;
+            self.without_a_cut(&whole, &mapped.unwrap_or_default(), &mut account);
             return Ok(account);
         }
         let mut lacks_sync = true;
@@ -207,8 +217,16 @@ impl<'a> Crash<'a> {
         Ok(account)
     }
 
-    /// `whole` has lost as little as it can, and fails too.
-    fn without_a_cut(&self, whole: &State, account: &mut Account) {
+    /// `whole` has lost as little as it can, and fails too, perhaps since it lacks `mapped`.
+    fn without_a_cut(&self, whole: &State, mapped: &[Loss], account: &mut Account) {
+        if let Some(loss) = mapped.first() {
+            account.text += &format!(
+                "The store recovers if its writes through a memory map are kept, so a sync of \
+                 `{}` is missing before this point.",
+                loss.file.escape_debug()
+            );
+            return account.blame(loss, Flaw::Unsynced);
+        }
         if let Some(dropped) = whole.losses.all.first() {
             account.text += "The store fails even if nothing else is lost, so it relies on data \
                              that a failed sync has dropped.";

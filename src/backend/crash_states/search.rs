@@ -372,7 +372,22 @@ impl<'a> Search<'a> {
             }
             Tried::Failed(failure) => {
                 self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
-                self.explain(*failure, crash, state).await
+                let lost = match state.losses.all.is_empty() {
+                    true => {
+                        crash
+                            .lacks_mapped(&mut self.trials, &failure.symptoms)
+                            .await?
+                    }
+                    false => None,
+                };
+                match lost {
+                    None => self.explain(*failure, crash, state).await,
+                    Some(_) if self.of.asked.variant == Variant::Kills => Ok(()),
+                    // Only a power cut leaves this state, and its story must say so.
+                    Some(lost) => {
+                        Box::pin(self.examine(crash, &state.having_lost(lost), false)).await
+                    }
+                }
             }
             _ => Ok(()),
         }

@@ -19,7 +19,7 @@ use super::image::Image;
 use super::model::{Change, CrashState, Entry, Shape};
 use super::restore::Restore;
 use super::trace::{Conduct, FileOperation, Replay, Trace};
-use crate::faults::loss::Losses;
+use crate::faults::loss::{LeftBy, Loss, Losses, Reason};
 use crate::faults::trigger::Operation;
 use crate::text::pattern::file_class;
 use context::{Context, Made};
@@ -60,6 +60,25 @@ pub struct State {
     pub(crate) losses: Losses,
     /// The way to it from what the node saw.
     crash: CrashState,
+}
+
+impl State {
+    /// The same files, as the result of these losses.
+    pub(crate) fn having_lost(&self, all: Vec<Loss>) -> State {
+        let left_by = Some(LeftBy::Both);
+        State {
+            image: self.image.clone(),
+            losses: Losses { all, left_by },
+            crash: self.crash.clone(),
+        }
+    }
+}
+
+/// See [`States::unseen_writes`].
+pub(crate) struct Unseen {
+    /// The state that has them, and has lost nothing else.
+    pub kept: State,
+    pub lost: Vec<Loss>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -222,6 +241,32 @@ impl States<'_> {
             },
         );
         restored(&replay, state)
+    }
+
+    /// The writes through a memory map that the disk sees only between the recipe's point and the
+    /// next sync. The node may have made them before that point, and then a kill keeps them.
+    pub(crate) fn unseen_writes(&self, recipe: &Recipe) -> Option<Unseen> {
+        let later = self.trace.steps.iter().skip(recipe.point);
+        let later = later.take_while(|it| !it.change.is_sync());
+        let mut mapped = later.filter(|it| it.is_mapped).peekable();
+        mapped.peek()?;
+        let mut kept = self.shaped(recipe, Shape::All);
+        let mut bytes = BTreeMap::<String, u64>::new();
+        for step in mapped {
+            if let Change::Data { file, edit } = &step.change
+                && edit.range.end <= kept.image.size(*file)
+                && let Some(name) = kept.image.name(*file)
+            {
+                kept.image.write(*file, edit.range.start, &step.data);
+                *bytes.entry(name.to_string_lossy().into()).or_default() += step.data.len() as u64;
+            }
+        }
+        let lost = Vec::from_iter(bytes.into_iter().map(|(file, bytes)| Loss {
+            file,
+            bytes,
+            reason: Reason::NotSynced,
+        }));
+        (!lost.is_empty()).then_some(Unseen { kept, lost })
     }
 
     /// The state as it would be if these classes of file had been synced, and with `names` all

@@ -32,6 +32,8 @@ pub struct Step {
     pub change: Change,
     /// What a write has written.
     pub data: Vec<u8>,
+    /// The node has made this write through a memory map, at some time since the last sync.
+    pub is_mapped: bool,
     /// Of an inode that is new, or whose attributes have changed.
     pub form: Option<Form>,
     pub times: Vec<Touched>,

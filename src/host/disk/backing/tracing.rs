@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use super::Backing;
 use crate::host::disk::image::{Form, Image, Times};
-use crate::host::disk::model::{Change, REPLACED_BYTES_MAX, Relink};
+use crate::host::disk::model::{Change, Inode, REPLACED_BYTES_MAX, Relink};
 use crate::host::disk::trace::{Step, Touched, Trace};
 
 impl Backing {
@@ -23,6 +23,14 @@ impl Backing {
         self.trace.as_ref().is_some_and(|it| it.cut.is_none())
     }
 
+    /// Like [`Self::write`], for pages of a memory map.
+    pub fn write_back(&mut self, file: Inode, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.is_writing_back = true;
+        let written = self.write(file, offset, data);
+        self.is_writing_back = false;
+        written
+    }
+
     pub(super) fn add_to_trace(&mut self, change: &Change) {
         if self.is_tracing() {
             let step = self.step(change).map_err(|error| error.to_string());
@@ -37,6 +45,7 @@ impl Backing {
             at: Instant::now(),
             change: change.clone(),
             data: Vec::new(),
+            is_mapped: self.is_writing_back,
             form: None,
             times: Vec::new(),
         };

@@ -94,7 +94,8 @@ impl Files {
             if flags.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID) {
                 host.drop_privileges(file)?;
             }
-            host.write(file, offset, &data).map(|()| data.len() as u32)
+            let write = if is_mapped { Backing::write_back } else { Backing::write };
+            write(host, file, offset, &data).map(|()| data.len() as u32)
         };
         if is_mapped {
             return self.watched(call, work, reply);
