@@ -75,10 +75,11 @@ fn root_that_cannot_trace_does_not_blame_a_store_that_switches_users() -> Outcom
         init = ["setpriv", "--reuid=65534", "sh", "-c", "sleep 1d & exec true"]
     "#;
     fs::write(lab.path("kv.toml"), target).unwrap();
-    let run = "run kv.toml --time-limit=1s --recovery-deadline=1s";
+    let times = "--time-limit=1s --fault-duration=200ms --fault-gap=100ms --recovery-deadline=1s";
     let with_namespaces = format!("{OF_DOCKER},+sys_admin,+net_admin");
     for (capabilities, faults) in [(OF_DOCKER, "clock"), (&with_namespaces, "pause")] {
-        let run = as_root_with(&lab, capabilities, &format!("{run} --nemesis={faults}"));
+        let run = format!("run kv.toml {times} --nemesis={faults}");
+        let run = as_root_with(&lab, capabilities, &run);
         assert_eq!(run.code, Some(255), "{run}");
         assert!(
             run.stdout.contains("ptrace") || run.stdout.contains("PTRACE"),

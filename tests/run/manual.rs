@@ -60,6 +60,7 @@ const PYTEST: &str = "With pytest";
 
 pub const TESTS: &[Test] = tests![
     matching_rejects_wrong_words_figures_and_order,
+    the_nightly_pages_have_only_tested_commands,
     histories => with_fixtures(HISTORIES),
     [slow]
     doctor => run(&Lab::new()?, steps(&[INSTALL, TROUBLESHOOTING].concat())),
@@ -135,6 +136,17 @@ fn steps(page: &str) -> Vec<Step> {
         }
     }
     steps
+}
+
+/// [`steps`] refuses any other command, and that should not wait for the night.
+fn the_nightly_pages_have_only_tested_commands() -> Outcome {
+    let starts = [TUTORIAL, YOUR_STORE, RESULTS, LESSONS];
+    let guides = [CAMPAIGNS, CI, DEBUGGING, WHOLE_API, GRPC, DURABILITY];
+    let others = [APPLICATIONS, OWN_TESTS, DETERMINISTIC, HOSTS];
+    for page in [&starts[..], &guides, &others].concat() {
+        assert!(!steps(page).is_empty());
+    }
+    Ok(())
 }
 
 fn lessons(simulated: bool) -> Vec<Step> {
