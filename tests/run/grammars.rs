@@ -176,8 +176,8 @@ fn an_operation_is_atomic_in_each_crash_state() -> Outcome {
     let torn = "Wrong data after an interrupted operation";
     let failed = until_failed(&lab, &[STATES, "--with=bug=renames-in-two-steps"]);
     expect(&failed, 1, torn);
-    let (before_cut, _) = failed.stdout.split_once("\n    # power cut").unwrap();
-    let interrupted = before_cut.lines().last().unwrap();
+    let (before_kill, _) = failed.stdout.split_once("\n    # kill").unwrap();
+    let interrupted = before_kill.lines().last().unwrap();
     assert!(interrupted.starts_with("    RENAME"), "{failed}");
     assert!(!failed.stdout.contains("never succeeded"), "{failed}");
     expect(
