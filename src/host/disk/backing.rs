@@ -42,7 +42,6 @@ pub struct Backing {
     spaces: HashMap<Inode, Space>,
     trace: Option<Trace>,
     was_written: bool,
-    is_writing_back: bool,
 }
 
 #[derive(Default)]
@@ -74,7 +73,6 @@ impl Backing {
             spaces: HashMap::new(),
             trace: None,
             was_written: false,
-            is_writing_back: false,
         })
     }
 

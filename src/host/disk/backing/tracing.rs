@@ -25,10 +25,12 @@ impl Backing {
 
     /// Like [`Self::write`], for pages of a memory map.
     pub fn write_back(&mut self, file: Inode, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.is_writing_back = true;
-        let written = self.write(file, offset, data);
-        self.is_writing_back = false;
-        written
+        let known = self.trace.as_ref().map_or(0, |it| it.steps.len());
+        self.write(file, offset, data)?;
+        if let Some(step) = self.trace.as_mut().and_then(|it| it.steps.get_mut(known)) {
+            step.is_mapped = true;
+        }
+        Ok(())
     }
 
     pub(super) fn add_to_trace(&mut self, change: &Change) {
@@ -45,7 +47,7 @@ impl Backing {
             at: Instant::now(),
             change: change.clone(),
             data: Vec::new(),
-            is_mapped: self.is_writing_back,
+            is_mapped: false,
             form: None,
             times: Vec::new(),
         };
