@@ -449,6 +449,13 @@ pub(super) fn is_answering_write(f: &str) -> bool {
     )
 }
 
+/// Whether a function may change a counter. A part of its name is enough, as in `fetchadd`, because
+/// the reading in which it does not is checked too.
+pub(super) fn may_count(f: &str) -> bool {
+    let (f, parts) = (plain(f), "add faa inc dec sub credit debit");
+    parts.split(' ').any(|part| f.contains(part))
+}
+
 /// Whether a field with this name holds the text of a status.
 pub(super) fn is_message(name: &str) -> bool {
     lists("message msg reason detail", &plain(name))

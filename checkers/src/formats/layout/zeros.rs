@@ -12,7 +12,7 @@ use super::calls::{Call, Calls};
 use super::data::Data;
 use super::guesses::Guesses;
 use super::table::Row;
-use crate::formats::lexicon::{Meaning, Role, Usage, plain};
+use crate::formats::lexicon::{Meaning, Role, Usage, may_count};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
 
@@ -47,11 +47,7 @@ fn entry(role: Role, meaning: &str) -> Map {
 
 impl Data<'_> {
     fn counts(&self, call: &Call) -> bool {
-        let name = || plain(&self.functions[call.f as usize].name);
-        self.usage(call) == Usage::Updates
-            && ["add", "inc", "dec"]
-                .iter()
-                .any(|it| name().starts_with(it))
+        self.usage(call) == Usage::Updates && may_count(&self.functions[call.f as usize].name)
     }
 
     /// Whether the record has no field with these roles, not even one that is null.
@@ -73,12 +69,10 @@ impl Data<'_> {
     /// Whether other calls of this update answer a total, and this one answers nothing.
     fn lacks_total(&self, call: &Call) -> bool {
         let function = &self.functions[call.f as usize];
-        let name = || plain(function.name_in_map());
-        let words = ["add", "faa", "inc", "dec", "sub", "credit", "debit"];
         self.habits[call.f as usize].may_answer_totals()
             && call.outcome == Meaning::Ok
             && self.lacks(call.answered(), &[Role::Result])
-            && words.iter().any(|it| name().contains(it))
+            && may_count(function.name_in_map())
             && !self.table.map.is_void(function.name_in_map())
     }
 
