@@ -18,11 +18,12 @@ pub const TESTS: &[Test] = tests![
     a_store_may_exit_or_refuse_after_an_error,
     a_short_write_must_be_noticed,
     a_read_can_fail,
-    a_kill_keeps_writes_through_a_memory_map,
     damage_may_be_refused_but_not_skipped,
     damage_spares_the_supplied_files,
     no_fault_follows_a_link_out_of_the_run,
     the_end_of_a_disk_fault_does_not_undo_a_power_cut,
+    [nightly]
+    a_kill_keeps_writes_through_a_memory_map,
 ];
 
 const TARGET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/journal.toml");
@@ -205,15 +206,25 @@ fn no_fault_follows_a_link_out_of_the_run() -> Outcome {
 fn a_kill_keeps_writes_through_a_memory_map() -> Outcome {
     with_disks()?;
     let lab = real::lab(&["python3"])?;
-    let target = TARGET.replace("journal.toml", "mapped.toml");
-    let run = |states: &str| {
-        until_covered(|factor| {
-            let limit = format!("--time-limit={factor}s");
-            lab.run(&["--target", &target, "--rate=40", &limit, states])
-        })
+    let program = TARGET.replace("journal.toml", "mapped.py");
+    let run = |mode: &str, states: &str, seconds: u32| {
+        let process = format!("[[process]]\ncommand = ['python3', '{program}', '{mode}']");
+        let target = format!("client = 'stdio'\nworkloads = ['set']\n{process}");
+        fs::write(lab.path("mapped.toml"), target).unwrap();
+        let options = format!("--rate=40 --time-limit={seconds}s --schedule={states}");
+        lab.run(&Vec::from_iter(
+            ["--target=mapped.toml"]
+                .into_iter()
+                .chain(options.split(' ')),
+        ))
     };
-    expect(&run("--schedule=crash-states:kills=6"), 0, "; 0 failed");
-    let cut = run("--schedule=crash-states=6");
+    let covered = |mode, states| until_covered(|factor| run(mode, states, factor));
+    expect(&covered("synced", "crash-states:kills=6"), 0, "; 0 failed");
+    let torn = covered("torn", "crash-states:kills=6");
+    expect(&torn, 3, "even if every write survives");
+    let unseen = run("unsynced", "crash-states:kills=6", 2);
+    expect(&unseen, 4, "wrote through its memory map");
+    let cut = covered("unsynced", "crash-states=6");
     expect(&cut, 1, "a sync of `elements` is missing");
     assert!(!cut.stdout.contains("every write"), "{cut}");
     Ok(())

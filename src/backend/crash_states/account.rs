@@ -48,6 +48,14 @@ pub struct Kill<'a> {
     pub failure: Failure,
 }
 
+/// The writes through a memory map that a state lacks, although a kill may keep them.
+pub struct Mapped {
+    pub lost: Vec<Loss>,
+    /// Whether the state passes with them. If it fails in another way, that proves nothing, because
+    /// the node may have made some of them only later.
+    pub cures: bool,
+}
+
 impl Account {
     fn blame(&mut self, loss: &Loss, flaw: fn(String) -> Flaw) {
         self.classes.push(file_class(&loss.file));
@@ -91,18 +99,22 @@ impl<'a> Crash<'a> {
         })
     }
 
-    /// The writes through a memory map that this point lacks although a kill may keep them, if the
-    /// store does not have these symptoms with them.
+    /// Is `None` unless these symptoms need the loss of writes through a memory map.
     pub async fn lacks_mapped(
         &self,
         trials: &mut Trials<'_>,
         symptoms: &[Symptom],
-    ) -> Result<Option<Vec<Loss>>, String> {
+    ) -> Result<Option<Mapped>, String> {
         let Some(unseen) = self.states.unseen_writes(self.recipe) else {
             return Ok(None);
         };
-        let remain = are_alike(&self.symptoms(trials, &unseen.kept).await?, symptoms);
-        Ok((!remain).then_some(unseen.lost))
+        Ok(match self.try_on(trials, &unseen.kept).await? {
+            Tried::Failed(failure) if are_alike(&failure.symptoms, symptoms) => None,
+            tried => Some(Mapped {
+                lost: unseen.lost,
+                cures: matches!(tried, Tried::Passed(_)),
+            }),
+        })
     }
 
     /// A loss can merely take the files back to a moment at which a kill does the same harm. No
@@ -183,7 +195,7 @@ impl<'a> Crash<'a> {
         let whole = self.states.shaped(self.recipe, Shape::All);
         if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {
             let mapped = self.lacks_mapped(trials, symptoms).await?;
-            self.without_a_cut(&whole, &mapped.unwrap_or_default(), &mut account);
+            self.without_a_cut(&whole, mapped, &mut account);
             return Ok(account);
         }
         let mut lacks_sync = true;
@@ -218,11 +230,11 @@ impl<'a> Crash<'a> {
     }
 
     /// `whole` has lost as little as it can, and fails too, perhaps since it lacks `mapped`.
-    fn without_a_cut(&self, whole: &State, mapped: &[Loss], account: &mut Account) {
-        if let Some(loss) = mapped.first() {
+    fn without_a_cut(&self, whole: &State, mapped: Option<Mapped>, account: &mut Account) {
+        if let Some(loss) = mapped.as_ref().and_then(|it| it.lost.first()) {
             account.text += &format!(
-                "The store recovers if its writes through a memory map are kept, so a sync of \
-                 `{}` is missing before this point.",
+                "This failure needs the loss of writes through a memory map, so a sync of `{}` \
+                 is missing before this point.",
                 loss.file.escape_debug()
             );
             return account.blame(loss, Flaw::Unsynced);

@@ -40,6 +40,8 @@ const SLOW_STATES_OF_RECOVERY: usize = 4;
 const COMMIT_SIZES_MAX: usize = 3;
 /// A search gets this long even if its time limit has passed during the load.
 const TIME_MIN: Duration = Duration::from_secs(5);
+const UNSEEN_WRITES: &str = "some crash states got no verdict, because the recording does not show \
+    when the store wrote through its memory map; `--nemesis kill` tests such a store";
 
 /// A disk's changes, and the calls beside them.
 #[derive(Clone)]
@@ -344,8 +346,21 @@ impl<'a> Search<'a> {
         let is_second = !crash.before.crashes.is_empty();
         let has_sequel = ![Depth::Plain, Depth::Reads].contains(&crash.depth);
         let began = Instant::now();
-        let tried = crash.try_on(&mut self.trials, state).await?;
+        let mut tried = crash.try_on(&mut self.trials, state).await?;
         let took = began.elapsed();
+        let mut mapped = None;
+        if let Tried::Failed(failure) = &tried {
+            self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
+            if state.losses.all.is_empty() {
+                mapped = (crash.lacks_mapped(&mut self.trials, &failure.symptoms)).await?;
+            }
+        }
+        if let Some(mapped) = mapped.take_if(|_| self.of.asked.variant == Variant::Kills) {
+            tried = if mapped.cures { Tried::Passed(None) } else { Tried::Undecided };
+            if !mapped.cures && !self.tally.warnings.iter().any(|it| it == UNSEEN_WRITES) {
+                self.tally.warnings.push(UNSEEN_WRITES.to_owned());
+            }
+        }
         let is_decided = !matches!(tried, Tried::Undecided);
         let tally = &mut self.tally;
         tally.undecided += u64::from(!is_decided);
@@ -370,25 +385,11 @@ impl<'a> Search<'a> {
                 };
                 Box::pin(self.go_through(&recovery)).await
             }
-            Tried::Failed(failure) => {
-                self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
-                let lost = match state.losses.all.is_empty() {
-                    true => {
-                        crash
-                            .lacks_mapped(&mut self.trials, &failure.symptoms)
-                            .await?
-                    }
-                    false => None,
-                };
-                match lost {
-                    None => self.explain(*failure, crash, state).await,
-                    Some(_) if self.of.asked.variant == Variant::Kills => Ok(()),
-                    // Only a power cut leaves this state, and its story must say so.
-                    Some(lost) => {
-                        Box::pin(self.examine(crash, &state.having_lost(lost), false)).await
-                    }
-                }
-            }
+            Tried::Failed(failure) => match mapped {
+                None => self.explain(*failure, crash, state).await,
+                // Only a power cut leaves this state, and its story must say so.
+                Some(it) => Box::pin(self.examine(crash, &state.having_lost(it.lost), false)).await,
+            },
             _ => Ok(()),
         }
     }
