@@ -110,13 +110,14 @@ check_disk() {
     cargo install --debug --root target/suites pjdfstest@0.2.2 fsx@0.3.2
     use_release
     PATH=$PWD/target/suites/bin:$PATH ci/disk.sh
-    PROPTEST_CASES=1000 cargo test --workspace --locked --test host disk::
+    PROPTEST_CASES=1000 cargo test --workspace --locked --features databases --test host disk::
 }
 
 # Real ext4 and XFS leave nothing that the virtual disk could not, in 1,800 power cuts of each.
 check_file_systems() {
     install_packages e2fsprogs xfsprogs
-    FAULTBENCH_REAL_PROGRAMS=150 cargo test --workspace --locked --lib host::disk::tests -- --ignored --nocapture
+    FAULTBENCH_REAL_PROGRAMS=150 cargo test --workspace --locked --features databases \
+        --lib host::disk::tests -- --ignored --nocapture
 }
 
 # Runs a gate as two parallel shards, because one run leaves half of the machine idle.
