@@ -15,7 +15,6 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-use nix::sched::{CloneFlags, unshare};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -31,10 +30,9 @@ const BESIDE_RANGE: &str = "`msync` has left out a page beside its range";
 /// Its manual rules that out under `auto_da_alloc`.
 const BROKEN_PROMISE: &str = "ext4 has lost data of a file that replaced another";
 
-/// Cargo's own test threads share their mounts and descriptors, so each test takes its own. Another
-/// test's child would otherwise hold this one's open files until its `exec`, and `umount` would fail.
+/// Cargo's own test threads share one set of mounts, so each test takes its own.
 fn is_possible() -> bool {
-    let own = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FILES).is_ok();
+    let own = nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).is_ok();
     let has = |tool| std::process::Command::new(tool).arg("-V").output().is_ok();
     let is_asked = std::env::var_os("FAULTBENCH_REAL_PROGRAMS").is_some();
     if !is_asked {

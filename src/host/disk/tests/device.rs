@@ -4,8 +4,11 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
+use nix::errno::Errno;
+use nix::mount::umount;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -17,6 +20,7 @@ use crate::host::disk::{Conduct, Image, Trace};
 const IMAGE: &str = "image";
 /// XFS takes no less.
 const DEVICE_BYTES: u64 = 320 << 20;
+const BUSY_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileSystem {
@@ -40,8 +44,14 @@ pub fn run(program: &str, arguments: &[&OsStr]) {
 pub struct Mounted(pub PathBuf);
 
 impl Drop for Mounted {
+    /// Another test's child holds this test's open files until its `exec`.
     fn drop(&mut self) {
-        run("umount", &[self.0.as_ref()]);
+        let until = Instant::now() + BUSY_MAX;
+        while let Err(error) = umount(&self.0) {
+            let may_end = error == Errno::EBUSY && Instant::now() < until;
+            assert!(may_end, "umount: {error}");
+            sleep(Duration::from_millis(10));
+        }
     }
 }
 
