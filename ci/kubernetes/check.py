@@ -34,6 +34,14 @@ nodes = 3
 time-limit = "3s"
 seeds = "1-10"
 """
+WITH_SECRET = """
+[[case]]
+target = "quorum"
+workload = "register"
+consistency = "read-your-writes"
+time-limit = "3s"
+with = "r={secret:reads}"
+"""
 CAMPAIGN = ["campaign", "raft", "--workload=bank", "--no-shrink", "--time-limit=60s"]
 PLANTED = ["--", "--bug=split-transfer", "--nodes=3"]
 
@@ -191,9 +199,8 @@ def check_files() -> None:
 def check_secret() -> None:
     """A secret reaches the workers, is in no ConfigMap, and goes with its job."""
     enforce("restricted")
-    text = '[[case]]\ntarget = "quorum"\nworkload = "register"\ntime-limit = "3s"\nwith = "r={secret:reads}"'
     os.environ["FAULTBENCH_SECRET_READS"] = value = "0000000000002"
-    assert len(runs(finish(gate(text, *ON), 0))) == 1
+    assert len(runs(finish(gate(WITH_SECRET, *ON), 0))) == 1
     del os.environ["FAULTBENCH_SECRET_READS"]
     assert len(objects("secrets")) == 1 and value not in json.dumps(objects("jobs,configmaps"))
     kubectl("delete", "job", objects("jobs")[0]["metadata"]["name"])
