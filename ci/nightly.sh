@@ -229,7 +229,8 @@ check_slurm() {
     gate=(faultbench gate fixtures/gates/short.toml --quiet)
     "${gate[@]}" >target/here.txt
     rm -rf store/slurm
-    LOSE_NODE=yes ci/slurm.sh "${gate[@]}" --on slurm --store store/slurm | tee target/there.txt
+    LOSE_NODE=store/slurm/gate/short ci/slurm.sh "${gate[@]}" --on slurm --store store/slurm |
+        tee target/there.txt
     diff target/here.txt target/there.txt
     # The shard on the killed node must have been restarted.
     ls store/slurm/gate/short/*-2.jsonl

@@ -4,7 +4,7 @@
 #
 #     ci/slurm.sh faultbench gate gate.toml --on slurm
 #
-# With LOSE_NODE=yes, one node is killed during its first job.
+# With LOSE_NODE=DIR, one node is killed as soon as its shard has recorded a run in the gate folder DIR.
 set -euo pipefail
 
 dir=$(mktemp -d)
@@ -74,8 +74,8 @@ sinfo >&2
 
 if test -n "${LOSE_NODE:-}"; then
     (
-        until squeue --noheader --nodelist=w2 --states=running | grep -q .; do sleep 0.1; done
-        sleep 1
+        until shard=$(squeue --noheader --nodelist=w2 --states=running --format=%K) &&
+            grep -qs exit_code "$LOSE_NODE/${shard}of"*.jsonl; do sleep 0.1; done
         echo "ci/slurm.sh: killing node w2" >&2
         kill -KILL "$lost"
     ) &
