@@ -58,7 +58,7 @@ for shard in 1 2; do job gate gate.toml --unjudged --shard $shard/2 --results-di
 job gate merge part-1 part-2 --junit gate.xml
 echo "so do worker processes and the other commands"
 job gate gate.toml --jobs 2
-job probe postgres >/dev/null
+job probe postgres
 
 echo "the options that doctor has advised allow power cuts"
 # shellcheck disable=SC2016 # The backticks are doctor's.
