@@ -41,10 +41,14 @@ fn changed(file: &str, from: &str, to: &str) -> Result<Lab, Skipped> {
     {
         fs::copy(entry.path(), lab.path(entry.file_name().to_str().unwrap())).unwrap();
     }
+    change(&lab, file, from, to);
+    Ok(lab)
+}
+
+fn change(lab: &Lab, file: &str, from: &str, to: &str) {
     let text = fs::read_to_string(lab.path(file)).unwrap();
     assert!(text.contains(from), "the store has no {from:?}");
     fs::write(lab.path(file), text.replacen(from, to, 1)).unwrap();
-    Ok(lab)
 }
 
 fn run(lab: &Lab, states: &str) -> Ended {
@@ -67,10 +71,11 @@ fn search_states_until(lab: &Lab, options: &str, found: &str) -> Ended {
     args.extend(options.split(' '));
     let mut run = lab.faultbench(&args);
     args.insert(2, "--resume");
-    for _ in 0..6 {
-        if !run.stdout.contains(found) {
-            run = lab.faultbench(&args);
+    for _ in 0..20 {
+        if run.stdout.contains(found) || !run.stdout.contains("Continue with --resume") {
+            break;
         }
+        run = lab.faultbench(&args);
     }
     run
 }
@@ -132,6 +137,8 @@ fn a_file_that_is_written_in_place_fails_after_a_kill_and_replays() -> Outcome {
 fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome {
     let forgets = "import shutil\nshutil.rmtree('log', ignore_errors=True)\nHEADER_BYTES = 8";
     let lab = changed("storage.py", "HEADER_BYTES = 8", forgets)?;
+    // A follower without its log must catch up, or the campaign may report only that it does not.
+    change(&lab, "replica.py", "max(follower.match, commit)", "commit");
     let run = lab.run(&[
         "--target=store.toml",
         "--workload=set",
