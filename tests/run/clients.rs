@@ -18,6 +18,7 @@ pub const TESTS: &[Test] = tests![
     slow_drain_does_not_lose_elements,
     a_missed_rate_is_reported,
     a_probe_shows_each_kind_of_call_with_its_answer,
+    a_probe_of_a_correct_store_passes_every_workload,
     lock_holder_never_acquires_a_second_lock,
     a_finding_names_the_node_that_the_client_reports,
     a_client_s_own_assertion_is_a_finding,
@@ -296,6 +297,12 @@ fn a_missed_rate_is_reported() -> Outcome {
     let warnings = run.results()["warnings"].to_string();
     assert!(warnings.contains("instead of the requested 50"), "{run}");
     assert!(run.stdout.contains("instead of the requested 50"), "{run}");
+    Ok(())
+}
+
+fn a_probe_of_a_correct_store_passes_every_workload() -> Outcome {
+    let probe = Lab::new()?.faultbench(&["probe", "raft", "--nodes=1", "--op-timeout=30s"]);
+    expect(&probe, 0, "monotonic");
     Ok(())
 }
 

@@ -25,8 +25,10 @@ impl Workload for Growing {
         .boxed()
     }
 
+    /// The checker gives no verdict without two reads of a key.
     fn examples(&self) -> Vec<Call> {
-        vec![Call::Inc { key: 0 }, Call::Read { key: 0 }]
+        let read = Call::Read { key: 0 };
+        vec![Call::Inc { key: 0 }, read.clone(), read]
     }
 
     fn final_reads(&self, _issued: u64) -> Vec<Call> {

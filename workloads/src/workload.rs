@@ -105,7 +105,7 @@ pub trait Workload: Sync + Send {
         u64::MAX
     }
 
-    /// One call of each kind, ordered so that every call can succeed.
+    /// Calls of each kind, enough for a verdict, and ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 
     /// The calls to send to every node after healing. `issued` counts the calls of the load phase.
