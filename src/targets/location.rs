@@ -13,7 +13,7 @@ use super::NodeCommand;
 use super::access::{Access, Stream};
 use crate::topology::node::NodeId;
 
-const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Runs a connection handshake with a timeout. On failure, no request was sent.
 pub async fn connected<T>(

@@ -49,12 +49,19 @@ pub fn check_built(client: &ClientKind) -> Result<(), String> {
 }
 
 /// Opens a connection. The timeout is long enough for the server to start a process for the client.
+/// It is longer if the target or its URL has TLS or a password.
 #[cfg(feature = "databases")]
 async fn open_in_time(
     location: &ClientLocation,
+    url_has_handshake: bool,
     open: impl Future<Output = Result<impl Connection + 'static, SqlError>>,
 ) -> Result<Box<dyn Connection>, SqlError> {
-    let within = location.with_handshake(std::time::Duration::from_secs(1));
+    let plain = std::time::Duration::from_secs(1);
+    let within = if url_has_handshake {
+        plain + super::location::HANDSHAKE_WITHIN
+    } else {
+        location.with_handshake(plain)
+    };
     let late = |_| SqlError::Refused(format!("no connection within {within:?}"));
     let opened = tokio::time::timeout(within, open).await.map_err(late)?;
     Ok(Box::new(opened?))
@@ -135,6 +142,29 @@ mod tests {
             assert_eq!(checked, Ok(()))
         } else {
             assert!(checked.unwrap_err().contains("--features databases"))
+        }
+    }
+
+    #[cfg(feature = "databases")]
+    #[tokio::test(start_paused = true)]
+    async fn a_password_or_tls_in_a_url_gets_more_time_to_connect() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = silent.local_addr().unwrap();
+        let location = crate::targets::mock_server::location_of(server);
+        let (postgres, mysql): (&dyn Dialect, &dyn Dialect) = (&postgres::Postgres, &mysql::Mysql);
+        for (dialect, url, within) in [
+            (postgres, "postgresql://a@SERVER/b", "1s"),
+            (postgres, "postgresql://a:secret@SERVER/b", "6s"),
+            (postgres, "postgresql://a@SERVER/b?sslmode=require", "6s"),
+            (postgres, "postgresql://a@SERVER/b?sslrootcert=c", "6s"),
+            (mysql, "mysql://a@SERVER/b", "1s"),
+            (mysql, "mysql://a:secret@SERVER/b", "6s"),
+            (mysql, "mysql://a@SERVER/b?require_ssl=true", "6s"),
+        ] {
+            let url = url.replace("SERVER", &server.to_string());
+            let late = SqlError::Refused(format!("no connection within {within}"));
+            let error = dialect.connect(&location, &url).await.err();
+            assert_eq!(error, Some(late), "{url}");
         }
     }
 }

@@ -66,7 +66,13 @@ impl Dialect for Mysql {
         location: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
-        Box::pin(open_in_time(location, Open::new(location, url)))
+        Box::pin(async move {
+            // Do not print the URL, which may contain a password.
+            let invalid = |error| SqlError::Misconfigured(format!("invalid database URL: {error}"));
+            let url = Opts::from_url(url).map_err(invalid)?;
+            let has_handshake = url.pass().is_some() || url.ssl_opts().is_some();
+            open_in_time(location, has_handshake, Open::new(location, url)).await
+        })
     }
 }
 
@@ -108,10 +114,7 @@ fn options(url: &Opts, server: IpAddr, gateway: SocketAddr, access: &Access) -> 
 struct Open(Conn, Option<NodeId>);
 
 impl Open {
-    async fn new(location: &ClientLocation, url: &str) -> Result<Open, SqlError> {
-        // Do not print the URL, which may contain a password.
-        let url = Opts::from_url(url)
-            .map_err(|error| SqlError::Misconfigured(format!("invalid database URL: {error}")))?;
+    async fn new(location: &ClientLocation, url: Opts) -> Result<Open, SqlError> {
         let server = location.resolve(url.ip_or_hostname(), url.tcp_port()).await;
         let server = server.map_err(SqlError::Refused)?;
         let gateway = location.gateway_to(server).await;

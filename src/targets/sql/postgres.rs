@@ -67,7 +67,11 @@ impl Dialect for Postgres {
         location: &'a ClientLocation,
         url: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, SqlError>> {
-        Box::pin(open_in_time(location, Open::new(location, url)))
+        Box::pin(async move {
+            let url = Url::parse(url, location.access.tls_table.as_ref());
+            let url = url.map_err(SqlError::Misconfigured)?;
+            open_in_time(location, url.has_handshake(), Open::new(location, url)).await
+        })
     }
 }
 
@@ -85,9 +89,7 @@ impl Drop for Open {
 }
 
 impl Open {
-    async fn new(location: &ClientLocation, url: &str) -> Result<Open, SqlError> {
-        let url = Url::parse(url, location.access.tls_table.as_ref());
-        let mut url = url.map_err(SqlError::Misconfigured)?;
+    async fn new(location: &ClientLocation, mut url: Url) -> Result<Open, SqlError> {
         let server = location.resolve(&url.host, url.port).await;
         let server = server.map_err(SqlError::Refused)?;
         if let Some(login) = &location.access.login {

@@ -41,6 +41,12 @@ pub struct Url {
 }
 
 impl Url {
+    /// Whether there is a password, or a setting that expects TLS.
+    pub fn has_handshake(&self) -> bool {
+        let has_files = self.files.ca.is_some() || self.files.cert.is_some();
+        self.config.get_password().is_some() || self.encrypt == Encrypt::Always || has_files
+    }
+
     /// `table` is the target's `tls` table. Errors leave out the URL, which may hold a password.
     pub fn parse(text: &str, table: Option<&TlsSettings>) -> Result<Url, String> {
         let (rest, [mode, root, cert, key]) = split(text);
