@@ -13,6 +13,9 @@ expect() {
     grep -q "$2" /tmp/output
 }
 
+# Some of the tests below are nightly ones.
+export FAULTBENCH_FULL_MATRIX=1
+
 # Usage: passes SUITE TEST... A test that is skipped does not pass.
 passes() {
     local name
