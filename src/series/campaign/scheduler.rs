@@ -186,6 +186,7 @@ impl Search<'_> {
     /// Takes the ending of the series, which knows only the end of the overtime.
     pub(super) fn end(self, ending: Ending) -> Ending {
         let is_late = self.is_time_up
+            || self.has_cluster_states_left()
             || self.of.passes.is_none()
                 && self.time_left() < TimeLeft::Enough
                 && !self.of.campaign.has_named_faults;

@@ -293,6 +293,19 @@ impl<'s> Search<'s> {
         }
     }
 
+    /// Whether more time would bring another run for the crash states of a cluster. Such a run may
+    /// not fit although much time is left, and although all other runs would.
+    pub(super) fn has_cluster_states_left(&self) -> bool {
+        let lessons = self.lessons();
+        let tours = Tours {
+            rejoins_max: u32::MAX,
+            ..self.tours(&lessons)
+        };
+        let states = self.ledger.choice().with(Strategy::CrashStates);
+        self.of.strategies.contains(&Strategy::CrashStates)
+            && tours.next(&states.with(CLUSTER)).is_some()
+    }
+
     fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
         if !self.has_room_for_states() {
             return None;

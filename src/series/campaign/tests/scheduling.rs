@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::night::{Night, Process};
 use super::{expect, loss};
 use crate::series::campaign::{Campaign, Strategy};
+use crate::series::spec::RunSpec;
 use crate::series::tests::model::{Store, known};
 use crate::verdict::Exit;
 
@@ -112,6 +113,19 @@ fn the_absence_grows_until_a_node_gets_a_snapshot() {
         let is_hit = points.any(|it| it.during == "hold" && it.crashes > 0);
         assert_eq!(is_hit, log_calls == 500);
     }
+}
+
+#[test]
+fn a_campaign_without_time_for_the_states_of_a_cluster_is_not_done() {
+    let mut night = Night::new(3, &[]);
+    night.selection.strategies = vec![Strategy::CrashStates];
+    night.selection.seeds = vec![1];
+    let file = night.selection.given.target();
+    night.selection.given = RunSpec::parse(&["-t", file, "--rate=1", "--nodes=3"]).unwrap();
+    let short = night.search(&correct(), for_seconds(35));
+    expect(&short, Exit::Coverage, &["Continue with --resume"]);
+    let long = night.search(&correct(), for_seconds(9_000));
+    expect(&long, Exit::Valid, &["all that was asked for is done"]);
 }
 
 const WORKLOADS: [&str; 4] = ["api", "list-append", "register", "set"];
