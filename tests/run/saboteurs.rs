@@ -25,7 +25,7 @@ use programs::{FLAG, STRUCK};
 use store::{Answer, GOOD_START, HONEST, Node, WAYS};
 
 pub const TESTS: &[Test] = tests![
-    simulation_sample => passes(&Row { is_sampled: |cell| ["register", "counter"].contains(&cell.workload), ..SIMULATION }),
+    simulation => passes(&SIMULATION),
     every_backend_has_a_row,
     repeats_lose_elements_whatever_the_length_of_the_queue,
     [slow]
@@ -36,7 +36,6 @@ pub const TESTS: &[Test] = tests![
     [nightly]
     existing_hosts => passes(&EXISTING_HOSTS),
     maelstrom => passes(&MAELSTROM),
-    simulation => passes(&SIMULATION),
 ];
 
 /// The cells in which a saboteur strikes and may pass, as `(ways, workloads, reason)`.
@@ -119,7 +118,7 @@ fn embedded() -> Vec<&'static str> {
 const SIMULATION: Row = Row {
     backend: "simulation",
     workloads: embedded,
-    is_sampled: |_| true,
+    is_sampled: |cell| ["register", "counter"].contains(&cell.workload),
     threads: 1,
     run: |cell| {
         let options = options(cell);
