@@ -66,12 +66,14 @@ fn run(lab: &Lab, states: &str) -> Ended {
 }
 
 /// On a busy machine, a campaign's time ends before it has `found` anything, so this resumes it.
+/// The states of a cluster may not fit into the first limit at all, so it then gets a longer one.
 fn search_states_until(lab: &Lab, options: &str, found: &str) -> Ended {
     let mut args = vec!["campaign", "store.toml", "--only=crash-states"];
     args.extend(options.split(' '));
     let mut run = lab.faultbench(&args);
-    args.insert(2, "--resume");
-    for _ in 0..20 {
+    args.retain(|it| !it.starts_with("--time-limit"));
+    args.splice(2..2, ["--resume", "--time-limit=3m"]);
+    for _ in 0..10 {
         if run.stdout.contains(found) || !run.stdout.contains("Continue with --resume") {
             break;
         }

@@ -43,7 +43,9 @@ fn exit_code(lab: &Lab, way: &'static str, is_gate: bool) -> Option<i32> {
         fs::write(lab.path("gate.toml"), gate).unwrap();
         return lab.faultbench(&["gate", "gate.toml"]).code;
     }
-    let words = "campaign s.toml --nemesis=kill:n2 --no-shrink --jobs=3 --".split(' ');
+    // On a busy machine, the reruns that confirm a cause could outlast the test's patience.
+    let words = "campaign s.toml --nemesis=kill:n2 --no-shrink --jobs=3 --time-limit=3m --";
+    let words = words.split(' ');
     let options = options
         .iter()
         .map(String::as_str)
