@@ -67,9 +67,10 @@ check_tests() {
     export FAULTBENCH_FULL_MATRIX=1 FAULTBENCH_EDITS=100
     # Another Python on PATH would lack Debian's packages.
     /usr/bin/python3 -m venv --clear --without-pip --system-site-packages target/debian-python
+    # A nightly test keeps a core busy, and the manual's campaigns must find their bugs in time.
     PATH=$PWD/target/debian-python/bin:$PATH FAULTBENCH_KILLS=10 \
-        cargo test --workspace --locked --features databases --test run -- --include-ignored |
-        tee target/tests.log
+        cargo test --workspace --locked --features databases --test run -- --include-ignored \
+        --test-threads "$(nproc)" | tee target/tests.log
     grep -q '^test manual::grpc_campaigns .* ok' target/tests.log
     grep -q '^test manual::web_stack .* ok' target/tests.log
 }
