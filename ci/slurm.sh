@@ -78,7 +78,12 @@ if test -n "${LOSE_NODE:-}"; then
             grep -qs exit_code "$LOSE_NODE/${shard}of"*.jsonl; do sleep 0.1; done
         echo "ci/slurm.sh: killing node w2" >&2
         kill -KILL "$lost"
+        touch "$dir/lost"
     ) &
     pids+=($!)
 fi
 "$@"
+if test -n "${LOSE_NODE:-}" && ! test -e "$dir/lost"; then
+    echo "ci/slurm.sh: no node was killed, because w2 recorded no run in the folder $LOSE_NODE" >&2
+    exit 1
+fi
