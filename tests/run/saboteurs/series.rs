@@ -50,7 +50,13 @@ fn exit_code(lab: &Lab, way: &'static str, is_gate: bool) -> Option<i32> {
         .iter()
         .map(String::as_str)
         .filter(|it| !it.starts_with("--schedule"));
-    lab.faultbench(&Vec::from_iter(words.chain(options))).code
+    let run = lab.faultbench(&Vec::from_iter(words.chain(options)));
+    let blames_store = run.stdout.contains("The store may have prevented");
+    assert!(
+        run.code != Some(4) || blames_store,
+        "{way} must fail by its sabotage, not for lack of time: {run}"
+    );
+    run.code
 }
 
 pub fn none_passes() -> Outcome {
