@@ -24,7 +24,10 @@ fn gaps(campaign: &Campaign, list: fn(&[String], &str) -> String) -> Vec<String>
     let strategies = untested.strategies.iter().map(|it| match it {
         Strategy::CrashPoints => points(campaign, *it).unwrap_or("crash points".to_owned()),
         Strategy::Requests => points(campaign, *it).unwrap_or("faults on requests".to_owned()),
-        Strategy::CrashStates => "crash states".to_owned(),
+        Strategy::CrashStates => match campaign.crash_states.states.tried {
+            0 => "crash states".to_owned(),
+            tried => format!("enough crash states (only {tried})"),
+        },
         Strategy::Swarm => "sequences of faults".to_owned(),
         _ => "single faults".to_owned(),
     });

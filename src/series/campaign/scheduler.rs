@@ -95,6 +95,8 @@ pub(super) struct Search<'a> {
     elapsed: Box<dyn Fn() -> Duration + 'a>,
     /// A run was left out for lack of time, so no other is drawn.
     is_time_up: bool,
+    /// Whether this process has begun a run.
+    has_begun: bool,
     /// What the judge has asked for, and has got or is about to get.
     met: BTreeSet<Need>,
     /// The last line of its journal.
@@ -164,6 +166,7 @@ impl<'a> Exploration<'a> {
         let mut search = Search {
             elapsed: Box::new(elapsed),
             is_time_up: false,
+            has_begun: false,
             met: BTreeSet::new(),
             last: earlier.journal.last().cloned(),
             ledger: Ledger::default(),
@@ -191,7 +194,11 @@ impl Search<'_> {
                 && self.time_left() < TimeLeft::Enough
                 && !self.of.campaign.has_named_faults;
         let is_time_up = ending == Ending::Finished && is_late && !self.of.campaign.has_ended_early;
-        if is_time_up && self.will_shrink() {
+        if is_time_up && !self.has_begun {
+            let why = "--time-limit is too short for the next run. Continue with --resume and a \
+                       longer limit.";
+            self.of.campaign.stopped = Some(why.to_owned());
+        } else if is_time_up && self.will_shrink() {
             let percent = 100.0 * SHRINKING_SHARE;
             self.of.campaign.stopped = Some(format!(
                 "the last {percent} % of --time-limit are for shrinking."
@@ -390,6 +397,7 @@ impl Source for Search<'_> {
             Ok(contrast::without(again::aimed_like(plan, &like), &without))
         });
         self.running.push(attempt);
+        self.has_begun = true;
         Some(job)
     }
 

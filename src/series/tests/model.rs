@@ -64,6 +64,8 @@ pub struct Store {
     bad_luck: f64,
     /// A node that misses more calls gets a snapshot.
     pub log_calls: u64,
+    /// The result of each search of crash states.
+    pub crash_states: StatesTried,
     state: RefCell<State>,
 }
 
@@ -204,6 +206,11 @@ impl Store {
             bugs,
             bad_luck,
             log_calls: 10,
+            crash_states: StatesTried {
+                tried: 8,
+                took_ms: 15_000,
+                ..StatesTried::default()
+            },
             state: RefCell::new(state),
         }
     }
@@ -282,11 +289,7 @@ impl Store {
             let is_skipped = luck == Some(BadLuck::SkippedFault) && at == skipped;
             results.faults.push(record(planned, &plan, is_skipped));
             if planned.fault.action.crash_states().is_some() && !is_skipped {
-                results.crash_states = Some(StatesTried {
-                    tried: 8,
-                    took_ms: 15_000,
-                    ..StatesTried::default()
-                });
+                results.crash_states = Some(self.crash_states.clone());
             }
         }
         if plan.faults.iter().any(|it| it.when.is_some()) {

@@ -16,6 +16,7 @@ use super::space::{Draft, Load, Space};
 use crate::backend;
 use crate::faults::crash_states::{FAMILY, StatesTried, Variant};
 use crate::faults::disk_fault::Failure;
+use crate::faults::evidence::Evidence;
 use crate::faults::request::Request;
 use crate::faults::trigger::{Event, FileEvent, Operation, Side, Trigger};
 use crate::faults::{KILL, fail_once};
@@ -78,6 +79,9 @@ pub struct CrashStates {
     pub recordings: usize,
     #[serde(flatten)]
     pub states: StatesTried,
+    /// Whether some search has tested the store, and the time limit has not ended it.
+    #[serde(skip)]
+    has_whole_search: bool,
     /// How many states the fastest run would have tried in [`STATES_MS`].
     #[serde(skip)]
     most: u64,
@@ -112,6 +116,11 @@ fn count_in(time: Duration, each_ms: u64) -> u32 {
 }
 
 impl CrashStates {
+    /// Searches that the time limit has ended must add up to the first search of a server.
+    pub(crate) fn are_enough(&self) -> bool {
+        self.has_whole_search || self.states.tried >= SERVER_STATES
+    }
+
     pub(crate) fn rejoins_in(&self, time: Duration) -> u32 {
         let measured_ms = self.clusters_took_ms.checked_div(self.rejoins);
         let starts_ms = REJOIN_STARTS.saturating_mul(self.fastest_start_ms.unwrap_or_default());
@@ -159,6 +168,8 @@ impl CrashStates {
             }
         }
         self.recordings += 1;
+        self.has_whole_search |=
+            !more.ran_out_of_time && matches!(more.evidence(), Evidence::Installed { .. });
         let sum = &mut self.states;
         let size = if nodes == 1 { "" } else { "cluster, " };
         for (kind, is_tried) in &more.kinds {

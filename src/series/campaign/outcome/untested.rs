@@ -49,7 +49,7 @@ impl Campaign {
                 let points = self.crash_points.of(*strategy);
                 points.tried() == 0 || is_exhaustive && points.lacks_promised(&self.tolerance)
             }
-            Strategy::CrashStates => self.crash_states.states.tried == 0,
+            Strategy::CrashStates => !self.crash_states.are_enough(),
             _ => tested.clone().all(|it| it.strategy != *strategy),
         };
         let named = self.asked.iter().filter(|name| !is_tested(name.as_str()));

@@ -123,9 +123,34 @@ fn a_campaign_without_time_for_the_states_of_a_cluster_is_not_done() {
     let file = night.selection.given.target();
     night.selection.given = RunSpec::parse(&["-t", file, "--rate=1", "--nodes=3"]).unwrap();
     let short = night.search(&correct(), for_seconds(35));
-    expect(&short, Exit::Coverage, &["Continue with --resume"]);
+    expect(&short, Exit::Coverage, &["Continue with --resume."]);
+    let again = night.search(&correct(), for_seconds(35));
+    expect(&again, Exit::Coverage, &["and a longer limit"]);
     let long = night.search(&correct(), for_seconds(9_000));
     expect(&long, Exit::Valid, &["all that was asked for is done"]);
+}
+
+#[test]
+fn a_few_crash_states_pass_only_if_their_search_was_whole() {
+    for (tried, ran_out_of_time, exit, words) in [
+        (1, true, Exit::Coverage, "enough crash states (only 1)"),
+        (23, true, Exit::Coverage, "enough crash states (only 23)"),
+        (24, true, Exit::Valid, "24 crash states"),
+        (1, false, Exit::Valid, "1 crash state"),
+    ] {
+        let mut night = Night::new(1, &[]);
+        night.selection.strategies = vec![Strategy::CrashStates];
+        let mut store = correct();
+        store.crash_states.tried = tried;
+        store.crash_states.ran_out_of_time = ran_out_of_time;
+        let one_run = Process {
+            jobs: 1,
+            ..for_seconds(3)
+        };
+        expect(&night.search(&store, one_run), exit, &[words]);
+        expect(&night.merge(), exit, &[words]);
+        expect(&night.search(&correct(), one_run), Exit::Valid, &[]);
+    }
 }
 
 const WORKLOADS: [&str; 4] = ["api", "list-append", "register", "set"];
