@@ -180,6 +180,12 @@ fn an_empty_string_may_differ_from_an_absent_key() {
     };
     let came_back = deleted(r#""op":"get","found":true"#);
     settles(&came_back, ["--model kv", "--model expiring-kv"]);
+    let [empty, found] = [r#""op":"put","value":"""#, r#""op":"delete","found":true"#];
+    let options = ["--model expiring-kv", "--model kv"];
+    settles(&calls(&[PUT, GET_A, empty, found]), options);
+    let found_a = format!(r#"{GET_A},"found":true"#);
+    let left_out = calls(&[PUT, &found_a, r#""op":"put""#, found]);
+    expect(&[], &left_out, 2, "'value:=zero' --model expiring-kv");
     let gone = deleted(r#""op":"get","result":"","found":false"#);
     expect(&[], &gone, 0, "valid");
 }
@@ -202,6 +208,14 @@ fn a_total_that_is_left_out_may_be_zero() {
         expect(&[&map], &history(f, previous, 1), 0, "valid");
     }
     expect(&[], &history("faa", previous, 1), 0, "valid");
+}
+
+#[test]
+fn a_result_that_is_always_zero_may_be_a_total() {
+    let [one, two] = [r#""op":"incr","result":1"#, r#""op":"incr","result":2"#];
+    let history = calls(&[one, two, r#""op":"decr","result":0"#]);
+    let options = ["--map 'void=decr'", "--map 'f:decr=subtract-and-get'"];
+    settles(&history, options);
 }
 
 #[test]
@@ -436,6 +450,13 @@ fn a_value_that_is_left_out_may_be_zero() {
     };
     settles(&counter(2), [as_zero, as_nil]);
     expect(&[], &counter(3), 0, "valid");
+    let like_echoes = [
+        r#""op":"incr","value":2,"result":2"#,
+        r#""op":"incr","value":-2"#,
+        r#""op":"incr","value":1,"result":1"#,
+        r#""op":"incr","result":1"#,
+    ];
+    settles(&calls(&like_echoes), [as_zero, as_nil]);
     let create = r#""op":"cas","value":1"#;
     let swap = r#""op":"cas","old":1,"value":2"#;
     expect(

@@ -7,6 +7,7 @@ mod layout;
 mod omissions;
 mod properties;
 mod ties;
+mod zeros;
 
 use std::io::Cursor;
 

@@ -264,6 +264,8 @@ impl Layout {
                 _ => {}
             }
         }
+        // The results tell which zero was written.
+        has_argument |= has_result && data.table.map.omits_zero(Role::Value);
         Ok(Gaps {
             argument: bare_write.filter(|_| !has_argument),
             result: !has_result,

@@ -266,8 +266,8 @@ impl Survey {
         {
             let [this, other] = ["kv", exact.name].map(Choice::Model);
             let question = "whether \"\" differs from an absent key";
-            let alternative = Alternative::stricter(question, this, other);
-            understood.alternatives.push(alternative);
+            let both = Alternative::both_ways(question, this, other);
+            understood.alternatives.extend(both);
         }
     }
 

@@ -52,6 +52,7 @@ pub(super) struct Data<'a> {
 
 /// The habits of each function.
 pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
+    let left_out = if table.map.omits_zero(Role::Value) { 0 } else { 1 };
     let mut all = vec![Habits::default(); calls.functions.all.len()];
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let (Some(row), habits) = (call.answered(), &mut all[call.f as usize]) else {
@@ -66,8 +67,9 @@ pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits>
             habits.has_results |= !is_zero(&result);
             if let Some(number) = result.as_int().filter(|number| *number != 0) {
                 let amount = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
+                let amount = amount.and_then(Value::as_int).unwrap_or(left_out);
                 habits.numbers += 1;
-                habits.echoes += usize::from(amount.and_then(Value::as_int).unwrap_or(1) == number);
+                habits.echoes += usize::from(amount == number);
             }
         }
         for role in [Role::Found, Role::Applied] {
@@ -119,18 +121,27 @@ fn answering_values(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u3
 }
 
 impl Data<'_> {
-    /// A number that an increment returns may repeat its amount, or be the new total.
+    /// A number that an increment returns may repeat its amount, or be the new total. If an update
+    /// always returns 0 while another returns totals, that may be an unused field, or a total too.
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let functions = self.functions.iter().zip(self.habits);
-        let open = functions.filter(|(function, habits)| {
-            let adds = ["add", "inc", "incr", "incrby", "increment"].contains(&&*function.name);
-            adds && habits.has_results && !self.table.map.is_void(&function.name)
-        });
-        open.map(|(Function { name, .. }, _)| Rival {
-            question: format!("whether `{name}` returns the new total"),
-            this: Map::of_void(name),
-            other: Map::of_word("f", name, "add-and-get"),
-            is_stricter: true,
+        let has_totals = (functions.clone())
+            .any(|(it, habits)| lexicon::may_count(&it.name) && habits.may_answer_totals());
+        functions.filter_map(move |(Function { name, .. }, habits)| {
+            let has_zeros = has_totals && habits.has_result_field && !habits.has_results;
+            let (answering, is_open) = match &**name {
+                "add" | "inc" | "incr" | "incrby" | "increment" => {
+                    ("add-and-get", habits.has_results || has_zeros)
+                }
+                "dec" | "decr" | "decrby" | "decrement" => ("subtract-and-get", has_zeros),
+                _ => return None,
+            };
+            (is_open && !self.table.map.is_void(name)).then(|| Rival {
+                question: format!("whether `{name}` returns the new total"),
+                this: Map::of_void(name),
+                other: Map::of_word("f", name, answering),
+                is_stricter: true,
+            })
         })
     }
 

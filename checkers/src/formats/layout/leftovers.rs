@@ -4,6 +4,7 @@ use super::calls::{Call, Calls};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
+use super::zeros;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
@@ -47,6 +48,7 @@ pub(super) fn settle(
         let here = left.iter().filter(|(at, _)| table.cell(row, *at).is_some());
         let places = here.flat_map(|(at, _)| table.lineage(*at));
         let choices = places.map(|at| Map::of_field(Role::Value, &table.columns[at].path));
+        let choices = choices.chain((!gaps.result).then(zeros::of_values));
         let words = [
             "a write without a value",
             "a field that says what was written",

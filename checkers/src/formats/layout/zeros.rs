@@ -45,9 +45,22 @@ fn entry(role: Role, meaning: &str) -> Map {
     Map::of_word(role.name(), "", meaning)
 }
 
+/// The entry by which a written value that is left out is zero.
+pub(super) fn of_values() -> Map {
+    entry(Role::Value, ZERO)
+}
+
+impl Map {
+    /// Whether it says that a field with this role is zero if it is left out.
+    pub(super) fn omits_zero(&self, role: Role) -> bool {
+        self.meaning(role.name(), "") == Some(ZERO)
+    }
+}
+
 impl Data<'_> {
     fn counts(&self, call: &Call) -> bool {
-        self.usage(call) == Usage::Updates && may_count(&self.functions[call.f as usize].name)
+        matches!(self.usage(call), Usage::Updates | Usage::Other)
+            && may_count(&self.functions[call.f as usize].name)
     }
 
     /// Whether the record has no field with these roles, not even one that is null.
@@ -66,10 +79,21 @@ impl Data<'_> {
             && self.flag(call) == Some(true)
     }
 
-    /// Whether other calls of this update answer a total, and this one answers nothing.
+    /// Whether a compare-and-set lacks both of the values that others have in fields of their own.
+    fn lacks_pair(&self, call: &Call) -> bool {
+        let lacks_both = |row| self.lacks(Some(row), &[Role::Value, Role::Old, Role::New]);
+        self.usage(call) == Usage::Swaps && self.has_pair_apart() && call.rows().all(lacks_both)
+    }
+
+    fn has_pair_apart(&self) -> bool {
+        self.roles.has(Role::Old) || self.roles.has(Role::New)
+    }
+
+    /// Whether this update answers nothing, although its function answers a total.
     fn lacks_total(&self, call: &Call) -> bool {
         let function = &self.functions[call.f as usize];
-        self.habits[call.f as usize].may_answer_totals()
+        let is_said = || function.usage == Usage::Other && self.table.map.omits_zero(Role::Result);
+        (self.habits[call.f as usize].may_answer_totals() || is_said())
             && call.outcome == Meaning::Ok
             && self.lacks(call.answered(), &[Role::Result])
             && may_count(function.name_in_map())
@@ -94,7 +118,7 @@ impl Data<'_> {
 
 /// The readings in which the functions that leave out a total answer none.
 fn rivals_of_totals(data: &Data, calls: &Calls) -> Vec<Rival> {
-    if data.table.map.meaning(Role::Result.name(), "") == Some(ZERO) {
+    if data.table.map.omits_zero(Role::Result) {
         return Vec::new();
     }
     let lacking = calls.all.iter().filter(|call| data.lacks_total(call));
@@ -119,7 +143,7 @@ impl Zeros {
             any(&|it| matches!(data.usage(it), Usage::Writes | Usage::Swaps) && is_bare(it));
         let of_amount = any(&|it| data.counts(it) && data.lacks_argument(it))
             && any(&|it| data.counts(it) && data.argument(it).is_ok_and(|n| n.as_int().is_some()));
-        let of_old = (data.roles.has(Role::Old) || data.roles.has(Role::New))
+        let of_old = data.has_pair_apart()
             && any(&|it| data.usage(it) == Usage::Swaps && data.lacks(it.asked(), &[Role::Old]));
         if !(of_read || of_write || of_amount || of_old) {
             return Zeros::default();
@@ -132,6 +156,7 @@ impl Zeros {
             |it: &Call| data.has_found(it) && data.stored(it).is_some_and(|v| is_zero_of_type(&v));
         let is_shown = of_read && !zero.is_nil() && !any(&shows_zero);
         let [value, old] = [Role::Value, Role::Old].map(|it| data.table.map.meaning(it.name(), ""));
+        let omits_zero = value.map_or(is_shown, |it| it == ZERO);
         let mut offer = |role, what: &str, is_stricter| {
             guesses.rivals.push(Rival {
                 question: format!("whether {what} that is left out is zero"),
@@ -142,12 +167,16 @@ impl Zeros {
         };
         if of_old && old.is_none() {
             offer(Role::Old, "an expected value", false);
+            if omits_zero {
+                offer(Role::Old, "an expected value", true);
+            }
         }
         if of_amount && value.is_none() {
             offer(Role::Value, "an amount", false);
         }
         if of_write && value.is_none() && !is_shown && any(&|it| data.has_found(it)) {
             offer(Role::Value, "a written value", true);
+            offer(Role::Value, "a written value", false);
         }
         if is_shown && value.is_none() {
             guesses.notes.push(format!(
@@ -158,7 +187,7 @@ impl Zeros {
         }
         let only_if = |is_so: bool, zero: &Value| if is_so { zero.clone() } else { Value::Nil };
         Zeros {
-            value: only_if(value.map_or(is_shown, |it| it == ZERO), &zero),
+            value: only_if(omits_zero, &zero),
             amount: only_if(of_amount && value == Some(ZERO), &Value::Int(0)),
             old: only_if(old == Some(ZERO), &zero),
         }
@@ -171,6 +200,9 @@ impl Zeros {
                 place.clone_from(zero);
             }
         };
+        if !self.value.is_nil() && data.lacks_pair(call) {
+            argument = Value::List(vec![Value::Nil; 2]);
+        }
         let lacks_value = || data.lacks_argument(call);
         match (data.usage(call), &mut argument) {
             (Usage::Swaps, Value::List(pair)) if pair.len() == 2 => {
