@@ -24,6 +24,7 @@ pub const TESTS: &[Test] = tests![
     the_end_of_a_disk_fault_does_not_undo_a_power_cut,
     [nightly]
     a_kill_keeps_writes_through_a_memory_map,
+    a_sync_in_another_thread_takes_no_mapped_write_from_a_kill,
 ];
 
 const TARGET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/crashes/journal.toml");
@@ -222,10 +223,58 @@ fn a_kill_keeps_writes_through_a_memory_map() -> Outcome {
     expect(&covered("synced", "crash-states:kills=6"), 0, "; 0 failed");
     let torn = covered("torn", "crash-states:kills=6");
     expect(&torn, 3, "even if every write survives");
+    let cleared = covered("cleared", "crash-states:kills=40");
+    expect(&cleared, 3, "A kill after sync:elements kept every write");
     let unseen = run("unsynced", "crash-states:kills=6", 2);
     expect(&unseen, 4, "wrote through its memory map");
     let cut = covered("unsynced", "crash-states=6");
     expect(&cut, 1, "a sync of `elements` is missing");
     assert!(!cut.stdout.contains("every write"), "{cut}");
+    Ok(())
+}
+
+/// Registers in a memory map that is never synced, beside a thread that keeps syncing another file.
+const MAPPED_REGISTERS: &str = r#"
+import json, mmap, os, sys, threading, time
+
+def keep_syncing(file):
+    while True:
+        os.fsync(file)
+        time.sleep(0.02)
+
+for request in map(json.loads, sys.stdin):
+    f, value = request["f"], request["value"]
+    reply = {"id": request["id"], "type": "ok"}
+    if f == "start":
+        data, other = (os.open(f"{value}/{name}", os.O_RDWR | os.O_CREAT) for name in "ab")
+        os.ftruncate(data, 8 * 65521)
+        slots = memoryview(mmap.mmap(data, 0)).cast("q")
+        threading.Thread(target=keep_syncing, args=[other], daemon=True).start()
+    elif f == "write":
+        slots[request["key"] % 65521] = value + 1
+    elif f == "read":
+        stored = slots[request["key"] % 65521]
+        reply["value"] = stored - 1 if stored else None
+    else:
+        reply.update(type="fail", error="unsupported")
+    print(json.dumps(reply), flush=True)
+"#;
+
+fn a_sync_in_another_thread_takes_no_mapped_write_from_a_kill() -> Outcome {
+    with_disks()?;
+    let lab = real::lab(&["python3"])?;
+    let target = "client = 'stdio'\nworkloads = ['register']\nunsupported = ['cas']\n\
+                  [[process]]\ncommand = ['python3', '{dir}/registers.py']";
+    fs::write(lab.path("registers.toml"), target).unwrap();
+    fs::write(lab.path("registers.py"), MAPPED_REGISTERS).unwrap();
+    let run = lab.run(&[
+        "--target=registers.toml",
+        "--rate=3000",
+        "--time-limit=2s",
+        "--schedule=crash-states:kills=60",
+    ]);
+    let states = &run.results()["crash_states"];
+    assert!(states["tried"].as_u64() > Some(0), "{run}");
+    assert_eq!(states["failed"], 0, "{run}");
     Ok(())
 }

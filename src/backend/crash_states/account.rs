@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::snapshot::{Snapshot, Victim};
 use super::story::Story;
-use super::trial::{Depth, Failure, Trials, Tried};
+use super::trial::{Depth, Failure, Problem, Trials, Tried};
 use crate::faults::crash_states::Flaw;
 use crate::faults::loss::{Loss, Reason};
 use crate::faults::trigger::Operation;
@@ -87,34 +87,75 @@ impl<'a> Crash<'a> {
             .await
     }
 
+    async fn failure(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+    ) -> Result<Option<Box<Failure>>, String> {
+        Ok(match self.try_on(trials, state).await? {
+            Tried::Failed(failure) => Some(failure),
+            _ => None,
+        })
+    }
+
     /// Empty if the state passes.
     async fn symptoms(
         &self,
         trials: &mut Trials<'_>,
         state: &State,
     ) -> Result<Vec<Symptom>, String> {
-        Ok(match self.try_on(trials, state).await? {
-            Tried::Failed(failure) => failure.symptoms,
-            _ => Vec::new(),
-        })
+        let failure = self.failure(trials, state).await?;
+        Ok(failure.map(|it| it.symptoms).unwrap_or_default())
     }
 
-    /// Is `None` unless these symptoms need the loss of writes through a memory map.
+    /// Is `None` unless the failure may need the loss of writes through a memory map.
     pub async fn lacks_mapped(
         &self,
         trials: &mut Trials<'_>,
-        symptoms: &[Symptom],
+        failure: &Failure,
     ) -> Result<Option<Mapped>, String> {
-        let Some(unseen) = self.states.unseen_writes(self.recipe) else {
+        let answered = self.before.last_answer_before(self.recipe.at);
+        let Some(unseen) = self.states.unseen_writes(self.recipe, answered) else {
             return Ok(None);
         };
+        if self.fails_at_flush(trials, &failure.symptoms).await? {
+            return Ok(None);
+        }
+        // A value that is too new can have the same symptom as one that is too old.
+        let is_same = |other: &Failure| {
+            are_alike(&other.symptoms, &failure.symptoms)
+                && (!matches!(other.problem, Problem::Violation)
+                    || other.story.has_responses_of(&failure.story))
+        };
         Ok(match self.try_on(trials, &unseen.kept).await? {
-            Tried::Failed(failure) if are_alike(&failure.symptoms, symptoms) => None,
+            Tried::Failed(other) if is_same(&other) => None,
             tried => Some(Mapped {
                 lost: unseen.lost,
                 cures: matches!(tried, Tried::Passed(_)),
             }),
         })
+    }
+
+    /// Whether a kill at the sync just before has these symptoms. No write is unseen then,
+    /// unless the store has gone on serving during the flush.
+    async fn fails_at_flush(
+        &self,
+        trials: &mut Trials<'_>,
+        symptoms: &[Symptom],
+    ) -> Result<bool, String> {
+        let flush = self.states.flush_before(self.recipe);
+        let idle = flush.filter(|it| self.before.last_answer_before(it.end) < Some(it.start));
+        let Some(flush) = idle else {
+            return Ok(false);
+        };
+        let mut recipe = self.recipe.clone();
+        recipe.at = flush.end;
+        let kill = Crash {
+            recipe: &recipe,
+            ..*self
+        };
+        let state = self.states.shaped(&recipe, Shape::All);
+        Ok(are_alike(&kill.symptoms(trials, &state).await?, symptoms))
     }
 
     /// A loss can merely take the files back to a moment at which a kill does the same harm. No
@@ -132,7 +173,7 @@ impl<'a> Crash<'a> {
             if state.losses.all.is_empty()
                 && let Tried::Failed(failure) = crash.try_on(trials, &state).await?
                 && are_alike(&failure.symptoms, symptoms)
-                && crash.lacks_mapped(trials, symptoms).await?.is_none()
+                && crash.lacks_mapped(trials, &failure).await?.is_none()
             {
                 return Ok(Some(Kill {
                     crash,
@@ -167,13 +208,13 @@ impl<'a> Crash<'a> {
         &self,
         trials: &mut Trials<'_>,
         state: &State,
-        symptoms: &[Symptom],
+        failure: &Failure,
     ) -> Result<Account, String> {
         let mut account = Account {
             text: self.crashes_in_words(state),
             ..Account::default()
         };
-        let losses = &state.losses.all;
+        let (losses, symptoms) = (&state.losses.all, &failure.symptoms);
         let unsynced = self.states.shaped(self.recipe, Shape::Nothing).losses.all;
         let survivors = Vec::from_iter(unsynced.iter().filter_map(|it| survivor(it, losses)));
         if !survivors.is_empty() {
@@ -193,8 +234,10 @@ impl<'a> Crash<'a> {
             return Ok(account);
         }
         let whole = self.states.shaped(self.recipe, Shape::All);
-        if losses.is_empty() || are_alike(&self.symptoms(trials, &whole).await?, symptoms) {
-            let mapped = self.lacks_mapped(trials, symptoms).await?;
+        let again = if losses.is_empty() { None } else { self.failure(trials, &whole).await? };
+        let of_whole = again.as_deref().or(losses.is_empty().then_some(failure));
+        if let Some(it) = of_whole.filter(|it| are_alike(&it.symptoms, symptoms)) {
+            let mapped = self.lacks_mapped(trials, it).await?;
             self.without_a_cut(&whole, mapped, &mut account);
             return Ok(account);
         }

@@ -352,7 +352,7 @@ impl<'a> Search<'a> {
         if let Tried::Failed(failure) = &tried {
             self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
             if state.losses.all.is_empty() {
-                mapped = (crash.lacks_mapped(&mut self.trials, &failure.symptoms)).await?;
+                mapped = crash.lacks_mapped(&mut self.trials, failure).await?;
             }
         }
         if let Some(mapped) = mapped.take_if(|_| self.of.asked.variant == Variant::Kills) {
@@ -451,10 +451,10 @@ impl<'a> Search<'a> {
         state: &State,
     ) -> Result<Account, String> {
         let last = self.found.len() - 1;
-        let symptoms = &self.found[last].failure.symptoms;
-        let account = crash.account(&mut self.trials, state, symptoms).await?;
+        let failure = &self.found[last].failure;
+        let account = crash.account(&mut self.trials, state, failure).await?;
         let is_same = |it: &Found| {
-            it.account.flaw == account.flaw && are_alike(&it.failure.symptoms, symptoms)
+            it.account.flaw == account.flaw && are_alike(&it.failure.symptoms, &failure.symptoms)
         };
         if self.found[..last].iter().any(is_same) {
             self.found.pop();

@@ -64,6 +64,11 @@ fn begins(op: &Op, phase: Phase) -> bool {
     op.f == "phase" && op.value.get("phase").and_then(Value::as_name) == Some(phase.name())
 }
 
+/// Equal for equal requests.
+fn words(op: &Op) -> String {
+    format!("{} {:?} {:?}", op.f, op.key, op.value)
+}
+
 fn take_replays(ops: &mut Vec<Op>) -> Arc<[Op]> {
     let is_replay =
         |it: &mut Op| it.f == dumps::REFERENCE && it.process == Process::Named(HARNESS.into());
@@ -192,6 +197,34 @@ impl Story {
             .collect()
     }
 
+    /// When the last call before this moment has succeeded.
+    pub fn last_answer_before(&self, moment: Instant) -> Option<Instant> {
+        let answers = self.ops().filter(|it| it.kind == OpType::Ok);
+        let times = answers.filter_map(|it| self.moment(it));
+        times.filter(|it| *it < moment).max()
+    }
+
+    /// The first response to each request since the last crash.
+    fn responses(&self) -> BTreeMap<String, &Value> {
+        let crash_ns = self.crashes.last().map(|it| it.at_ns);
+        let (mut open, mut all) = (BTreeMap::new(), BTreeMap::new());
+        for op in self.own.iter().filter(|it| it.time > crash_ns) {
+            if op.kind == OpType::Invoke {
+                open.insert(op.process.client(), op);
+            } else if let (OpType::Ok, Some(asked)) = (op.kind, open.remove(&op.process.client())) {
+                all.entry(words(asked)).or_insert(&op.value);
+            }
+        }
+        all
+    }
+
+    /// Whether the requests that both have after their last crash got the same responses.
+    pub fn has_responses_of(&self, other: &Story) -> bool {
+        let others = other.responses();
+        let mut own = self.responses().into_iter();
+        own.all(|(asked, value)| others.get(&asked).is_none_or(|it| *it == value))
+    }
+
     /// The time of the next calls after each of the run's other faults.
     pub fn aftermaths(&self) -> Vec<Range<Instant>> {
         let faults = self
@@ -282,7 +315,6 @@ impl Story {
     /// The elements of the planned calls that were acknowledged, which reads may show only later.
     pub fn published(&self, planned: &[PlannedOp]) -> Vec<Element> {
         let calls = planned.iter().map(|it| &it.call);
-        let words = |op: &Op| format!("{} {:?} {:?}", op.f, op.key, op.value);
         let mut open = BTreeMap::new();
         let mut acknowledged = HashSet::new();
         let mut publishing = Vec::from_iter(calls.filter(|it| it.publishes().is_some()));

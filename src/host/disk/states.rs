@@ -244,10 +244,18 @@ impl States<'_> {
     }
 
     /// The writes through a memory map that the disk sees only between the recipe's point and the
-    /// next sync. The node may have made them before that point, and then a kill keeps them.
-    pub(crate) fn unseen_writes(&self, recipe: &Recipe) -> Option<Unseen> {
+    /// next sync. The node may have made them before that point, and then a kill keeps them. A sync
+    /// that began before the node last `answered` may lack the writes of that call.
+    pub(crate) fn unseen_writes(
+        &self,
+        recipe: &Recipe,
+        answered: Option<Instant>,
+    ) -> Option<Unseen> {
+        let mut flushes = self.trace.flushes.iter();
+        let flush = flushes.find(|it| it.end >= recipe.at && Some(it.start) > answered);
+        let until = flush.map_or(recipe.at, |it| it.end);
         let later = self.trace.steps.iter().skip(recipe.point);
-        let later = later.take_while(|it| !it.change.is_sync());
+        let later = later.take_while(|it| it.at < until || !it.change.is_sync());
         let mut mapped = later.filter(|it| it.is_mapped).peekable();
         mapped.peek()?;
         let mut kept = self.shaped(recipe, Shape::All);
@@ -267,6 +275,17 @@ impl States<'_> {
             reason: Reason::NotSynced,
         }));
         (!lost.is_empty()).then_some(Unseen { kept, lost })
+    }
+
+    /// The last flush of mapped pages before the recipe's point, if the disk has since seen only
+    /// those pages and syncs. The files at the point are then what the node had at the flush.
+    pub(crate) fn flush_before(&self, recipe: &Recipe) -> Option<Range<Instant>> {
+        let steps = &self.trace.steps[..recipe.point];
+        let flush = self.trace.flushes.iter().rfind(|it| it.end <= recipe.at)?;
+        let mut since = steps.iter().rev().take_while(|it| it.at >= flush.start);
+        since
+            .all(|it| it.change.is_sync() || it.is_mapped && it.at <= flush.end)
+            .then(|| flush.clone())
     }
 
     /// The state as it would be if these classes of file had been synced, and with `names` all

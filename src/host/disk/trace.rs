@@ -16,6 +16,8 @@ const TRACE_BYTES_MAX: usize = 256 << 20;
 pub struct Trace {
     first: Image,
     pub(super) steps: Vec<Step>,
+    /// When the kernel was made to write all mapped pages back, in the order of the ends.
+    pub(super) flushes: Vec<Range<Instant>>,
     bytes: usize,
     /// Set if the recording has ended early.
     pub cut: Option<Cut>,
@@ -85,6 +87,7 @@ impl Trace {
         Trace {
             first,
             steps: Vec::new(),
+            flushes: Vec::new(),
             bytes: 0,
             cut: None,
         }

@@ -33,6 +33,18 @@ impl Backing {
         Ok(())
     }
 
+    pub fn has_written_back_since(&self, time: Instant) -> bool {
+        let steps = self.trace.iter().flat_map(|it| &it.steps).rev();
+        steps.take_while(|it| it.at >= time).any(|it| it.is_mapped)
+    }
+
+    /// The recording now has each write through a memory map from before `began`.
+    pub fn note_flush(&mut self, began: Instant) {
+        if let Some(trace) = &mut self.trace {
+            trace.flushes.push(began..Instant::now());
+        }
+    }
+
     pub(super) fn add_to_trace(&mut self, change: &Change) {
         if self.is_tracing() {
             let step = self.step(change).map_err(|error| error.to_string());

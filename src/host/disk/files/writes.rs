@@ -1,11 +1,14 @@
 //! Writes and syncs, including those that `O_SYNC` joins into one call.
 
 use std::collections::HashMap;
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::thread;
+use std::time::Instant;
 
 use fuser::WriteFlags;
+use nix::sys::statvfs::fstatvfs;
 use nix::unistd::syncfs;
 
 use super::{Call, Files, Room, direct, maps};
@@ -13,6 +16,9 @@ use crate::faults::trigger::Operation;
 use crate::host::disk::backing::Backing;
 use crate::host::disk::health::{Effect, FileOp};
 use crate::host::disk::model::{Change, Inode, Synced};
+
+/// How often a flush waits for more mapped pages.
+const FLUSH_ROUNDS_MAX: usize = 256;
 
 /// The writes with `O_DSYNC` whose syncs the kernel has yet to send, by their files and threads.
 /// Those syncs do not say which range they are for.
@@ -206,8 +212,25 @@ impl Files {
         let files = self.clone();
         thread::spawn(move || {
             // The node learns of an error from its own sync of that file.
-            let _ = files.shared.cache.with_root(|root| Ok(syncfs(root)?));
+            let _ = files.shared.cache.with_root(|root| files.flush_maps(root));
             sync(&files);
         });
+    }
+
+    /// `syncfs` may only queue the pages, and the kernel passes them on a few at a time. They have
+    /// all arrived once another request has had none ahead of it.
+    fn flush_maps(&self, root: &File) -> io::Result<()> {
+        let began = Instant::now();
+        syncfs(root)?;
+        for _ in 0..FLUSH_ROUNDS_MAX {
+            let asked = Instant::now();
+            fstatvfs(root)?;
+            let mut host = self.shared.backing.lock();
+            if !host.has_written_back_since(asked) {
+                host.note_flush(began);
+                break;
+            }
+        }
+        Ok(())
     }
 }
