@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
+use proptest::test_runner::{TestCaseResult, TestRunner};
 
 use crate::backend::drive::drive;
 use crate::backend::lifecycle::{Judged, Recorded, Running};
@@ -128,35 +129,58 @@ fn moments(requests: &[Request], index: Index) -> Vec<usize> {
         .collect()
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(128)))]
-
-    #[test]
-    fn no_run_passes_with_a_step_that_is_interrupted_dropped_or_broken(seed in 1..1000u64, index: Index) {
-        let (whole, requests) = run(seed, None);
-        prop_assert_eq!(whole.results.verdict.exit(), Exit::Valid, "{}", whole.results.sentence);
-        let mut unbroken = steps_where(&whole, |_| true);
-        prop_assert_eq!(merged_and_resumed(whole), [Exit::Valid; 2]);
-        for at in moments(&requests, index) {
-            for how in [Disturbance::Interrupt, Disturbance::Abandon, REFUSE_FOR_GOOD] {
-                if (requests[at], how) == (Request::Finish, Disturbance::Abandon) {
-                    continue;
-                }
-                let (judged, _) = run(seed, Some((at, how)));
-                let results = &judged.results;
-                let told = format!("{how:?} at {:?} {at}: {}", requests[at], results.sentence);
-                match how {
-                    Disturbance::Refuse(_) => prop_assert!(results.verdict.exit_code > 1, "{told}"),
-                    _ => prop_assert_eq!(results.verdict.exit(), Exit::Coverage, "{}", told),
-                }
-                prop_assert_eq!(results.interrupted, how == Disturbance::Interrupt, "{}", told);
-                unbroken = &unbroken - &steps_where(&judged, |it| !it.problems().is_empty());
-                prop_assert!(!merged_and_resumed(judged).contains(&Exit::Valid), "{told}");
+fn holds_at_each_step(seed: u64, index: Index) -> TestCaseResult {
+    let (whole, requests) = run(seed, None);
+    prop_assert_eq!(
+        whole.results.verdict.exit(),
+        Exit::Valid,
+        "{}",
+        whole.results.sentence
+    );
+    let mut unbroken = steps_where(&whole, |_| true);
+    prop_assert_eq!(merged_and_resumed(whole), [Exit::Valid; 2]);
+    for at in moments(&requests, index) {
+        for how in [
+            Disturbance::Interrupt,
+            Disturbance::Abandon,
+            REFUSE_FOR_GOOD,
+        ] {
+            if (requests[at], how) == (Request::Finish, Disturbance::Abandon) {
+                continue;
             }
+            let (judged, _) = run(seed, Some((at, how)));
+            let results = &judged.results;
+            let told = format!("{how:?} at {:?} {at}: {}", requests[at], results.sentence);
+            match how {
+                Disturbance::Refuse(_) => prop_assert!(results.verdict.exit_code > 1, "{told}"),
+                _ => prop_assert_eq!(results.verdict.exit(), Exit::Coverage, "{}", told),
+            }
+            prop_assert_eq!(
+                results.interrupted,
+                how == Disturbance::Interrupt,
+                "{}",
+                told
+            );
+            unbroken = &unbroken - &steps_where(&judged, |it| !it.problems().is_empty());
+            prop_assert!(!merged_and_resumed(judged).contains(&Exit::Valid), "{told}");
         }
-        // A store may refuse operations during the load.
-        prop_assert_eq!(unbroken, [RunStep::Load].into());
     }
+    // A store may refuse operations during the load.
+    prop_assert_eq!(unbroken, [RunStep::Load].into());
+    Ok(())
+}
+
+#[test]
+fn no_run_passes_with_a_step_that_is_interrupted_dropped_or_broken() {
+    // A case takes seconds. The macro `proptest!` would replace this number by `PROPTEST_CASES`.
+    let cases = ProptestConfig::default().cases.div_ceil(128);
+    let mut runner = TestRunner::new(ProptestConfig {
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(cases)
+    });
+    let drawn = (1..1000u64, any::<Index>());
+    let outcome = runner.run(&drawn, |(seed, index)| holds_at_each_step(seed, index));
+    outcome.unwrap();
 }
 
 #[test]
