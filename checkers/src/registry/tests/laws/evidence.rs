@@ -63,9 +63,10 @@ fn flaw(
     let mut marked = calls(history);
     marked.retain(|it| is_among(it, &finding.wrong()));
     let says_something = |[begin, end]: &[&Op; 2]| {
-        Observer::of(kind.functions).asks(end) || begin.value != end.value || end.kind == OpType::Fail
-// It confirms that the lock was held.
-|| end.f == "release"
+        Observer::of(kind.functions).asks(end)
+            || begin.value != end.value
+            || end.kind == OpType::Fail
+            || exceptions::confirms_a_state(kind, &end.f)
     };
     // Any finding would not do, since each value that was read may now lack its write.
     let is_same = |it: &Finding| {

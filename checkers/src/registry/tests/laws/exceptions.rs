@@ -121,6 +121,12 @@ pub fn is_declaration(f: &str) -> bool {
     matches!(f, "open" | "assign" | "subscribe" | "revision")
 }
 
+/// Whether the mere success of a call says something: that the lock was held, or that the key held
+/// no string other than an integer.
+pub fn confirms_a_state(kind: &ModelKind, f: &str) -> bool {
+    f == "release" || kind.name == "kv" && matches!(f, "increment" | "decrement")
+}
+
 /// Whether a finding is only told beside a violation, and is none itself.
 pub fn is_remark(kind: &ModelKind, finding: &Finding) -> bool {
     kind.name == "total-queue"
