@@ -51,7 +51,11 @@ pub(super) fn followed_up(
 ) -> Job {
     let is_open = |it: &&Record| {
         let judgement = case.expectation.judge(it);
-        judgement.exit() == Exit::Coverage && !judgement.sightings.is_empty()
+        // A run on an overloaded machine needs another try once its failure no longer counts.
+        let has_retry = (judgement.needs.iter()).any(|it| matches!(it, Need::Retry { .. }));
+        let exit = judgement.exit();
+        (exit == Exit::Coverage || exit == Exit::Unknown && has_retry)
+            && !judgement.sightings.is_empty()
     };
     job.continues = earlier.filter(is_open).cloned();
     job.follow_up = Some(Box::new(move |first, tries| {

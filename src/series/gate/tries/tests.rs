@@ -9,7 +9,7 @@ use crate::series::gate::file::{self, Case};
 use crate::series::gate::shard::Shard;
 use crate::series::gate::summary::Summary;
 use crate::series::journal::Records;
-use crate::series::judge::Reach;
+use crate::series::judge::{Facts, Lack, Reach};
 use crate::series::tests::model::{self, HARSH_FAULTS, Store, USUAL_FAULTS, bug};
 use crate::verdict::{Exit, Symptom};
 
@@ -27,8 +27,8 @@ fn conduct(store: &Store, cases: &[Case], journal: &mut Records, runs_max: usize
     }
 }
 
-#[test]
-fn the_retry_of_a_finding_that_has_become_known_replaces_it() {
+/// `spoil` takes from a failed run what it needs to pass once the failure is known.
+fn is_replaced_by_its_retry(spoil: fn(&mut Facts), before: Exit) {
     let dir = tempfile::tempdir().unwrap();
     let text = format!(
         "[[case]]\ntarget = '{}'\nrate = 1\ntime-limit = '7s'\nschedule = 'kill:n1 at 1s for 100ms'",
@@ -44,16 +44,22 @@ fn the_retry_of_a_finding_that_has_become_known_replaces_it() {
     let mut store = Store::new(vec![bug], 0.0, 1);
     let seed = cases[0].seeds.iter().next().unwrap();
     let mut failed = store.run(cases[0].job(seed)).record;
-    failed.facts.as_mut().unwrap().faults[0].reach = Reach::Skipped;
+    spoil(failed.facts.as_mut().unwrap());
     let mut journal = Records::default();
     journal.add(failed.clone());
     cases[0].expectation.known = model::known(&std::mem::take(&mut store.bugs));
-    assert_eq!(Summary::of(&cases, &journal).exit(), Exit::Coverage);
+    assert_eq!(Summary::of(&cases, &journal).exit(), before);
 
     conduct(&store, &cases, &mut journal, usize::MAX);
     // A merge may read the journal's lines in any order.
     journal.add(failed);
     assert_eq!(Summary::of(&cases, &journal).exit(), Exit::Valid);
+}
+
+#[test]
+fn the_retry_of_a_finding_that_has_become_known_replaces_it() {
+    is_replaced_by_its_retry(|it| it.faults[0].reach = Reach::Skipped, Exit::Coverage);
+    is_replaced_by_its_retry(|it| it.lack = Some(Lack::Overload), Exit::Unknown);
 }
 
 #[test]
