@@ -309,6 +309,9 @@ impl Layout {
         let mut records = Vec::new();
         for call in &history.calls {
             let mut record = self.head(call, true, random);
+            // A file without a refused `cas` does not show that it would have recorded one.
+            self.entries
+                .extend((call.f == "cas").then(|| "cas:=ok".to_owned()));
             self.set(&mut record, "value", call.value.clone());
             self.set(&mut record, "old", call.old.clone());
             let order = |time| (if self.is_joined { call.client } else { 0 }, time);
