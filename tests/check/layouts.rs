@@ -160,6 +160,17 @@ fn a_cas_without_its_old_value_is_refused_with_advice() {
 }
 
 #[test]
+fn an_error_counts_in_a_return_but_not_in_jepsens_ok() {
+    for (end, right) in [("return", Validity::Valid), ("ok", Validity::Invalid)] {
+        let text = format!(
+            "type,f,process,value,error\ninvoke,write,0,1,\n{end},write,0,1,\n\
+             invoke,write,1,2,\n{end},write,1,2,broken pipe\ninvoke,read,0,,\n{end},read,0,1,\n"
+        );
+        assert_eq!(analysed(&text, None, "").unwrap().report.validity, right);
+    }
+}
+
+#[test]
 #[ignore = "slow: run with `-- --ignored`"]
 fn no_layout_gets_a_wrong_verdict() {
     let results: Vec<_> = seeds(1).map(try_one).collect();

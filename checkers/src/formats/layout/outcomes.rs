@@ -148,7 +148,7 @@ impl Clues<'_> {
         let mut worst = call.outcome;
         let (mut has_error, mut is_refused) = (false, true);
         for column in roles.all(Role::Error) {
-            let is_ours = roles.are_standard && table.columns[*column].path == "error";
+            let is_ours = table.columns[*column].path == "error" && self.type_decides(call, row);
             let Some(error) = table.cell(row, *column).filter(|_| !is_ours) else {
                 continue;
             };
@@ -201,6 +201,14 @@ impl Clues<'_> {
             other => other,
         };
         Ok((outcome, said))
+    }
+
+    /// Jepsen's `ok` outranks its `error`, but a word such as `return` only says that a call ended.
+    fn type_decides(&self, call: &Call, row: Row) -> bool {
+        let word = self.roles.cell(self.table, row, Role::Type);
+        let is_ok = |word: &str| word.eq_ignore_ascii_case("ok");
+        self.roles.are_standard
+            && (call.outcome != Meaning::Ok || word.and_then(Value::as_name).is_none_or(is_ok))
     }
 
     /// A record whose times are damaged is refused later.
