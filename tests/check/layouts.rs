@@ -170,6 +170,51 @@ fn an_error_counts_in_a_return_but_not_in_jepsens_ok() {
     }
 }
 
+/// Only Jepsen's own types state an outcome, so the name of the field `f` changes no verdict here.
+#[test]
+fn other_types_than_jepsens_read_alike_under_any_field_names() {
+    let types = ["return", "success", "failed", "error", "aborted", "unknown"];
+    let errors = ["", "conflict", "broken pipe", "timeout", "disk on fire"];
+    let statuses = [
+        ["status", "", ""],
+        ["status", "ok", "ok"],
+        ["status", "ok", ""],
+        ["status", "ok", "queued"],
+        ["status", "ok", "failed"],
+        ["success", "true", ""],
+        ["success", "true", "false"],
+    ];
+    let updates = ["write,1,2,", "cas,1,2,1"];
+    let mut seen = Vec::new();
+    for (end, error) in types.into_iter().flat_map(|end| errors.map(|it| (end, it))) {
+        for ([field, good, status], update) in
+            statuses.into_iter().flat_map(|s| updates.map(|u| (s, u)))
+        {
+            for read in [1, 2] {
+                let events = format!(
+                    "invoke,write,0,1,,,\nreturn,write,0,1,,,{good}\n\
+                     invoke,{update},,\n{end},{update},{error},{status}\n\
+                     invoke,read,0,,,,\nreturn,read,0,{read},,,{good}\n"
+                );
+                let [jepsens, other] = ["f", "op"].map(|f| {
+                    let text = format!("type,{f},process,value,old,error,{field}\n{events}");
+                    let request = request(None, "").unwrap();
+                    let analysis = analyse_source(&source("drawn", &text), &request);
+                    analysis.ok().map(|analysis| analysis.report.validity)
+                });
+                // Beside Jepsen's fields, an unknown word is no reason to refuse a file.
+                if let Some(other) = other {
+                    assert_eq!(jepsens, Some(other), "with `{field}`:\n{events}");
+                    seen.push(other);
+                }
+            }
+        }
+    }
+    for verdict in [Validity::Valid, Validity::Invalid, Validity::Unknown] {
+        assert!(seen.contains(&verdict), "no file is {verdict:?}");
+    }
+}
+
 #[test]
 #[ignore = "slow: run with `-- --ignored`"]
 fn no_layout_gets_a_wrong_verdict() {

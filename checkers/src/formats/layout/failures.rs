@@ -33,16 +33,14 @@ pub(super) fn error_of<'t>(
 
 /// The readings in which a failure took effect, and in which an error had none.
 pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Said]) -> Vec<Rival> {
-    if roles.are_standard {
-        return Vec::new();
-    }
     let (mut failures, mut refusals) = (Unclear::default(), Unclear::default());
     let mut answers = BTreeSet::new();
     for (call, said) in calls.all.iter().zip(said) {
         let is_open = matches!(call.outcome, Meaning::Fail | Meaning::Info)
             && *said != Said::Omission
             && changes_store(&calls.functions.all[call.f as usize]);
-        let row = call.answered().filter(|_| is_open);
+        let row = call.answered();
+        let row = row.filter(|row| is_open && !roles.type_decides(table, *row));
         let Some((row, (at, error))) = row.zip(row.and_then(|it| error_of((table, roles), it)))
         else {
             continue;

@@ -151,6 +151,11 @@ impl File<'_> {
         results.any(|result| !is_zero(&result))
     }
 
+    fn type_decides(&self, call: &usize) -> bool {
+        let row = self.calls.all[*call].answered();
+        row.is_some_and(|row| self.roles.type_decides(self.table, row))
+    }
+
     /// What false means in a flag whose true means success.
     fn if_false(&self, column: Col) -> Option<Meaning> {
         let [yes, no] = lexicon::flag(&self.table.columns[column].name)?;
@@ -211,11 +216,13 @@ impl File<'_> {
             Usage::Reads if !changes_store(function) => None,
             _ => Some(Meaning::Fail),
         };
+        let calls: Vec<usize> = own.iter().copied().filter(is_silent).collect();
+        // The type of Jepsen's events outranks a flag that is missing.
+        let is_decided = calls.iter().all(|call| self.type_decides(call));
         Some(Silence {
             field: Some(at),
-            calls: own.iter().copied().filter(is_silent).collect(),
-            // The type of Jepsen's events outranks a flag that is missing.
-            this: if self.roles.are_standard { Meaning::Ok } else { Meaning::Info },
+            calls,
+            this: if is_decided { Meaning::Ok } else { Meaning::Info },
             other,
             is_likely: true,
         })
@@ -273,7 +280,7 @@ impl File<'_> {
             flags.filter(move |at| self.table.columns[**at].words.contains(&Value::Bool(truth)))
         };
         let has_status = |call: &usize| {
-            self.roles.are_standard
+            self.type_decides(call)
                 || fields(&[Role::Status]).any(|at| self.cell(*call, *at).is_some())
         };
         let is_open = function.name != "txn"

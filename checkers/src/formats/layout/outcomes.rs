@@ -148,7 +148,7 @@ impl Clues<'_> {
         let mut worst = call.outcome;
         let (mut has_error, mut is_refused) = (false, true);
         for column in roles.all(Role::Error) {
-            let is_ours = table.columns[*column].path == "error" && self.type_decides(call, row);
+            let is_ours = table.columns[*column].path == "error" && roles.type_decides(table, row);
             let Some(error) = table.cell(row, *column).filter(|_| !is_ours) else {
                 continue;
             };
@@ -201,14 +201,6 @@ impl Clues<'_> {
             other => other,
         };
         Ok((outcome, said))
-    }
-
-    /// Jepsen's `ok` outranks its `error`, but a word such as `return` only says that a call ended.
-    fn type_decides(&self, call: &Call, row: Row) -> bool {
-        let word = self.roles.cell(self.table, row, Role::Type);
-        let is_ok = |word: &str| word.eq_ignore_ascii_case("ok");
-        self.roles.are_standard
-            && (call.outcome != Meaning::Ok || word.and_then(Value::as_name).is_none_or(is_ok))
     }
 
     /// A record whose times are damaged is refused later.
@@ -270,13 +262,13 @@ impl Clues<'_> {
         let tells_success = lexicon::flag(&column.name).is_none()
             && self.successes.iter().any(|(column, _)| *column == at);
         let has_result = self.roles.cell(self.table, row, Role::Result).is_some();
-        if is_troubled || !tells_success || self.roles.are_standard || has_result {
+        if is_troubled || !tells_success || self.roles.type_decides(self.table, row) || has_result {
             return Ok(Meaning::Ok);
         }
         if self.successes.contains(&(at, call.f)) {
             return Ok(Meaning::Info);
         }
-        if !self.has_end(row) {
+        if !self.has_end(row) || self.roles.are_standard {
             return Ok(Meaning::Ok);
         }
         let found = format!("an operation without `{}`", column.path);
@@ -352,11 +344,15 @@ impl Clues<'_> {
     ) -> Settled<Meaning> {
         let (path, word) = (&self.table.columns[at].path, word_of(value));
         let entry = |meaning| Map::of_word(path, &word, meaning);
-        if is_troubled || self.roles.are_standard && !lexicon::is_trouble(&word) {
+        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let is_unclear = !self.successes.contains(&(at, call.f))
+            || reads && has_data((self.table, self.roles), row);
+        // Jepsen's fields may come with others, whose unknown words are no reason to refuse a file.
+        let is_extra =
+            self.roles.type_decides(self.table, row) || self.roles.are_standard && is_unclear;
+        if is_troubled || is_extra && !lexicon::is_trouble(&word) {
             return Ok(Meaning::Ok);
         }
-        let reads = self.functions[call.f as usize].usage == Usage::Reads;
-        let has_data = has_data((self.table, self.roles), row);
         let may_be_absent = reads && ErrorText::of(value).absence().is_some();
         let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
         let table = self.table;
@@ -365,7 +361,7 @@ impl Clues<'_> {
             let choices = ["ok", "fail", "info", "absent"].map(entry);
             Refusal::of(table, row, [&found, "a known status"], choices)
         };
-        if !is_trouble && (!self.successes.contains(&(at, call.f)) || reads && has_data) {
+        if !is_trouble && is_unclear {
             return Err(refusal());
         }
         self.guesses.word(path, &word, "info");

@@ -94,6 +94,17 @@ impl Roles {
         self.value_is_asked && self.has(Role::Result)
     }
 
+    /// Whether a completion has one of Jepsen's types, which state its outcome. Another word, such
+    /// as `return` or `failed`, leaves room for what the other fields say.
+    pub fn type_decides(&self, table: &Table, row: Row) -> bool {
+        let is_jepsens = |word: &str| {
+            let mut types = [Meaning::Ok, Meaning::Fail, Meaning::Info].into_iter();
+            types.any(|it| word.eq_ignore_ascii_case(it.name()))
+        };
+        let word = || self.cell(table, row, Role::Type).and_then(Value::as_name);
+        self.are_standard && word().is_some_and(is_jepsens)
+    }
+
     pub fn of(&self, column: Col) -> Option<Role> {
         self.of[column]
     }
