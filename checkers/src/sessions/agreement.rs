@@ -97,7 +97,7 @@ impl Agreement {
             times: times.as_ref(),
             is_joint: true,
         };
-        match (self, check.together(guarantees, meter)?) {
+        match (self, check.together(guarantees, self, meter)?) {
             (_, None) => Ok(Vec::new()),
             (Agreement::None, Some(order)) => order.violations_of_each(meter),
             (_, Some(order)) => order.violations(meter),
@@ -214,14 +214,15 @@ impl OrderCheck<'_> {
     fn together(
         &self,
         guarantees: &[Model],
+        agreement: Agreement,
         meter: &mut Meter,
     ) -> Result<Option<Arbitration<'_>>, Exhausted> {
         let has = |guarantee| guarantees.contains(&guarantee);
-        let broken = if has(Model::ReadYourWrites) && has(Model::MonotonicReads) {
-            Vec::new()
-        } else {
-            self.already_violating(Vec::new(), meter)?
-        };
+        // Without a shared order, sessions that only contradict each other have broken nothing.
+        let skips_none = has(Model::ReadYourWrites) && has(Model::MonotonicReads)
+            || agreement == Agreement::None && self.has_order_in_each_session(meter)?;
+        let broken =
+            if skips_none { Vec::new() } else { self.already_violating(Vec::new(), meter)? };
         let order = match (has(Model::MonotonicWrites), has(Model::WritesFollowReads)) {
             (false, false) => self.kept(None, Visibility::Own, &broken, meter)?,
             (true, false) => self.kept(None, Visibility::Sessions, &broken, meter)?,
@@ -240,6 +241,12 @@ impl OrderCheck<'_> {
             }
         };
         Ok(Some(order))
+    }
+
+    /// Whether each session satisfies read-your-writes and monotonic reads by an order of its own.
+    fn has_order_in_each_session(&self, meter: &mut Meter) -> Result<bool, Exhausted> {
+        let order = self.kept(None, Visibility::Own, &[], meter)?;
+        Ok(order.violations_of_each(meter)?.is_empty())
     }
 
     /// Extends `broken` with the sessions that violate read-your-writes or monotonic reads. The

@@ -90,10 +90,7 @@ impl Together<'_> {
 
     fn holds(&self, agreement: Agreement) -> bool {
         let real_time = agreement == Agreement::RealTime;
-        let both = self.has(ReadYourWrites) && self.has(MonotonicReads);
-        let odd = if both { Vec::new() } else { self.meant.contradicted(&self.naive, real_time) };
-        let sessions = 0..self.meant.history.sessions() as u32;
-        let sessions: Vec<u32> = sessions.filter(|session| !odd.contains(session)).collect();
+        let sessions = Vec::from_iter(0..self.meant.history.sessions() as u32);
         match agreement {
             Agreement::None => sessions.iter().all(|s| self.has_order(&[*s], false)),
             _ => self.has_order(&sessions, real_time),
@@ -209,4 +206,20 @@ fn what_a_session_has_seen_of_another_key_orders_no_write() {
     ]);
     let verdicts = [ReadYourWrites, Pram].map(|it| check(&recording, it).validity);
     assert_eq!(verdicts, [Validity::Valid, Validity::Invalid]);
+}
+
+/// Processes 0 and 2 see two writes in opposite orders, which must not exempt either from the check.
+#[test]
+fn sessions_that_disagree_are_still_checked_together() {
+    let recording = calls(&[
+        (0, "write", 1, Some(1)),
+        (1, "read", 1, Some(1)),
+        (1, "write", 1, Some(2)),
+        (2, "read", 1, Some(2)),
+        (2, "read", 1, Some(1)),
+        (0, "read", 1, Some(2)),
+    ]);
+    let claims = [MonotonicReads, WritesFollowReads];
+    let report = judged_together(&recording, &claims, &Params::default());
+    assert_eq!(report.validity, Validity::Invalid);
 }
