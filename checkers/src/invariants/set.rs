@@ -6,7 +6,8 @@
 //! linearizable set, a single [order] of all `add` operations must also explain the reads.
 //!
 //! Each node's last final read must contain every acknowledged element. An element that it lacks
-//! is lost, even if other nodes have it.
+//! is lost, even if other nodes have it. If stale reads are allowed, a loss is undecided as long as
+//! a later read without an answer could have shown the element.
 
 mod elements;
 mod explain;
@@ -133,6 +134,7 @@ impl Set {
             return Ok(());
         };
         let set = &mut self.sets[call.key as usize];
+        let (reader, is_final) = (named.unwrap_or(call.replica), call.is_final || op.is_final);
         if let Some(element) = call.element.filter(|_| op.kind != OpType::Fail) {
             set.adds.push(Add {
                 element,
@@ -153,17 +155,28 @@ impl Set {
                     begin: call.begin,
                     end: now,
                 };
-                set.read(
-                    of,
-                    shown,
-                    named.unwrap_or(call.replica),
-                    call.is_final || op.is_final,
-                );
+                set.read(of, shown, reader, is_final);
                 self.reads_ok += 1;
             }
-            _ => {}
+            (None, _) => set.miss_read(call.begin, reader, is_final),
+            (Some(_), _) => {}
         }
         Ok(())
+    }
+
+    /// Gives each pending call an unknown outcome.
+    fn close(&mut self) {
+        for call in std::mem::take(&mut self.open).into_values() {
+            let set = &mut self.sets[call.key as usize];
+            match call.element {
+                Some(element) => set.adds.push(Add {
+                    element,
+                    begin: call.begin,
+                    end: None,
+                }),
+                None => set.miss_read(call.begin, call.replica, call.is_final),
+            }
+        }
     }
 }
 
@@ -191,14 +204,7 @@ impl Checker for Set {
     }
 
     fn finish(mut self: Box<Self>, _budget: &Budget) -> Report {
-        for call in std::mem::take(&mut self.open).into_values() {
-            let begun = call.element.map(|element| Add {
-                element,
-                begin: call.begin,
-                end: None,
-            });
-            self.sets[call.key as usize].adds.extend(begun);
-        }
+        self.close();
         let promise = if self.linearizable {
             "a linearizable grow-only set"
         } else {
@@ -207,8 +213,9 @@ impl Checker for Set {
         let mut report = Report::new("set", promise);
         let mut counts = BTreeMap::from(Verdicts::default().counts());
         let mut latencies: Vec<i64> = Vec::new();
+        let mut doubt = None;
         for (key, set) in self.sets.iter().enumerate() {
-            let verdicts = set.judge(self.begins_missing);
+            let verdicts = set.judge(self.begins_missing, !self.linearizable);
             let explainer = Explainer {
                 set,
                 key: self.keys.value(key as u32),
@@ -217,6 +224,7 @@ impl Checker for Set {
             };
             let found = report.findings.len();
             explainer.explain(&mut report);
+            doubt = doubt.or_else(|| explainer.doubt());
             let is_clean = report.findings.len() == found && !self.begins_missing;
             if self.linearizable
                 && is_clean
@@ -252,6 +260,8 @@ impl Checker for Set {
         }
         if self.reads_ok == 0 {
             report.doubt("no read of the set succeeded, so its contents were never observed");
+        } else if let Some(doubt) = doubt {
+            report.doubt(doubt);
         } else if counts["stable"] == 0 {
             report.doubt("no successful add was confirmed by a later read");
         }

@@ -3,7 +3,7 @@
 //! Each read is stored as a bitset of elements. A backward scan finds the last read that missed
 //! each element. The scan handles 64 elements at a time, so it takes O(reads · elements / 64).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
@@ -67,6 +67,17 @@ struct Element {
     first_shown: Option<ReadOf>,
 }
 
+/// The reads that failed or never ended. Each might have shown an element that was only late.
+#[derive(Default)]
+struct Unanswered {
+    /// The position at which the last of them began.
+    any: u32,
+    /// The same for those that are not final.
+    not_final: u32,
+    /// The replicas whose last final read is one of them.
+    replicas: BTreeSet<u32>,
+}
+
 #[derive(Default)]
 pub(super) struct OneSet {
     ids: Interner,
@@ -77,6 +88,7 @@ pub(super) struct OneSet {
     final_reads: BTreeMap<u32, usize>,
     /// The same for its last read of any kind.
     latest_reads: BTreeMap<u32, usize>,
+    unanswered: Unanswered,
     /// The adds that did not fail.
     pub adds: Vec<Add>,
     duplicated: Vec<(u32, ReadOf)>,
@@ -113,6 +125,8 @@ pub(super) struct Verdicts {
     pub lost: Vec<Fate>,
     /// The elements that are missing from the final read of some replica, but not of all.
     pub left_out: Vec<Fate>,
+    /// The elements that would be lost or left out, had a later read not gone unanswered.
+    pub undecided: Vec<Fate>,
     pub stale: Vec<Fate>,
     pub unexpected: Vec<(u32, ReadOf)>,
     pub duplicated: Vec<(u32, ReadOf)>,
@@ -128,7 +142,7 @@ impl Verdicts {
             ("stable", self.stable),
             ("lost", (self.lost.len() + self.left_out.len()) as u64),
             ("stale", self.stale.len() as u64),
-            ("never_read", self.never_read),
+            ("never_read", self.never_read + self.undecided.len() as u64),
             ("recovered", self.recovered),
             ("duplicated", self.duplicated.len() as u64),
             ("unexpected", self.unexpected.len() as u64),
@@ -172,8 +186,10 @@ impl OneSet {
     /// `reader` is the read's node, or its process if the history names no nodes.
     pub fn read(&mut self, of: ReadOf, elements: &[Value], reader: u32, is_final: bool) {
         let position = self.reads.len();
-        self.final_reads
-            .extend(is_final.then_some((reader, position)));
+        if is_final {
+            self.final_reads.insert(reader, position);
+            self.unanswered.replicas.remove(&reader);
+        }
         let mut shown = vec![0u64; self.elements.len().div_ceil(64)];
         for value in elements {
             let id = self.id(value);
@@ -192,9 +208,20 @@ impl OneSet {
         self.reads.push(Read { of, shown });
     }
 
+    /// Records a read that failed or never ended.
+    pub fn miss_read(&mut self, begin: Moment, reader: u32, is_final: bool) {
+        let unanswered = &mut self.unanswered;
+        unanswered.any = unanswered.any.max(begin.position);
+        if is_final {
+            unanswered.replicas.insert(reader);
+        } else {
+            unanswered.not_final = unanswered.not_final.max(begin.position);
+        }
+    }
+
     /// Classifies each element. If `adds_missing` is true, the history may omit adds, so reads may
-    /// return elements that have no recorded add.
-    pub fn judge(&self, adds_missing: bool) -> Verdicts {
+    /// return elements that have no recorded add. `may_lag` means that stale reads are allowed.
+    pub fn judge(&self, adds_missing: bool, may_lag: bool) -> Verdicts {
         let mut reads: Vec<&Read> = self.reads.iter().collect();
         sort_by_number(&mut reads, |read| read.of.begin.position.into());
         let seen = self.last_reads(&reads, |read, word| read.word(word));
@@ -215,7 +242,7 @@ impl OneSet {
                 Some(read) => verdicts.unexpected.push((id as u32, read)),
                 None => {
                     let last = (seen[id], absent[id]);
-                    self.judge_element(id as u32, element, &reads, last, &mut verdicts);
+                    self.judge_element(id as u32, &reads, last, may_lag, &mut verdicts);
                 }
             }
         }
@@ -229,11 +256,12 @@ impl OneSet {
     fn judge_element(
         &self,
         id: u32,
-        element: &Element,
         reads: &[&Read],
         (seen, absent): (Option<ReadOf>, Option<ReadOf>),
+        may_lag: bool,
         verdicts: &mut Verdicts,
     ) {
+        let element = &self.elements[id as usize];
         if element.attempts == 0 && element.first_shown.is_none() {
             return;
         }
@@ -255,7 +283,20 @@ impl OneSet {
         let is_lost = |absent| seen.is_none_or(|seen| begin(seen) < begin(absent));
         let is_owed = |fate: &Fate| fate.acknowledged || is_lost(fate.missed);
         let left_out = fate.filter(is_owed).and_then(|fate| self.left_out(fate));
+        let is_undecided = |fate: &Fate| {
+            let is_last = |unanswered| is_lost(fate.missed) && unanswered < begin(fate.missed);
+            let is_owed_by_final_read = || {
+                let mut replicas = self.final_reads_without(fate).map(|(replica, _)| replica);
+                fate.acknowledged && replicas.any(|it| !self.unanswered.replicas.contains(&it))
+            };
+            let is_missing = left_out.is_some() || is_lost(fate.missed);
+            let is_proven = is_last(self.unanswered.any)
+                || (left_out.is_some() || is_last(self.unanswered.not_final))
+                    && is_owed_by_final_read();
+            is_missing && !is_proven
+        };
         match (seen, fate) {
+            (_, Some(fate)) if may_lag && is_undecided(&fate) => verdicts.undecided.push(fate),
             _ if left_out.is_some() => verdicts.left_out.extend(left_out),
             (_, Some(fate)) if is_lost(fate.missed) => verdicts.lost.push(lost(fate, reads)),
             (Some(_), fate) => {
@@ -280,13 +321,22 @@ impl OneSet {
         found.map(|read| read.of)
     }
 
+    /// The replicas whose last answered final read lacks a known element, each with that read.
+    fn final_reads_without(&self, fate: &Fate) -> impl Iterator<Item = (u32, ReadOf)> {
+        self.final_reads.iter().filter_map(|(replica, at)| {
+            let read = &self.reads[*at];
+            let is_later = read.of.begin.position > fate.known.position;
+            (is_later && !read.has(fate.element)).then_some((*replica, read.of))
+        })
+    }
+
     /// Finds a replica whose final read lacks a known element that another replica has.
     fn left_out(&self, fate: Fate) -> Option<Fate> {
-        let has = |read: &Read| read.has(fate.element);
+        let was_read_again =
+            |(replica, _): &(u32, ReadOf)| self.unanswered.replicas.contains(replica);
+        let (_, missed) = self.final_reads_without(&fate).min_by_key(was_read_again)?;
         let mut reads = self.final_reads.values().map(|at| &self.reads[*at]);
-        let is_later = |read: &Read| read.of.begin.position > fate.known.position;
-        let missed = reads.clone().find(|read| is_later(read) && !has(read))?.of;
-        let seen = Some(reads.find(|read| has(read))?.of);
+        let seen = Some(reads.find(|read| read.has(fate.element))?.of);
         Some(Fate {
             seen,
             missed,

@@ -38,6 +38,18 @@ impl Explainer<'_> {
         report.findings.extend(findings.into_iter().flatten());
     }
 
+    /// Why the set has no verdict, if an element may be either lost or late.
+    pub fn doubt(&self) -> Option<String> {
+        let example = self.verdicts.undecided.first()?;
+        Some(format!(
+            "{}the read that began {} lacks element {}, but a later read got no answer, so the \
+             element may only be late; repeat the last read of each node until it is answered",
+            self.subject(),
+            example.missed.begin.event,
+            self.set.element(example.element)
+        ))
+    }
+
     fn lost(&self, fates: &[Fate]) -> Option<Finding> {
         // Prefer an element acknowledged by the leader, as no other node has forwarded its add.
         let rank = |fate: &&Fate| {
