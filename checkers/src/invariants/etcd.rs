@@ -39,7 +39,7 @@ use crate::history::events::RECORDS_COMPACTIONS;
 use crate::history::intern::Interner;
 use crate::{Op, OpType, Value};
 use compactions::{Loss, is_compacted};
-use replay::{EMPTY, Replay};
+use replay::{EMPTY, Replay, Replayed};
 use request::{Action, Answer, Change, Request};
 use watches::{Facts, Watches};
 
@@ -209,27 +209,9 @@ impl Checker for Etcd {
         }
         let mut found = std::mem::take(&mut self.found);
         revisions::judge(&self, &mut found);
-        let mut losses = std::mem::take(&mut self.losses);
         let replayed = Replay::new(&self).run(&mut found);
         let last = self.last_possible();
-        let facts = Facts {
-            calls: &self.calls,
-            last: last.unwrap_or(i64::MAX),
-            watched: &self.watched,
-            made: &replayed.made,
-            values: &self.values,
-        };
-        losses.extend(self.watches.judge(&facts, &mut found));
-        self.find_forgotten(&mut found);
-        if last.is_some() {
-            report
-                .warnings
-                .extend(self.find_unasked(losses, &mut found));
-            leases::judge(&self.calls, &mut found);
-        }
-        let expiries = &replayed.expiries;
-        let assumed = leases::judge_expiries(&self.calls, expiries, last.is_some(), &mut found);
-        report.warnings.extend(assumed);
+        report.warnings = self.judge_after_replay(&replayed, last, &mut found);
         let is_unreached = last.is_none_or(|last| self.has_compacted_above(last));
         if is_unreached && replayed.gap.is_none() && found.first().is_empty() {
             report.warnings.push(UNREACHED.to_owned());
@@ -252,25 +234,68 @@ impl Checker for Etcd {
                 "cannot check responses from revision {gap} on, because neither a response nor a \
                  watch shows what changed in that revision{advice}"
             ));
+        } else if last.is_none() {
+            let mut if_whole = Found::default();
+            self.judge_after_replay(&replayed, Some(self.last_known()), &mut if_whole);
+            if let Some(finding) = if_whole.into_first().next() {
+                let summary = finding.summary;
+                report.doubt(format!(
+                    "{summary}, unless the report lacks a client{PARTIAL}"
+                ));
+            }
         }
         report
     }
 }
 
 impl Etcd {
+    /// Judges the watches, compactions and leases, and returns warnings. `last` is as in
+    /// [`Etcd::last_possible`].
+    fn judge_after_replay(
+        &self,
+        replayed: &Replayed,
+        last: Option<i64>,
+        found: &mut Found,
+    ) -> Vec<String> {
+        let facts = Facts {
+            calls: &self.calls,
+            last: last.unwrap_or(i64::MAX),
+            watched: &self.watched,
+            made: &replayed.made,
+            values: &self.values,
+        };
+        let missed = self.watches.judge(&facts, found);
+        self.find_forgotten(found);
+        let mut warnings = Vec::new();
+        if last.is_some() {
+            let losses = self.losses.iter().chain(&missed);
+            warnings.extend(self.find_unasked(losses.collect(), found));
+            leases::judge(&self.calls, found);
+        }
+        let expiries = &replayed.expiries;
+        warnings.extend(leases::judge_expiries(
+            &self.calls,
+            expiries,
+            last.is_some(),
+            found,
+        ));
+        warnings
+    }
+
+    /// The highest revision in any answer or watched change.
+    fn last_known(&self) -> i64 {
+        let answers = self.calls.iter().flat_map(|it| &it.answer);
+        let answered = answers.map(|it| it.revision);
+        answered
+            .chain(self.watched.keys().copied())
+            .fold(EMPTY, i64::max)
+    }
+
     /// The highest revision that the store can have reached. `None` if it has more revisions than
     /// the requests can have made, so that the report lacks some client.
     ///
     /// Each update may make one revision, and so may the expiry of each lease.
     fn last_possible(&self) -> Option<i64> {
-        let answered = self
-            .calls
-            .iter()
-            .flat_map(|it| &it.answer)
-            .map(|it| it.revision);
-        let known = answered
-            .chain(self.watched.keys().copied())
-            .fold(EMPTY, i64::max);
         let may_change = |call: &&Call| match (call.whole_answer(), &call.request) {
             (_, Request::Revoke(_)) => !call.has_failed,
             (Some(answer), request) => request.changes(answer),
@@ -279,7 +304,7 @@ impl Etcd {
         let updates = self.calls.iter().filter(may_change).count();
         let actions = self.calls.iter().flat_map(Call::actions);
         let leases = BTreeSet::from_iter(actions.filter_map(Action::lease));
-        Some(EMPTY + (updates + leases.len()) as i64).filter(|last| *last >= known)
+        Some(EMPTY + (updates + leases.len()) as i64).filter(|last| *last >= self.last_known())
     }
 
     /// Records a watched change. A key changes at most once per revision.

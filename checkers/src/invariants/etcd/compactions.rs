@@ -95,7 +95,7 @@ impl Etcd {
 
     /// Finds the losses that no request explains. Returns a warning instead if the report may lack
     /// such requests.
-    pub(super) fn find_unasked(&self, mut losses: Vec<Loss>, found: &mut Found) -> Option<String> {
+    pub(super) fn find_unasked(&self, mut losses: Vec<&Loss>, found: &mut Found) -> Option<String> {
         let has_all = self.records_compactions || self.compactions().next().is_some();
         losses.sort_by_key(|it| it.position);
         let mut asked = self.compactions().peekable();

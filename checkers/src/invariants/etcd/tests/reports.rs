@@ -282,3 +282,13 @@ fn a_read_is_as_new_as_what_a_watch_got_before_it_began() {
     expect(&text.replace("9000", "420"), &[]);
     expect(&text.replace("9000", "370"), &["old-revision"]);
 }
+
+#[test]
+fn what_only_a_missing_client_could_explain_is_not_valid() {
+    let unreached = || lease("leaseGrant").answered(r#""Revision":9"#);
+    let report = check(&text(&[lease("leaseRevoke"), unreached()], SILENT));
+    assert_eq!(report.validity, Validity::Unknown);
+    let reason = report.unknown.unwrap();
+    assert!(reason.contains("revoked lease 7") && reason.contains("all clients"));
+    expect(&text(&[unreached(), lease("leaseRevoke")], SILENT), &[]);
+}
