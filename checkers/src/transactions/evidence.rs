@@ -20,6 +20,8 @@ pub(crate) struct Evidence<'h, D: Datatype> {
     /// The anomalies that remain if every transaction with an unknown outcome has aborted. `None`
     /// if that cannot matter.
     pub if_aborted: Option<AnomalySet>,
+    /// The models for which diverging reads leave no order of the acknowledged writes.
+    pub unordered: ModelSet,
     /// Whether the order of some versions is unknown.
     pub is_open: bool,
     /// Search results for the models that the dependency graph left undecided.
@@ -50,6 +52,7 @@ impl<'h, D: Datatype> Evidence<'h, D> {
             dependencies: 0,
             phenomena: Phenomena::default(),
             if_aborted: None,
+            unordered: ModelSet::default(),
             is_open: false,
             searched: Searched::default(),
             is_narrow: false,

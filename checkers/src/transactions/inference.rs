@@ -4,6 +4,7 @@
 use rustc_hash::FxHashSet;
 use serde_json::{Value as Json, json};
 
+use super::branches::{Branch, Branches};
 use super::codes::{Code, CodeMap};
 use super::history::{History, Mop, MopKind, Outcome, TxnId};
 use super::{Datatype, ReadsReveal};
@@ -78,6 +79,8 @@ pub(crate) struct Inference<'h, D: Datatype> {
     pub committed: Vec<bool>,
     /// Whether every transaction with an unknown outcome is taken to have aborted.
     are_unknown_aborted: bool,
+    /// Whether two reads of a key diverge even in their committed elements.
+    pub have_commits_diverged: bool,
     /// Values whose writer is ambiguous. Keys that have such a value are not checked.
     pub ambiguous: Vec<Ambiguous>,
     /// For the current key, the micro-operation that wrote each value.
@@ -135,6 +138,7 @@ fn infer_with<'h, D: Datatype>(
         cases: Cases::default(),
         committed,
         are_unknown_aborted,
+        have_commits_diverged: false,
         ambiguous: Vec::new(),
         writers: CodeMap::default(),
         replaced: CodeMap::default(),
@@ -341,6 +345,32 @@ impl<'h, D: Datatype> Inference<'h, D> {
         }
     }
 
+    fn committed_of(&self, elements: &[Code]) -> impl Iterator<Item = Code> {
+        let is_committed = |it: &Code| matches!(self.origin(*it), Origin::Committed(_));
+        elements.iter().copied().filter(is_committed)
+    }
+
+    /// The branch that gives the version order. If reads may be dirty, the longest one may owe its
+    /// length to writes that were rolled back.
+    pub fn main_branch<B: Branch>(&self, reads: &Branches<B>) -> usize {
+        let longest = reads.longest();
+        if !self.are_unknown_aborted || reads.len() < 2 {
+            return longest;
+        }
+        let rank = |at: &usize| (self.committed_of(reads.branch(*at)).count(), *at == longest);
+        (0..reads.len()).max_by_key(rank).unwrap_or(longest)
+    }
+
+    /// Whether the committed elements of one read continue those of the other.
+    fn commits_agree(&self, [one, other]: [&[Code]; 2]) -> bool {
+        if D::WRITE == MicroF::Append {
+            let mut pairs = self.committed_of(one).zip(self.committed_of(other));
+            return pairs.all(|(one, other)| one == other);
+        }
+        let [one, other] = [one, other].map(|it| FxHashSet::from_iter(self.committed_of(it)));
+        one.is_subset(&other) || other.is_subset(&one)
+    }
+
     /// Records two incompatible reads. `how` is their expected relation, "prefix" or "subset".
     pub fn incompatible(
         &mut self,
@@ -350,6 +380,7 @@ impl<'h, D: Datatype> Inference<'h, D> {
         readers: impl FnOnce() -> Vec<TxnId>,
     ) {
         let history = self.history;
+        self.have_commits_diverged = self.have_commits_diverged || !self.commits_agree(reads);
         self.cases.add(Anomaly::IncompatibleOrder, || {
             let key = history.key_text(key);
             let [one, other] = reads.map(|read| history.elements_text(read));

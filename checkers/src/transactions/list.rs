@@ -107,7 +107,7 @@ impl Datatype for List {
     ) -> Result<(), Exhausted> {
         let history = inference.history;
         let lists = &history.results[key as usize];
-        let longest = lists.longest();
+        let longest = inference.main_branch(lists);
         let order = lists.branch(longest);
         self.order(key, order, inference);
         for number in 0..lists.len() {

@@ -147,6 +147,9 @@ fn proves(model: Model, is_open: bool) -> bool {
 impl<D: Datatype> Evidence<'_, D> {
     /// Whether `model` is proven to hold. Assumes that no anomaly has ruled it out.
     pub fn holds(&self, model: Model) -> bool {
+        if self.unordered.contains(model) {
+            return false;
+        }
         let by_anomalies = |model: Model| {
             let how = how(self.history, model);
             let is_open = match D::READS_REVEAL {

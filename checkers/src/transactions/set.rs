@@ -227,7 +227,7 @@ impl Set {
         if self.sets.len() == 0 {
             self.sets.store_elements(&[]);
         }
-        self.main = self.sets.longest() as u16;
+        self.main = inference.main_branch(&self.sets) as u16;
         let apart = self
             .seen
             .iter()

@@ -13,7 +13,8 @@ use crate::check::per_key::NO_DEPENDENCY;
 use crate::check::report::NOTHING_TESTED;
 use crate::check::report::{Claim, Finding, Report, Validity};
 use crate::consistency::{
-    Anomaly, AnomalySet, MODELS, Model, ModelSet, allows_dirty_reads, breaks, weaker_or_equal,
+    Anomaly, AnomalySet, MODELS, Model, ModelSet, allows_dirty_reads, breaks, ruled_out,
+    weaker_or_equal,
 };
 use crate::graph::WW;
 use crate::history::plural::counted;
@@ -55,16 +56,19 @@ impl<'h, D: Datatype> Evidence<'h, D> {
     }
 
     /// Looks for anomalies again without the transactions that may have aborted, if one of those
-    /// may be all that rules out a model with dirty reads.
+    /// may be all that rules out a model with dirty reads. Such a model also allows reads to
+    /// diverge, but only by writes that were rolled back.
     fn try_aborting(&mut self, assume: Assume, meter: &mut Meter) {
         let mut txns = self.history.txns.iter().zip(&self.committed);
-        if !self.ruled_out().iter().any(allows_dirty_reads)
-            || !txns.any(|(txn, is_read)| *is_read && txn.outcome == Outcome::Info)
-        {
+        let may_excuse = self.ruled_out().iter().any(allows_dirty_reads)
+            && txns.any(|(txn, is_read)| *is_read && txn.outcome == Outcome::Info);
+        let reads_diverge = self.cases.count_of(Anomaly::IncompatibleOrder) > 0;
+        if !may_excuse && !reads_diverge {
             return;
         }
         let mut inference = infer_acknowledged(self.history, assume, meter);
         let mut shown: AnomalySet = inference.cases.counts().map(|(it, _)| it).collect();
+        let have_commits_diverged = inference.have_commits_diverged;
         let mut exhausted = inference.exhausted;
         exhausted = exhausted.or_else(|| ordered(&mut inference, meter).err());
         if exhausted.is_none() {
@@ -76,7 +80,13 @@ impl<'h, D: Datatype> Evidence<'h, D> {
                 .for_each(|it| shown.insert(it.anomaly));
             exhausted = found.exhausted;
         }
-        self.if_aborted = Some(shown);
+        if reads_diverge {
+            let out = ruled_out(shown);
+            let models = MODELS.iter().map(|kind| kind.model);
+            let is_unordered = |model: &Model| have_commits_diverged || out.contains(*model);
+            self.unordered = models.filter(is_unordered).collect();
+        }
+        self.if_aborted = may_excuse.then_some(shown);
         self.cut_short = self.cut_short.or(exhausted.map(|it| (SEARCH, it)));
     }
 
@@ -152,6 +162,14 @@ impl<'h, D: Datatype> Evidence<'h, D> {
         {
             report.doubt(format!(
                 "{} depends on real time, which this history does not record",
+                model.name()
+            ));
+        } else if let Some(model) = self.claims.iter().find(partly)
+            && self.unordered.contains(*model)
+        {
+            report.doubt(format!(
+                "reads of one key diverge, and {} allows that only for writes that were rolled \
+                 back, which do not explain it here; check read-committed to see the reads",
                 model.name()
             ));
         } else if let Some(model) = self.claims.iter().find(partly) {

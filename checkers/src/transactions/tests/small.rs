@@ -1,6 +1,7 @@
 //! Regression tests with small histories.
 
 use super::*;
+use crate::{OpType, Process};
 
 fn list(items: &[i64]) -> Value {
     crate::testing::recording::ints(items)
@@ -169,4 +170,46 @@ fn a_session_outlives_a_transaction_of_unknown_outcome() {
     recording.call(1, "txn", txn(&[("r", "x", list(&[3, 1, 2]))]));
     let report = judged(&recording, Vocabulary::Lists, StrongSessionReadUncommitted);
     assert_eq!(anomalies(&report), ["G0-process"]);
+}
+
+#[test]
+fn dirty_reads_may_diverge_only_by_writes_that_were_rolled_back() {
+    for (vocabulary, write) in [(Vocabulary::Lists, "append"), (Vocabulary::Sets, "add")] {
+        let verdict = |end: OpType, reads: [&[i64]; 2]| {
+            let mut recording = Recording::default();
+            for (element, end) in [(1, OpType::Ok), (2, end), (3, end), (4, OpType::Ok)] {
+                let steps = txn(&[(write, "x", element.into())]);
+                recording.invoke(element, "txn", steps.clone());
+                recording.event(Process::Client(element), end, "txn", steps);
+            }
+            for read in reads {
+                recording.call(0, "txn", txn(&[("r", "x", list(read))]));
+            }
+            judged(&recording, vocabulary, ReadUncommitted).validity
+        };
+        let reads = [&[1, 2, 3][..], &[1, 4]];
+        assert_eq!(verdict(OpType::Fail, reads), Validity::Valid);
+        assert_eq!(verdict(OpType::Info, reads), Validity::Valid);
+        assert_eq!(verdict(OpType::Ok, reads), Validity::Unknown);
+    }
+}
+
+/// The longest read lacks the two appends that are out of order.
+#[test]
+fn a_long_dirty_read_does_not_vouch_for_a_shorter_one() {
+    let mut recording = Recording::default();
+    for element in [1, 2, 3] {
+        let steps = txn(&[("append", "x", element.into())]);
+        recording.invoke(0, "txn", steps.clone());
+        recording.event(Process::Client(0), OpType::Fail, "txn", steps);
+    }
+    recording.call(0, "txn", txn(&[("append", "x", 4.into())]));
+    recording.call(0, "txn", txn(&[("append", "x", 5.into())]));
+    recording.call(0, "txn", txn(&[("append", "y", 1.into())]));
+    recording.call(1, "txn", txn(&[("r", "y", list(&[1]))]));
+    recording.call(1, "txn", txn(&[("r", "x", list(&[1, 2, 3]))]));
+    recording.call(1, "txn", txn(&[("r", "x", list(&[5, 4]))]));
+    let verdict = |claim| judged(&recording, Vocabulary::Lists, claim).validity;
+    assert_eq!(verdict(ReadUncommitted), Validity::Valid);
+    assert_eq!(verdict(StrongReadUncommitted), Validity::Unknown);
 }
