@@ -19,8 +19,8 @@ fn check(history: &Path) -> (Option<i32>, serde_json::Value) {
 }
 
 /// Whether our verdict may differ from the authors' verdict. A difference is allowed if no
-/// operation or no update succeeded, if the verdict depends on the initial value, or if the
-/// authors distinguished `"1"` from `1` or ignored reads that found no key.
+/// operation, no update or no final read succeeded, if the verdict depends on the initial value, or
+/// if the authors distinguished `"1"` from `1` or ignored reads that found no key.
 fn may_differ(history: &Path, code: Option<i32>, document: &serde_json::Value) -> bool {
     let notes = document["notes"].as_array().into_iter().flatten();
     let mut notes = notes.filter_map(|note| note.as_str());
@@ -28,6 +28,7 @@ fn may_differ(history: &Path, code: Option<i32>, document: &serde_json::Value) -
     code == Some(4) && !has_success(history)
         || code == Some(2) && doubt.contains("--init 0")
         || code == Some(2) && doubt.contains("no update succeeded")
+        || code == Some(2) && doubt.contains("only be late") && all_final_reads_failed(history)
         || notes.any(|note| {
             note.contains("--numbers-in-text") || code == Some(1) && note.contains("=absent")
         })
@@ -37,6 +38,12 @@ fn may_differ(history: &Path, code: Option<i32>, document: &serde_json::Value) -
 fn has_success(history: &Path) -> bool {
     let text = std::fs::read_to_string(history).expect("a history in text form");
     text.contains(":type :ok") || text.contains("\"ok\"")
+}
+
+fn all_final_reads_failed(history: &Path) -> bool {
+    let text = std::fs::read_to_string(history).expect("a history in text form");
+    let finals = || text.lines().filter(|line| line.contains(":final? true"));
+    finals().next().is_some() && !finals().any(|line| line.contains(":type :ok"))
 }
 
 fn verdicts_match_without_options() -> Outcome {
