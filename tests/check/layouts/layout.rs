@@ -309,9 +309,13 @@ impl Layout {
         let mut records = Vec::new();
         for call in &history.calls {
             let mut record = self.head(call, true, random);
-            // A file without a refused `cas` does not show that it would have recorded one.
-            self.entries
-                .extend((call.f == "cas").then(|| "cas:=ok".to_owned()));
+            // A file without a refused `cas` does not show that it would have recorded one. The
+            // advice uses the file's word for it, unless the map has renamed that.
+            if call.f == "cas" {
+                let word = self.words["cas"].as_str().unwrap().to_lowercase();
+                self.entries
+                    .extend(["cas", &word].map(|name| format!("{name}:=ok")));
+            }
             self.set(&mut record, "value", call.value.clone());
             self.set(&mut record, "old", call.old.clone());
             let order = |time| (if self.is_joined { call.client } else { 0 }, time);
