@@ -5,8 +5,8 @@ use rustc_hash::FxHashMap;
 use super::by_time::Line;
 use super::lexicon::{Meaning, Usage};
 use super::map::{Map, Rival};
+use super::names::may_be_client;
 use super::swaps;
-use crate::history::events::{HARNESS, HISTORY};
 use crate::history::{Op, OpType, Process, Value};
 
 /// Returns the other reading, if there is one.
@@ -29,15 +29,6 @@ pub(super) fn revise(lines: &mut [Line], map: &Map) -> Option<Rival> {
     }
 }
 
-fn is_client(op: &Op) -> bool {
-    match &op.process {
-        Process::Client(_) => true,
-        Process::Named(name) => {
-            op.process != Process::NEMESIS && name != HARNESS && name != HISTORY
-        }
-    }
-}
-
 fn is_read(op: &Op) -> bool {
     Usage::of(&op.f) == Some(Usage::Reads)
 }
@@ -46,7 +37,7 @@ fn is_read(op: &Op) -> bool {
 fn mark_last_reads(lines: &mut [Line]) {
     let events = lines.iter_mut().rev().map(|line| &mut line.op);
     let reads = events
-        .filter(|op| is_client(op))
+        .filter(|op| may_be_client(&op.process))
         .take_while(|op| is_read(op));
     let mut is_marked: FxHashMap<Process, bool> = FxHashMap::default();
     for op in reads.filter(|op| op.kind == OpType::Invoke) {
@@ -59,7 +50,7 @@ fn mark_last_reads(lines: &mut [Line]) {
 fn read_refusals(lines: &mut [Line], map: &Map) -> bool {
     let mut has_matched = false;
     let mut ops = lines.iter().map(|line| &line.op);
-    let read = ops.find(|op| is_client(op) && is_read(op));
+    let read = ops.find(|op| may_be_client(&op.process) && is_read(op));
     let read = read.map_or("read".into(), |op| op.f.clone());
     let mut open: FxHashMap<Process, usize> = FxHashMap::default();
     for at in 0..lines.len() {

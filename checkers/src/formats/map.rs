@@ -10,6 +10,7 @@ use std::borrow::Cow;
 
 use super::hints::ErrorText;
 use super::lexicon::{Meaning, Role, Usage};
+use super::names::may_be_client;
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
 pub use rival::Rival;
@@ -299,7 +300,7 @@ impl Map {
     pub(super) fn rename(&self, op: &mut Op) {
         if let Some(name) = self
             .meaning("f", &op.f)
-            .filter(|_| op.process.client().is_some())
+            .filter(|_| may_be_client(&op.process))
         {
             op.f = name.to_owned().into();
         }
@@ -308,7 +309,7 @@ impl Map {
     /// What the `result:` and `error:` entries say about a completion.
     fn said_of(&self, op: &Op) -> Option<Meaning> {
         let name = match (op.kind, &op.error) {
-            _ if self.words.is_empty() || op.process.client().is_none() => None,
+            _ if self.words.is_empty() || !may_be_client(&op.process) => None,
             (OpType::Ok, _) => match result_of(&op.value, op.key.is_none()) {
                 Value::Int(_) if self.words.iter().all(|w| w.field != "result") => None,
                 Value::Nil | Value::List(_) | Value::Set(_) | Value::Packed(_) => None,

@@ -1,6 +1,20 @@
-//! Static copies of common names, which avoid an allocation per operation.
+//! The names that most histories share. Their static copies avoid an allocation per operation.
 
 use std::borrow::Cow;
+
+use crate::history::Process;
+use crate::history::events::{HARNESS, HISTORY};
+
+/// Processes that are never clients.
+pub(super) const NOT_CLIENTS: [&str; 3] = ["nemesis", HARNESS, HISTORY];
+
+/// While a file is read, a client may still have a name instead of a number.
+pub(super) fn may_be_client(process: &Process) -> bool {
+    match process {
+        Process::Client(_) => true,
+        Process::Named(name) => !NOT_CLIENTS.contains(&&**name),
+    }
+}
 
 /// Returns a static string for common function, process and node names, and a copy otherwise.
 pub(super) fn interned(name: &str) -> Cow<'static, str> {

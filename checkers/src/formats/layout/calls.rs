@@ -9,10 +9,8 @@ use super::roles::Roles;
 use super::table::{Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, word_of};
+use crate::formats::names::NOT_CLIENTS;
 use crate::history::Value;
-
-/// Processes that are never clients.
-const NOT_CLIENTS: [&str; 3] = ["nemesis", "harness", "history"];
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
