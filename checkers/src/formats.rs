@@ -46,6 +46,7 @@ mod parts;
 mod pieces;
 mod plume;
 mod porcupine_kv;
+mod possible_time;
 mod predicted_keys;
 mod prefix;
 mod quoted;

@@ -183,17 +183,19 @@ fn other_types_than_jepsens_read_alike_under_any_field_names() {
         ["status", "ok", "failed"],
         ["success", "true", ""],
         ["success", "true", "false"],
+        ["how", "fine", "nope"],
+        ["problem", "", "broken pipe"],
     ];
-    let updates = ["write,1,2,", "cas,1,2,1"];
+    let updates = [("write", ""), ("cas", "1")];
     let mut seen = Vec::new();
     for (end, error) in types.into_iter().flat_map(|end| errors.map(|it| (end, it))) {
-        for ([field, good, status], update) in
+        for ([field, good, status], (update, old)) in
             statuses.into_iter().flat_map(|s| updates.map(|u| (s, u)))
         {
             for read in [1, 2] {
                 let events = format!(
                     "invoke,write,0,1,,,\nreturn,write,0,1,,,{good}\n\
-                     invoke,{update},,\n{end},{update},{error},{status}\n\
+                     invoke,{update},1,2,{old},,\n{end},{update},1,,,{error},{status}\n\
                      invoke,read,0,,,,\nreturn,read,0,{read},,,{good}\n"
                 );
                 let [jepsens, other] = ["f", "op"].map(|f| {
@@ -202,16 +204,116 @@ fn other_types_than_jepsens_read_alike_under_any_field_names() {
                     let analysis = analyse_source(&source("drawn", &text), &request);
                     analysis.ok().map(|analysis| analysis.report.validity)
                 });
-                // Beside Jepsen's fields, an unknown word is no reason to refuse a file.
-                if let Some(other) = other {
-                    assert_eq!(jepsens, Some(other), "with `{field}`:\n{events}");
-                    seen.push(other);
-                }
+                assert_eq!(jepsens, other, "with `{field}`:\n{events}");
+                seen.extend(other);
             }
         }
     }
     for verdict in [Validity::Valid, Validity::Invalid, Validity::Unknown] {
         assert!(seen.contains(&verdict), "no file is {verdict:?}");
+    }
+}
+
+/// The events of two clients, as JSON lines with Jepsen's names. Each has a type, a function and
+/// further members.
+fn jepsens_events(clients: [&[(&str, &str, &str)]; 2]) -> String {
+    let of_client = |(process, events): (usize, &[(&str, &str, &str)])| {
+        Vec::from_iter(events.iter().map(|(kind, f, rest)| {
+            format!("{{\"type\":\"{kind}\",\"process\":{process},\"f\":\"{f}\"{rest}}}\n")
+        }))
+    };
+    clients
+        .into_iter()
+        .enumerate()
+        .flat_map(of_client)
+        .collect()
+}
+
+#[test]
+fn an_extra_field_that_could_be_the_time_decides_no_verdict() {
+    // In the order of the file, the read is the first call. By `when`, it is the second.
+    for (value, by_file, by_time) in [
+        ("1", Validity::Invalid, Validity::Valid),
+        ("null", Validity::Valid, Validity::Invalid),
+    ] {
+        let result = format!(r#","when":6,"value":{value}"#);
+        let text = jepsens_events([
+            &[("invoke", "read", r#","when":5"#), ("ok", "read", &result)],
+            &[
+                ("invoke", "write", r#","when":1,"value":1"#),
+                ("ok", "write", r#","when":2,"value":1"#),
+                ("invoke", "read", r#","when":7"#),
+                ("ok", "read", r#","when":8,"value":1"#),
+            ],
+        ]);
+        for streamed_or_whole in ["", "layout=whole"] {
+            let doubt = analysed(&text, None, streamed_or_whole).err().unwrap();
+            assert!(doubt.contains("--map 'time=when'"), "{doubt}");
+        }
+        let verdict = |text: &str, map| analysed(text, None, map).unwrap().report.validity;
+        assert_eq!(verdict(&text, "ignore=when"), by_file);
+        assert_eq!(verdict(&text, "time=when"), by_time);
+
+        let (mut nested, mut apart) = (text.clone(), text.clone());
+        for (time, name) in [1, 2, 5, 6, 7, 8]
+            .into_iter()
+            .zip(["sent", "got"].repeat(3))
+        {
+            let when = format!(r#""when":{time}"#);
+            nested = nested.replace(&when, &format!(r#""meta":{{"wall":{time}}}"#));
+            apart = apart.replace(&when, &format!(r#""{name}":{time}"#));
+        }
+        let doubt = analysed(&nested, None, "").err().unwrap();
+        assert!(doubt.contains("--map 'time=meta.wall'"), "{doubt}");
+        assert_eq!(verdict(&nested, "time=meta.wall"), by_time);
+        assert_eq!(verdict(&apart, "start=sent,end=got"), by_time);
+    }
+}
+
+#[test]
+fn an_extra_field_that_could_be_the_outcome_is_refused_unless_the_type_states_it() {
+    for (end, is_refused) in [("return", true), ("ok", false)] {
+        let text = format!(
+            "type,f,process,value,bounced\ninvoke,write,0,1,false\n{end},write,0,1,true\n\
+             invoke,read,0,,false\n{end},read,0,1,false\n"
+        );
+        let refusal = analysed(&text, None, "").err().unwrap_or_default();
+        assert_eq!(
+            refusal.contains("'status=bounced'"),
+            is_refused,
+            "{refusal}"
+        );
+    }
+}
+
+#[test]
+fn an_extra_field_that_could_be_the_amount_is_refused_with_advice() {
+    for f in ["add", "incr"] {
+        let text = jepsens_events([
+            &[("invoke", f, r#","step":5"#), ("ok", f, "")],
+            &[("invoke", "read", ""), ("ok", "read", r#","value":5"#)],
+        ]);
+        let refusal = analysed(&text, None, "").err().unwrap();
+        assert!(refusal.contains("--map 'value=step'"), "{refusal}");
+        let read = analysed(&text, None, "value=value,value=step").unwrap();
+        assert_eq!(read.report.validity, Validity::Valid);
+    }
+}
+
+#[test]
+fn extra_fields_and_maps_count_for_clients_that_have_names() {
+    let write = [
+        ("invoke", "write", r#","value":1"#),
+        ("ok", "write", r#","value":1"#),
+    ];
+    for (f, answer, map) in [
+        ("read", r#","output":1"#, ""),
+        ("peruse", r#","value":1"#, "f:peruse=read"),
+    ] {
+        let text = jepsens_events([&write, &[("invoke", f, ""), ("ok", f, answer)]]);
+        let text = text.replace(r#""process":1"#, r#""process":"alice""#);
+        let read = analysed(&text, None, map).unwrap();
+        assert_eq!(read.report.validity, Validity::Valid, "{text}");
     }
 }
 

@@ -7,6 +7,8 @@
 use super::error::{Foreign, ParseError, Parsed};
 use super::lexicon::{self, Role};
 use super::map::Rival;
+use super::names::may_be_client;
+use super::possible_time::PossibleTime;
 use super::times::Written;
 use crate::history::{Op, OpType, Value};
 
@@ -21,6 +23,8 @@ struct Extra {
     is_incidental: bool,
     /// Whether its first value could be a time.
     may_be_time: bool,
+    /// Its values in events without a time, unless its name says that it is something else.
+    time: Option<PossibleTime>,
     /// The value in the first invocation, and whether another has differed from it.
     asked: Option<(Value, bool)>,
 }
@@ -70,7 +74,11 @@ impl Extras {
 
     /// Returns the name of a current field that could change the event.
     fn doubt(&mut self, op: &Op) -> Option<String> {
-        op.process.client()?;
+        // A process with a name need not be a client. Other processes write only `info`.
+        let is_note = op.process.client().is_none() && op.kind == OpType::Info;
+        if is_note || !may_be_client(&op.process) {
+            return None;
+        }
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {
                 continue;
@@ -81,6 +89,9 @@ impl Extras {
                 self.all.push(Extra::new(name, value));
                 self.all.len() - 1
             });
+            if let Some(time) = self.all[at].time.as_mut().filter(|_| op.time.is_none()) {
+                time.see(&op.process, op.kind != OpType::Invoke, value);
+            }
             if self.all[at].could_change(op, value) {
                 return Some(name.to_owned());
             }
@@ -100,14 +111,19 @@ impl Extras {
         times.map(|extra| extra.name.as_str())
     }
 
-    /// The readings in which a field that varies between invocations is their key.
+    /// The readings in which a field that varies between invocations is their key, and in which
+    /// one that behaves like a clock is their time.
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let varies =
             |extra: &&Extra| !extra.is_incidental && matches!(extra.asked, Some((_, true)));
-        self.all
-            .iter()
-            .filter(varies)
-            .map(|extra| Rival::of_key(&extra.name))
+        let reorders =
+            |extra: &&Extra| extra.time.as_ref().is_some_and(PossibleTime::could_reorder);
+        let (keys, times) = (
+            self.all.iter().filter(varies),
+            self.all.iter().filter(reorders),
+        );
+        let keys = keys.map(|extra| Rival::of_key(&extra.name));
+        keys.chain(times.flat_map(|extra| Rival::of_time(&extra.name)))
     }
 }
 
@@ -115,9 +131,11 @@ impl Extra {
     fn new(name: &str, first: &Value) -> Extra {
         let roles: Vec<Role> = Role::all().filter(|role| role.fits(name)).collect();
         let is_known = |role: &Role| role.is_time() || [Role::Process, Role::Node].contains(role);
+        let is_incidental = lexicon::is_incidental(name) || roles.iter().any(is_known);
         Extra {
             name: name.to_owned(),
-            is_incidental: lexicon::is_incidental(name) || roles.iter().any(is_known),
+            is_incidental,
+            time: (!is_incidental || lexicon::is_clock(name)).then(|| PossibleTime::named(name)),
             may_be_time: Written::of(first).is_some(),
             roles,
             asked: None,
@@ -137,9 +155,10 @@ impl Extra {
             && match lexicon::Usage::of(&op.f) {
                 Some(lexicon::Usage::Reads) => is_ok && self.asked.is_none(),
                 Some(lexicon::Usage::Writes | lexicon::Usage::Swaps) => op.kind == OpType::Invoke,
-                _ => false,
+                _ => op.kind == OpType::Invoke && lexicon::may_count(&op.f),
             };
         lacks_data
+            || op.time.is_none() && has_clock(value)
             || self.roles.iter().any(|role| match role {
                 Role::Key => op.key.is_none(),
                 Role::Final => lexicon::truth(value) == Some(true),
@@ -155,4 +174,12 @@ impl Extra {
                 _ => false,
             })
     }
+}
+
+/// Whether the value is an object with a member that could be the time of its event.
+fn has_clock(value: &Value) -> bool {
+    let is_clock = |(name, member): &(Value, Value)| {
+        name.as_name().is_some_and(lexicon::is_clock) && Written::of(member).is_some()
+    };
+    matches!(value, Value::Map(members) if members.iter().any(is_clock))
 }

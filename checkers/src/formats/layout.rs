@@ -327,7 +327,9 @@ impl Layout {
         };
         let fields = (&self.table, &self.roles);
         let time = match self.roles.are_events {
-            true => self.clock.exact(fields, event.at as Row, Role::Time),
+            true => [Role::Time, if is_end { Role::End } else { Role::Start }]
+                .into_iter()
+                .find_map(|role| self.clock.exact(fields, event.at as Row, role)),
             false => Some(event.at),
         };
         let op = Op {

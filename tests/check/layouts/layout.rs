@@ -147,6 +147,14 @@ impl Layout {
         if outer[0].0.is_none() && outer[1].0.is_none() && random.random_bool(0.4) {
             paths.insert("result", paths["value"].clone());
         }
+        // The reader treats Jepsen's names specially, and chance would rarely draw all three. The
+        // manual says that beside them, a key with an unknown name cannot withhold `valid`.
+        let jepsens = ["type", "process", "f"];
+        let is_drawn = jepsens.iter().all(|role| paths[role] == *role);
+        if are_events && (is_drawn || random.random_bool(0.25)) {
+            let roles = jepsens.into_iter().chain(["key"]);
+            paths.extend(roles.map(|role| (role, role.to_owned())));
+        }
         use Statuses::*;
         let statuses = *[None, Words, Words, Codes, Flags, Errors]
             .choose(random)

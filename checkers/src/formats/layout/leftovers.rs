@@ -7,7 +7,8 @@ use super::table::{Col, Column, Row, Table};
 use super::zeros;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
-use crate::history::Value;
+use crate::formats::possible_time::PossibleTime;
+use crate::history::{Process, Value};
 
 /// What the calls lack, although their functions need it.
 #[derive(Debug, Default)]
@@ -29,7 +30,7 @@ struct Spread {
 }
 
 /// Ignores the fields that cannot change a verdict, and refuses the file if there is any other.
-/// Returns the readings in which an ignored field of Jepsen's events is the key.
+/// Returns the readings in which an ignored field of Jepsen's events is the key or the time.
 pub(super) fn settle(
     (table, roles): (&Table, &mut Roles),
     calls: &Calls,
@@ -65,14 +66,23 @@ pub(super) fn settle(
         let is_harmless = spread.rows == 0
             || column.words.len() == 1 && is_everywhere && (!could_be_result || roles.are_standard)
             || is_incidental(table, roles, at, spread);
+        let is_extra = || {
+            roles.are_standard
+                && !could_be_old(table, roles, spread)
+                && !could_be_amount((table, roles), calls, at)
+                && !could_be_outcome((table, roles), calls, at)
+        };
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
-            || !is_harmless && (!roles.are_standard || could_be_old(table, roles, spread))
+            || !is_harmless && !is_extra()
         {
             return Err(refusal((table, roles), at, spread));
         }
         let could_be_key = !is_harmless || names_places(column, asked);
         if could_be_key && !roles.has(Role::Key) && spread.rows >= asked && is_scalar(column) {
             rivals.push(Rival::of_key(&column.path));
+        }
+        if !is_harmless && !roles.has(Role::Time) && could_reorder(table, calls, at) {
+            rivals.extend(Rival::of_time(&column.path));
         }
         roles.give(at, Role::Ignore);
     }
@@ -85,6 +95,45 @@ fn could_be_old(table: &Table, roles: &Roles, spread: &Spread) -> bool {
     spread.of_swaps == spread.rows
         && !roles.has(Role::Old)
         && values.any(|value| value.as_name().is_some() || value.as_int().is_some())
+}
+
+/// Whether only the updates of a counter or set have the field, and they have no other argument.
+fn could_be_amount((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool {
+    let has_it = |call: &&Call| call.rows().any(|row| table.cell(row, at).is_some());
+    calls.all.iter().filter(has_it).all(|call| {
+        let is_bare = |row| roles.cell(table, row, Role::Value).is_none();
+        call.asked().is_some_and(is_bare)
+            && lexicon::may_count(&calls.functions.all[call.f as usize].name)
+    })
+}
+
+fn could_reorder(table: &Table, calls: &Calls, at: Col) -> bool {
+    let mut events = Vec::new();
+    for call in &calls.all {
+        let event = |row| (row, call.client, call.answered() == Some(row));
+        events.extend(call.rows().map(event));
+    }
+    events.sort_unstable();
+    let mut time = PossibleTime::named(&table.columns[at].name);
+    for (row, client, is_completion) in events {
+        if let Some(value) = table.cell(row, at) {
+            time.see(&Process::Client(client), is_completion, value);
+        }
+    }
+    time.could_reorder()
+}
+
+/// Whether the field is alike in all invocations, and a completion's type leaves its outcome open.
+/// A field with many different numbers is a measurement rather than a code.
+fn could_be_outcome((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool {
+    let column = &table.columns[at];
+    let invocations = calls.all.iter().filter_map(Call::asked);
+    let mut asked = invocations.filter_map(|row| table.cell(row, at));
+    let first = asked.next();
+    let mut completions = calls.all.iter().filter_map(Call::answered);
+    (column.has_few_words() || column.words.iter().any(|word| word.as_name().is_some()))
+        && asked.all(|value| Some(value) == first)
+        && completions.any(|row| !roles.type_decides(table, row))
 }
 
 fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {

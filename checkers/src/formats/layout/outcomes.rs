@@ -268,7 +268,7 @@ impl Clues<'_> {
         if self.successes.contains(&(at, call.f)) {
             return Ok(Meaning::Info);
         }
-        if !self.has_end(row) || self.roles.are_standard {
+        if !self.has_end(row) {
             return Ok(Meaning::Ok);
         }
         let found = format!("an operation without `{}`", column.path);
@@ -344,15 +344,11 @@ impl Clues<'_> {
     ) -> Settled<Meaning> {
         let (path, word) = (&self.table.columns[at].path, word_of(value));
         let entry = |meaning| Map::of_word(path, &word, meaning);
-        let reads = self.functions[call.f as usize].usage == Usage::Reads;
-        let is_unclear = !self.successes.contains(&(at, call.f))
-            || reads && has_data((self.table, self.roles), row);
-        // Jepsen's fields may come with others, whose unknown words are no reason to refuse a file.
-        let is_extra =
-            self.roles.type_decides(self.table, row) || self.roles.are_standard && is_unclear;
-        if is_troubled || is_extra && !lexicon::is_trouble(&word) {
+        if is_troubled || self.roles.type_decides(self.table, row) && !lexicon::is_trouble(&word) {
             return Ok(Meaning::Ok);
         }
+        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let has_data = has_data((self.table, self.roles), row);
         let may_be_absent = reads && ErrorText::of(value).absence().is_some();
         let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
         let table = self.table;
@@ -361,7 +357,7 @@ impl Clues<'_> {
             let choices = ["ok", "fail", "info", "absent"].map(entry);
             Refusal::of(table, row, [&found, "a known status"], choices)
         };
-        if !is_trouble && is_unclear {
+        if !is_trouble && (!self.successes.contains(&(at, call.f)) || reads && has_data) {
             return Err(refusal());
         }
         self.guesses.word(path, &word, "info");

@@ -76,6 +76,17 @@ impl Rival {
         }
     }
 
+    /// The reading in which an ignored field holds the times of the events.
+    pub(in crate::formats) fn of_time(field: &str) -> [Rival; 2] {
+        let rival = Rival {
+            question: format!("whether `{field}` is the time of each event"),
+            this: Map::of_field(Role::Ignore, field),
+            other: Map::of_field(Role::Time, field),
+            is_stricter: false,
+        };
+        rival.both_ways()
+    }
+
     /// The reading in which an ignored field is the key.
     pub(in crate::formats) fn of_key(field: &str) -> Rival {
         Rival {
