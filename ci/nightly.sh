@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # The checks that are too slow for every change, or that depend on chance. Needs Rust, Debian 12,
 # root, micromamba and a Docker engine, and installs the other tools. A check fails if it lacks a tool.
-# A failed check does not stop the later ones.
+# A failed check does not stop the later ones. ci/benchmarks.sh has what runs only before a release.
 #
-#     ci/nightly.sh                    # all checks but campaigns and zoo
+#     ci/nightly.sh                    # all checks
 #     ci/nightly.sh selftest slurm     # only these
 # shellcheck disable=SC2317  # The checks are called by name.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source ci/steps.sh
+source ci/checks.sh
 
-checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm mutants regressions kubernetes slurm)
+checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm kubernetes slurm)
 
 check_builds() {
     echo "the build without default features, which has no Linux-only code"
@@ -31,7 +31,7 @@ check_builds() {
 check_interface() {
     cargo install --locked --debug --root target/semver cargo-semver-checks@0.51.0
     target/semver/bin/cargo-semver-checks semver-checks --workspace --default-features \
-        --baseline-rev 76957e23 --release-type minor
+        --baseline-rev ee091289 --release-type minor
 }
 
 # New cases for every property test, and more of them.
@@ -86,16 +86,6 @@ check_s3() {
         cargo test --workspace --locked --features databases --test run -- --include-ignored a_store_on_s3 |
         tee target/s3.log
     grep -q ' 0 ignored' target/s3.log
-}
-
-# The later checks use the optimized static binary that users get.
-use_release() {
-    if [ ! -e "$released" ]; then
-        install_packages python3-venv
-        ci/release.sh
-        touch "$released"
-    fi
-    use_packages
 }
 
 check_packages() {
@@ -186,34 +176,6 @@ check_arm() {
     ci/arm.sh
 }
 
-# Campaigns find the known bugs of released servers, and accuse no fixed version.
-check_zoo() {
-    use_release
-    ci/zoo.py --counted --until-found --retry
-}
-
-# Campaigns find most planted bugs without their conditions, and accuse no correct store.
-check_campaigns() {
-    use_release
-    for store in raft primary-replica causal quorum cached; do
-        faultbench campaign "$store" --time-limit 5m --quiet --store store/campaigns
-    done
-    ci/planted.py
-}
-
-# Campaigns do not accuse the store of the benchmark. Prints which of its open mutants they find.
-check_mutants() {
-    use_release
-    /usr/bin/python3 benches/mutants/run.py faultbench original
-    /usr/bin/python3 benches/mutants/run.py faultbench open
-}
-
-# At least 18 of 20 bugs become regression cases that are red with the bug and green without it.
-check_regressions() {
-    use_release
-    /usr/bin/python3 benches/mutants/regressions.py faultbench
-}
-
 # Gates and campaigns on a real Kubernetes give the same results as local ones.
 check_kubernetes() {
     install_packages busybox-static containerd containernetworking-plugins etcd-server iproute2 openssl \
@@ -243,39 +205,11 @@ points = json.load(sys.stdin)["crash_points"]
 assert max(point["crashes"] for point in points) == 1' <target/campaign.json
 }
 
+# The benchmarks run here only if they are named.
+check_campaigns() { ci/benchmarks.sh campaigns; }
+check_mutants() { ci/benchmarks.sh mutants; }
+check_regressions() { ci/benchmarks.sh regressions; }
+check_zoo() { ci/benchmarks.sh zoo; }
+
 if [ $# -eq 0 ]; then set -- "${checks[@]}"; fi
-checks+=(campaigns zoo)
-for check; do
-    if [[ " ${checks[*]} " != *" $check "* ]]; then
-        echo "usage: ci/nightly.sh [CHECK...], where CHECK is one of: ${checks[*]}" >&2
-        exit 2
-    fi
-done
-
-step "tools"
-rustup component add clippy 2>/dev/null || true
-update_package_lists
-install_build_tools
-released=target/released
-rm -f $released
-
-results=() code_of_all=0
-for check; do
-    step "$check"
-    began=$SECONDS
-    # Inside an `if` or before `||`, bash would ignore `set -e` in the whole check.
-    set +e
-    (
-        set -e
-        "check_$check"
-    )
-    code=$?
-    set -e
-    result=passed
-    if [ $code -ne 0 ]; then result=FAILED code_of_all=1; fi
-    results+=("$(printf '%-14s %s  %s' "$check" $result "$(minutes $((SECONDS - began)))")")
-done
-
-step "done"
-printf '%s\n' "${results[@]}"
-exit $code_of_all
+run_checks "${checks[*]} campaigns mutants regressions zoo" "$@"

@@ -21,10 +21,6 @@ jobs:
           - databases key_value probes
           - engine containers
           - arm
-          - mutants
-          - regressions
-          - campaigns
-          - zoo
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # The script installs Debian's packages, and the tests create namespaces.
