@@ -26,7 +26,7 @@ Examples:
   faultbench findings --only galera
   faultbench findings --only etcd --seeds 1-20 --resume
   faultbench findings --only etcd --versions etcd=./etcd-3.4.23,./etcd-3.5.1
-  faultbench findings --only 'postgres register' --page docs/examples/findings.md
+  faultbench findings --only 'postgres register' --page findings.md
 
 With --versions, the summary shows which versions changed a result.
 

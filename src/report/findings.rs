@@ -14,16 +14,11 @@ use crate::text::shell::command;
 const INTRO: &str = "\
 # Findings in real databases
 
-[What databases tolerate](../results/bugs-found.md#what-databases-tolerate) has the results of
-campaigns. This page has single commands, which show what a setting or a design gives up.
-
-`faultbench findings --page docs/examples/findings.md` runs each command below with seeds 1, 2, …
-and generates this page. Runs without a violation were valid unless noted, which proves nothing
-about other runs. A percentage is the median share of acknowledged elements that were lost. The JSON
-file next to this page also has the largest loss and the median time until the first finding.
-OpenSearch was measured with `--network-mode loopback`. Several runs shared two cores. A system
-may show more than so few runs have shown, and `faultbench findings` then reports an unexpected
-result.
+`faultbench findings --page FILE` runs each command below with seeds 1, 2, … and generates this
+page. Runs without a violation were valid unless noted, which proves nothing about other runs. A
+percentage is the median share of acknowledged elements that were lost. The JSON file next to this
+page also has the largest loss and the median time until the first finding. OpenSearch was measured
+with `--network-mode loopback`. Several runs shared two cores.
 ";
 
 /// A case, measured with one version of its database.

@@ -1,4 +1,4 @@
-//! Checks that `docs/examples/findings.md` matches the measurements in `docs/examples/findings.json`.
+//! Checks that the pages on findings match the measurements in `src/series/gate/findings.json`.
 
 use std::fs;
 
@@ -8,24 +8,38 @@ use faultbench::report::findings::page;
 
 use super::{none, root};
 
+const DATA: &str = "src/series/gate/findings.json";
+const PAGE: &str = "src/series/gate/findings.md";
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).expect(path)
+}
+
+#[test]
+fn the_manual_has_the_summary_of_the_findings() {
+    let tables = read(PAGE);
+    let summary = tables.split("\n## ").nth(1).expect("a summary");
+    let summary = summary.replace("](#", &format!("](../../{PAGE}#"));
+    assert!(
+        read("docs/examples/findings.md").contains(&summary),
+        "docs/examples/findings.md must have this section:\n## {summary}"
+    );
+}
+
 #[test]
 fn findings_page_matches_its_data() {
-    let data = root().join("docs/examples/findings.json");
-    let mut measurements = Measurements::read(&data).expect("docs/examples/findings.json");
+    let mut measurements = Measurements::read(&root().join(DATA)).expect(DATA);
     let cases = findings::all();
-    let saved = fs::read_to_string(root().join("docs/examples/findings.md"))
-        .expect("docs/examples/findings.md");
-    let hint = "run `faultbench findings --list --page docs/examples/findings.md`";
     assert!(
-        page(&measurements, &cases) == saved,
-        "docs/examples/findings.md is not up to date: {hint}"
+        page(&measurements, &cases) == read(PAGE),
+        "{PAGE} is not up to date: run `faultbench findings --list --page {PAGE}`"
     );
     let count = measurements.0.len();
     measurements.renew(Vec::new(), &cases);
     assert_eq!(
         count,
         measurements.0.len(),
-        "docs/examples/findings.json has cases that are not in src/series/gate/findings.toml"
+        "{DATA} has cases that are not in src/series/gate/findings.toml"
     );
     let is_measured = |name: &String| measurements.0.iter().any(|measured| measured.case == *name);
     let names = cases.into_iter().map(|case| case.name);
