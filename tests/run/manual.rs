@@ -40,6 +40,47 @@ const MAELSTROM: &str = include_str!("../../docs/guide/maelstrom.md");
 const TROUBLESHOOTING: &str = include_str!("../../docs/guide/troubleshooting.md");
 const LESSONS: &str = include_str!("../../docs/examples/textbook-claims.md");
 
+/// The examples of these pages are run, if they have any. A tidy test names a page that is missing.
+const REFERENCE: &[&str] = &[
+    "docs/reference/assertions.md",
+    "docs/reference/built-in-clients.md",
+    "docs/reference/built-in-grammars.md",
+    "docs/reference/built-in-targets.md",
+    "docs/reference/campaigns.md",
+    "docs/reference/checkers.md",
+    "docs/reference/clients.md",
+    "docs/reference/commands.md",
+    "docs/reference/compose.md",
+    "docs/reference/consistency-models.md",
+    "docs/reference/disks.md",
+    "docs/reference/drafts.md",
+    "docs/reference/embedded-stores.md",
+    "docs/reference/environment.md",
+    "docs/reference/extending.md",
+    "docs/reference/faults.md",
+    "docs/reference/gate-files.md",
+    "docs/reference/glossary.md",
+    "docs/reference/grammars.md",
+    "docs/reference/grpc.md",
+    "docs/reference/history-formats.md",
+    "docs/reference/images.md",
+    "docs/reference/key-value.md",
+    "docs/reference/layouts.md",
+    "docs/reference/logs.md",
+    "docs/reference/other-checkers.md",
+    "docs/reference/platforms.md",
+    "docs/reference/roles.md",
+    "docs/reference/runs.md",
+    "docs/reference/size-limits.md",
+    "docs/reference/stability.md",
+    "docs/reference/target-files.md",
+    "docs/reference/test-programs.md",
+    "docs/reference/tls.md",
+    "docs/reference/verdicts.md",
+    "docs/reference/virtual-time.md",
+    "docs/reference/workloads.md",
+];
+
 /// The sections that have tests of their own, because they take long or need further programs.
 const SECTIONS: [&str; 7] = [
     WHY,
@@ -63,6 +104,7 @@ pub const TESTS: &[Test] = tests![
     the_nightly_pages_have_only_tested_commands,
     histories => with_fixtures(HISTORIES),
     [slow]
+    reference_without_clusters => reference(false),
     doctor => run(&Lab::new()?, steps(&[INSTALL, TROUBLESHOOTING].concat())),
     maelstrom,
     faults_on_demand,
@@ -71,6 +113,7 @@ pub const TESTS: &[Test] = tests![
     grpc_calls => with_grpcio(&other_sections(GRPC)),
     readme => with_fixtures(README),
     [nightly]
+    reference_with_clusters => reference(true),
     lessons_on_real_clusters => run(&Lab::new()?, lessons(false)),
     simulated_lessons => run(&Lab::anywhere(), lessons(true)),
     deterministic_runs => run(&Lab::anywhere(), steps(DETERMINISTIC)),
@@ -165,6 +208,29 @@ fn with_fixtures(page: &str) -> Outcome {
 fn with_disks(page: &str) -> Outcome {
     needs(&Lab::new()?, "fuse-device")?;
     with_fixtures(page)
+}
+
+/// Runs the pages that start a cluster, or else the others. Each gets a directory of its own.
+fn reference(with_clusters: bool) -> Outcome {
+    for path in REFERENCE {
+        let file = format!("{}/{path}", env!("CARGO_MANIFEST_DIR"));
+        let page = fs::read_to_string(file).expect(path);
+        if !page.contains("```console") || steps(&page).iter().any(starts_cluster) != with_clusters
+        {
+            continue;
+        }
+        if with_clusters {
+            with_disks(&page)?;
+        } else {
+            with_fixtures(&page)?;
+        }
+    }
+    Ok(())
+}
+
+fn starts_cluster(step: &Step) -> bool {
+    let subcommand = step.command.split(' ').nth(1);
+    matches!(subcommand, Some("run" | "gate" | "probe" | "campaign"))
 }
 
 fn with_grpcio(page: &str) -> Outcome {
