@@ -64,7 +64,7 @@ pub enum Change {
         file: Inode,
         end: u64,
     },
-    /// Only the times have changed.
+    /// Only the times have changed. A crash loses a modification time only if the store has set it.
     Touch(Inode),
     Close(Inode),
     Sync(Synced),

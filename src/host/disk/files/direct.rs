@@ -1,4 +1,5 @@
-//! The alignment that `O_DIRECT` needs, which FUSE does not check.
+//! The alignment that `O_DIRECT` needs, which FUSE does not check. We never see the buffer's
+//! address, and a call of more than 1 MiB arrives in pieces, which are checked one by one.
 
 use std::io;
 use std::ops::Range;
