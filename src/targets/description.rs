@@ -21,6 +21,8 @@ mod of_node;
 mod options;
 pub mod placeholders;
 mod process;
+mod programs;
+pub(crate) mod responses;
 pub mod restart;
 pub mod role;
 mod security;
@@ -125,6 +127,12 @@ pub struct Description {
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
     pub weak_workloads: Vec<String>,
+    /// Reads may lag, but no acknowledged write is lost, and the replicas converge.
+    #[serde(default)]
+    pub(crate) stale_reads: bool,
+    /// The nodes keep their data only in memory.
+    #[serde(default)]
+    pub(crate) in_memory: bool,
     /// What the makers do not promise under certain faults.
     #[serde(default)]
     pub caveat: Vec<Caveat>,
@@ -134,6 +142,9 @@ pub struct Description {
     /// Without a client, a run checks only crashes and the recovery of health checks.
     #[serde(default)]
     pub client: ClientKind,
+    /// How the store words a success, a value, a missing key and a refusal.
+    #[serde(default)]
+    pub(crate) responses: responses::Responses,
     /// The functions that the store or its client does not have. They are never called.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
@@ -439,58 +450,6 @@ impl Description {
             assume.add(name);
         }
         assume
-    }
-
-    /// The commands defined outside the `[[process]]` tables.
-    fn helpers(&self) -> impl Iterator<Item = &Argv> {
-        let own = [
-            &self.version,
-            &self.stop,
-            &self.wipe,
-            &self.leader,
-            &self.replace,
-            &self.remove,
-        ];
-        let hooks = self.hook.iter().map(|hook| &hook.command);
-        let leaders = self.role.values().flat_map(|role| &role.leader);
-        let own = own.into_iter().chain(leaders);
-        own.chain(hooks).chain(self.custom_commands())
-    }
-
-    /// Every program that the target runs on this machine, with its package if known.
-    pub fn programs(&self) -> impl Iterator<Item = (&Template, Option<&str>)> {
-        let client = match &self.client {
-            ClientKind::Command(argv) => argv.first(),
-            _ => None,
-        };
-        // Assume that helper programs are in the server's package.
-        let package = self
-            .process
-            .first()
-            .and_then(|process| process.package.as_deref());
-        let helpers = self
-            .helpers()
-            .filter(|_| !self.has_containers())
-            .filter_map(|argv| argv.first())
-            .map(move |program| (program, package));
-        let client = client.map(|program| (program, None));
-        let processes = self.all_processes();
-        let processes = processes.filter(|(node, _)| self.container(*node).is_none());
-        let processes = processes.flat_map(|(_, process)| {
-            let setup = process.setup.iter().map(|step| &step.command);
-            let probe = match &process.ready {
-                Some(Probe::Command(argv)) => Some(argv),
-                _ => None,
-            };
-            let own = [&process.command, &process.init].into_iter();
-            let argvs = own.chain(setup).chain(probe);
-            argvs
-                .filter_map(|argv| argv.first())
-                .map(|program| (program, process.package.as_deref()))
-        });
-        // With existing hosts, the nodes' programs need not be installed on this machine.
-        let on_nodes = processes.chain(helpers).filter(|_| !self.has_hosts());
-        on_nodes.chain(client)
     }
 }
 
