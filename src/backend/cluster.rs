@@ -3,6 +3,7 @@
 //! Only this module tracks whether a node is up, paused or down. Healing therefore needs no record
 //! of injected faults: it inspects the current state and restores every node and link.
 
+pub(crate) mod advice;
 mod bring_up;
 mod clocks;
 mod command;

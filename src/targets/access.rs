@@ -36,6 +36,8 @@ const TLS_IN_URLS: [&str; 5] = [
 pub struct Access {
     /// The store's client port.
     pub port: u16,
+    /// Each node's own client port, if they differ.
+    pub(crate) ports: Vec<u16>,
     /// The prefix of the run's keys, tables and queues: `faultbench_{run}`.
     pub prefix: String,
     pub tls: Option<Tls>,
@@ -111,6 +113,7 @@ impl Target {
         let is_grpc = matches!(description.client, ClientKind::Grpc(_));
         Ok(Arc::new(Access {
             port: description.port,
+            ports: description.ports.clone(),
             prefix: format!("faultbench_{}", self.run),
             tls: if is_grpc { tls.map(Tls::for_http2) } else { tls },
             tls_table: description.tls.clone(),

@@ -5,6 +5,8 @@
 mod bucket;
 mod caveat;
 mod client;
+pub(crate) mod command_line;
+mod commands;
 mod composed;
 pub mod container;
 pub(crate) mod custom;
@@ -108,6 +110,29 @@ pub struct Description {
     /// The port clients connect to.
     #[serde(default, deserialize_with = "typed::whole")]
     pub port: u16,
+    /// The port of each node, if they differ. It overrides `port`.
+    #[serde(default)]
+    pub(crate) ports: Vec<u16>,
+    /// The command of each node, or one for all of them.
+    #[serde(default)]
+    pub(crate) commands: Vec<command_line::CommandLine>,
+    /// Words of `commands` that only a node's first start gets.
+    #[serde(default, deserialize_with = "commands::strings")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub(crate) first_start: Vec<String>,
+    /// Commands that run on n1 once all of `commands` are ready.
+    #[serde(default, deserialize_with = "commands::strings")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub(crate) setup: Vec<String>,
+    /// Whether nodes and clients reach each other at 127.0.0.1, each node at its own ports.
+    pub(crate) localhost: Option<bool>,
+    /// The host name of each node.
+    #[serde(default)]
+    pub(crate) host_names: Vec<String>,
+    /// Directories outside `{data}` that lead to the node's own disk.
+    #[serde(default, deserialize_with = "commands::strings")]
+    #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]
+    pub(crate) data_paths: Vec<Template>,
     /// The template for each node in `{peers}`.
     #[serde(default = "one_peer")]
     pub peers: Template,
@@ -309,6 +334,7 @@ impl Description {
             let known = Assume::NAMES;
             *typed = names::find(typed, known).unwrap_or(typed).to_owned();
         }
+        self.expand_commands()?;
         if self.is_library() && self.nodes.max == 0 && self.role.is_empty() {
             self.nodes = Nodes {
                 default: 1,
@@ -341,11 +367,13 @@ impl Description {
                 "`nodes` needs 1 <= min <= default <= max, but has {min}, {default} and {max}"
             ));
         }
+        self.check_commands()?;
         self.check_hosts()?;
         let lacks_process = self.process.is_empty() && !self.has_hosts() && self.role.is_empty();
         if lacks_process || self.process.iter().any(|p| p.command.is_empty()) {
             return Err(
-                "a target needs a [[process]], and each process needs a `command`".to_owned(),
+                "a target needs `commands` or a [[process]], and each process needs a `command`"
+                    .to_owned(),
             );
         }
         let families = || self.families();

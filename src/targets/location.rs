@@ -71,7 +71,9 @@ impl ClientLocation {
     }
 
     pub fn server_at(&self, address: Ipv4Addr) -> SocketAddr {
-        SocketAddr::from((address, self.access.port))
+        let node = self.addresses.iter().position(|own| *own == address);
+        let port = node.and_then(|node| self.access.ports.get(node));
+        SocketAddr::from((address, port.copied().unwrap_or(self.access.port)))
     }
 
     /// Extends a connection timeout if the target uses TLS or a login. Both add round trips, and
@@ -88,6 +90,10 @@ impl ClientLocation {
 
     pub fn node_of(&self, server: SocketAddr) -> Option<NodeId> {
         let at = self.addresses.iter().position(|a| *a == server.ip());
+        if at.is_none() && server.ip().is_loopback() {
+            let mut ports = self.access.ports.iter();
+            return ports.position(|port| *port == server.port()).map(NodeId);
+        }
         at.map(NodeId)
     }
 

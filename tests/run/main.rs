@@ -50,6 +50,8 @@ mod key_value;
 #[cfg(target_os = "linux")]
 mod lab;
 #[cfg(target_os = "linux")]
+mod leaders;
+#[cfg(target_os = "linux")]
 mod logs;
 #[cfg(target_os = "linux")]
 mod maelstrom;
@@ -62,6 +64,8 @@ mod manual;
 mod on_demand;
 #[cfg(target_os = "linux")]
 mod own_store;
+#[cfg(target_os = "linux")]
+mod promises;
 #[cfg(target_os = "linux")]
 mod real;
 #[cfg(target_os = "linux")]
@@ -85,6 +89,8 @@ mod shrink;
 mod signals;
 #[cfg(target_os = "linux")]
 mod sql;
+#[cfg(target_os = "linux")]
+mod start_commands;
 #[cfg(target_os = "linux")]
 mod starts;
 #[cfg(target_os = "linux")]
@@ -166,6 +172,9 @@ fn main() -> std::process::ExitCode {
         released::TESTS,
         released::findings::TESTS,
         own_store::TESTS,
+        leaders::TESTS,
+        promises::TESTS,
+        start_commands::TESTS,
         sql::TESTS,
         hosts::clients::TESTS,
         hosts::libpq::TESTS,

@@ -27,6 +27,9 @@ impl Description {
 
     /// The node's processes, in start order.
     pub fn processes(&self, node: NodeId) -> &[ProcessKind] {
+        if self.commands.len() > 1 {
+            return self.process.get(node.0..=node.0).unwrap_or_default();
+        }
         let kind = self.layout.get(node.0);
         kind.map_or(&self.process, |kind| &kind.processes)
     }
@@ -34,7 +37,7 @@ impl Description {
     /// The processes of every kind of node, each with such a node.
     pub fn all_processes(&self) -> impl Iterator<Item = (NodeId, &ProcessKind)> + Clone {
         let of = |node| self.processes(node).iter().map(move |it| (node, it));
-        NodeId::all(self.layout.len().max(1)).flat_map(of)
+        NodeId::all(self.layout.len().max(self.commands.len()).max(1)).flat_map(of)
     }
 
     pub fn has_several_processes_on_a_node(&self) -> bool {
@@ -92,7 +95,7 @@ impl Description {
     pub fn port_of(&self, node: NodeId) -> u16 {
         match self.layout.get(node.0) {
             Some(kind) if !self.serves_clients(node) => self.role[&kind.role].port.unwrap_or(0),
-            _ => self.port,
+            _ => self.ports.get(node.0).copied().unwrap_or(self.port),
         }
     }
 

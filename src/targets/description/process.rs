@@ -7,14 +7,22 @@ use serde::Deserialize;
 use super::Argv;
 use crate::targets::template::Template;
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProcessKind {
     /// The prefix of the log files, used if a node has several processes.
     #[serde(default)]
     pub name: String,
+    /// Required, unless the target has `commands`.
+    #[serde(default)]
     pub command: Argv,
+    /// The command with the words of `first-start`, if it has any.
+    #[serde(skip)]
+    pub(crate) first_command: Option<Argv>,
+    /// The other nodes join n1, which must lead by then.
+    #[serde(skip)]
+    pub(crate) joins_first: bool,
     /// Makes the process appear to run as this user. Needed if the program refuses to run as root.
     #[serde(default)]
     pub user: Option<String>,
@@ -115,6 +123,7 @@ impl ProcessKind {
         let setup = self.setup.iter().flat_map(|step| &step.command);
         self.command
             .iter()
+            .chain(self.first_command.iter().flatten())
             .chain(&self.init)
             .chain(&self.drift)
             .chain(self.join.iter().flatten())

@@ -166,7 +166,6 @@ impl RoleTable {
             (Some(processes), None) => Ok(processes.clone()),
             (None, None) if self.image.is_none() => Ok(Vec::new()),
             (None, _) => Ok(vec![ProcessKind {
-                name: String::new(),
                 command: self.command.clone().unwrap_or_default(),
                 user: self.user.clone(),
                 init: self.init.clone().unwrap_or_default(),
@@ -177,6 +176,7 @@ impl RoleTable {
                 files: self.files.clone().unwrap_or_default(),
                 ready: self.ready.clone(),
                 setup: self.setup.clone().unwrap_or_default(),
+                ..ProcessKind::default()
             }]),
         }
     }
