@@ -42,3 +42,4 @@ pub(crate) mod shortage;
 pub mod space;
 pub mod terminal;
 pub mod uml;
+pub mod view;

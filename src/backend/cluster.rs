@@ -31,12 +31,13 @@ mod suite;
 mod supplied;
 mod system;
 mod testbed;
+pub(super) mod view;
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -47,6 +48,7 @@ use super::images::Images;
 use super::log_search::LogSearch;
 use super::log_watch::{LogWatch, Watching};
 use crate::faults::Needs;
+use crate::host::claim::Claim;
 use crate::host::disk::Disk;
 use crate::host::fabric::Fabric;
 use crate::host::plain_path::{Alias, PlainPath};
@@ -100,6 +102,10 @@ pub struct Cluster {
     log_search: Arc<LogSearch>,
     pub(super) desk: Desk,
     keeps_starts: AtomicBool,
+    began: SystemTime,
+    advice: Mutex<Vec<advice::Advice>>,
+    /// Set if the target has `data-paths`.
+    scratch: Option<Claim>,
     /// Holds the directories of the members. It must be dropped after the disks.
     dir: Arc<PlainPath>,
 }
@@ -173,6 +179,9 @@ impl Cluster {
             access: target.access(&addresses)?,
             addresses,
             containers: Containers::new(&target, images, &fabric, (&members, &disks), &sdk)?,
+            began: SystemTime::now(),
+            advice: Mutex::default(),
+            scratch: view::scratch(&target.description)?,
             disks,
             sdk,
             clocks: Arc::new(Clocks::new(fabric.nodes(), needs.clocks)),
@@ -238,11 +247,20 @@ impl Cluster {
         let kind = &self.target.description.processes(node)[process];
         let (command, inside) = match self.container_start(&place, state.mode) {
             Some((command, inside)) => (command, Some(inside)),
-            None => (self.target.start_command(kind, &place, state.mode)?, None),
+            None => {
+                let is_first = !state.has_joined;
+                (
+                    self.target
+                        .start_command(kind, &place, state.mode, is_first)?,
+                    None,
+                )
+            }
         };
         let is_last = process + 1 == self.target.description.processes(node).len();
         let mode = state.mode;
-        state.modes.note_start(mode, is_last);
+        // A crash state of a first start does not say which of the two commands it needs.
+        let is_settled = state.has_joined || kind.first_command.is_none();
+        state.modes.note_start(mode, is_last && is_settled);
         let [stdout, stderr] = self.logs(node, process);
         let log_starts = [&stdout, &stderr].map(|log| log.metadata().map_or(0, |log| log.len()));
         if let Some(disk) = self.disks.of(node) {
@@ -252,6 +270,7 @@ impl Cluster {
             }
         }
         let spawn = Spawn {
+            view: self.view(node, &command.program),
             program: command.program,
             args: command.args,
             env: [command.env, self.sdk.env(node, inside.is_some())].concat(),
@@ -386,12 +405,19 @@ impl Deployment for Cluster {
     fn poll(&self) {
         self.renew_clocks();
         self.watch();
+        self.end_first_starts();
         self.sdk.catch_up();
     }
 
     fn finish(&self) -> Ending {
         let mut crashes = self.crashes_in_order();
         crashes.extend(self.logged_failures(&crashes));
+        // A start that has failed has its advice in the error.
+        if !self.started_in().is_zero() {
+            for advice in self.gather_advice() {
+                tracing::warn!("{advice}");
+            }
+        }
         // The nodes are stopped one by one, which their assertions need not expect.
         self.sdk.catch_up();
         self.sdk.inbox.close();

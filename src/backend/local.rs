@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::cluster::on_demand::runtime_in_hub;
-use super::cluster::{Cluster, containers};
+use super::cluster::{Cluster, containers, view};
 use super::crash_states::{self, Recording};
 use super::drive::drive;
 use super::images::{self, Images};
@@ -103,6 +103,7 @@ impl Backend for Local {
         if let Some(fabric) = fabric {
             let supported = fabric.backend.can_have(&run.plan.setting.network);
             supported.map_err(RunError::Refused)?;
+            check_surroundings(&run.plan.setting, fabric).map_err(RunError::Refused)?;
         }
         if crash_states::asked(&run.plan).is_some() && run.options.keeper.is_some() {
             return Err(RunError::Refused(
@@ -115,6 +116,26 @@ impl Backend for Local {
         Ok(record(plan, &dir, run.options, run.stop, images::store)
             .map_err(RunError::Harness)?
             .into())
+    }
+}
+
+/// Fails if the nodes cannot get the addresses or paths that their commands expect.
+fn check_surroundings(setting: &Setting, fabric: &FabricChoice) -> Result<(), String> {
+    let description = targets::describe(&setting.target)?;
+    let is_possible = match fabric.backend {
+        fabric::Backend::Loopback => false,
+        fabric::Backend::Kernel => !description.shares_localhost(),
+        fabric::Backend::Tun | fabric::Backend::PacketSocket => true,
+    };
+    match description.field_for_namespaces() {
+        Some(field) if !is_possible => Err(format!(
+            "the target needs `{field}`, which --network-mode {} does not have; it is used for this \
+             reason: {}. Use `--network-mode user`, which needs namespaces, or write {{ip}}, \
+             {{peers}} and {{data}} into the commands",
+            fabric.backend.asked_for(),
+            fabric.why
+        )),
+        _ => Ok(()),
     }
 }
 
@@ -164,6 +185,7 @@ pub(super) fn record(
     let target = targets::build(&plan.setting)?;
     let images = Images::in_store(store, &target, &plan.setting)?;
     let fabric = network(&target, &plan.setting, dir, options)?;
+    let _names = view::name_nodes(&target.description, &fabric, dir.path())?;
     let relayed = fabric.relay(&plan.relayed());
     relayed.map_err(|error| format!("cannot watch requests: {error}"))?;
     let network = fabric.backend().backend.to_string();
@@ -202,6 +224,7 @@ pub(super) fn record(
     let run = || drive(&runtime, nodes, plan, Some(&dir.history()), options, stop);
     let driven = if takes_requests { control::beside(&cluster, dir, run)? } else { run() };
     let driven = driven.and_then(|it| cluster.save_requests().map(|()| it));
+    cluster.save_advice(dir.path());
     drop(cluster);
     let driven =
         driven.and_then(|(run, _)| with_reference(run, &setting, &images, dir, options, stop));
@@ -282,6 +305,7 @@ fn network(
     let fabric = Fabric::build_at(&attachments(target, setting), setting.seed, choice);
     let fabric = fabric.map_err(|error| error.to_string())?;
     fabric.always(&setting.network)?;
+    view::share_localhost(&target.description, &fabric)?;
     if options.capture {
         let file = dir.packets();
         let begun = fabric.capture_in(&file, options.capture_mode);

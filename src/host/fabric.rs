@@ -9,6 +9,7 @@
 //! except to a node with a static address.
 //!
 //! If a fault waits for a request on a link, its TCP connections go through the `relay`.
+//! Nodes that call each other at 127.0.0.1 share `localhost`.
 //!
 //! There are two alternatives to the switch. `kernel` forwards packets in the kernel for higher
 //! throughput. `loopback` supports a subset of faults on hosts without namespaces.
@@ -21,6 +22,7 @@ mod forward;
 mod kernel;
 mod lane;
 mod link;
+mod localhost;
 mod loopback;
 mod netlink;
 mod netns;

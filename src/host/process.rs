@@ -8,6 +8,7 @@ mod resources;
 mod spawn;
 pub(super) mod tree;
 pub(super) mod user;
+mod written;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,6 +29,7 @@ pub use spawn::{Spawn, try_clock};
 use tree::{Member, Tree};
 pub use user::User;
 pub(crate) use user::{become_user, lacks_name};
+pub(crate) use written::files_open_for_writing;
 
 /// How long to wait for a signal to take effect. A thread in uninterruptible sleep, such as during
 /// disk I/O, handles signals only when it wakes.

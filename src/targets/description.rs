@@ -18,6 +18,7 @@ pub mod http;
 pub mod layout;
 mod lists;
 mod log;
+pub(crate) mod named_ports;
 mod nodes;
 mod of_node;
 mod options;

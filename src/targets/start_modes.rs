@@ -15,6 +15,13 @@ use crate::topology::node::NodeId;
 
 /// Fails if a requested fault needs a start mode that is not configured.
 pub fn check(description: &Description, setting: &Setting) -> Result<(), String> {
+    if description.shares_localhost() && setting.virtual_time.is_some() {
+        return Err(
+            "in virtual time, the nodes cannot share localhost; write {ip} and {peers} into their \
+             commands, and set `localhost = false`"
+                .to_owned(),
+        );
+    }
     let asks = |has: fn(Effects) -> bool| setting.nemesis.iter().any(|it| has(it.effects()));
     if asks(Effects::is_upgrade) && setting.upgrades.is_empty() {
         return Err("the upgrade fault needs --upgrade-to PROGRAM=PATH".to_owned());
@@ -46,7 +53,9 @@ pub fn check(description: &Description, setting: &Setting) -> Result<(), String>
         {
             "drift"
         }
-        () if asks(|it| it.restart == Some(StartMode::Joining)) && !has(|it| it.join.is_some()) => {
+        () if asks(|it| it.restart == Some(StartMode::Joining))
+            && !has(|it| it.join.is_some() || it.first_command.is_some()) =>
+        {
             "join"
         }
         () => return Ok(()),
@@ -65,8 +74,13 @@ impl Target {
         process: &ProcessKind,
         place: &Place<'_>,
         mode: StartMode,
+        is_first: bool,
     ) -> Result<NodeCommand, String> {
-        let mut command = self.command_on_node(&process.command, place)?;
+        let argv = match &process.first_command {
+            Some(first) if is_first => first,
+            _ => &process.command,
+        };
+        let mut command = self.command_on_node(argv, place)?;
         let render = |word| OsString::from(self.render(word, place));
         match mode {
             StartMode::Usual | StartMode::Removed => {}

@@ -14,6 +14,9 @@ use crate::verdict::logs::failure::FailureOutput;
 
 const READY_POLL_MAX: Duration = Duration::from_millis(500);
 
+/// A new node that listens at the wrong address for this long is taken to stay there.
+const ELSEWHERE_FOR: Duration = Duration::from_millis(1500);
+
 /// Timeout for one request that creates client resources, such as tables. After a timeout we retry,
 /// because the server may have lost the request.
 const PREPARED_WITHIN: Duration = Duration::from_secs(5);
@@ -75,6 +78,13 @@ impl Cluster {
     /// Once the nodes are ready, they must agree on a leader. If a process exits or misses the
     /// deadline, the error quotes its log.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
+        self.start_all(within).await.map_err(|why| {
+            let advice = self.gather_advice().into_iter();
+            advice.fold(why, |text, advice| format!("{text}\n{advice}"))
+        })
+    }
+
+    async fn start_all(&self, within: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         self.run_everywhere(&self.target.description.wipe)?;
         self.start_nodes(within).await?;
@@ -92,6 +102,7 @@ impl Cluster {
                 .await?;
         }
         self.all().try_for_each(|node| self.sync_start(node))?;
+        self.all().for_each(|node| self.end_first_start(node));
         *self.started_in.lock() = start.elapsed();
         Ok(start.elapsed())
     }
@@ -169,7 +180,15 @@ impl Cluster {
             .health_times(node)
             .and_then(|it| it.timeout)
             .unwrap_or(PROBE_TIMEOUT);
-        while let Err(not_yet) = self.serves(node, process, &mut within).await {
+        let mut elsewhere_since = None;
+        while let Err(mut not_yet) = self.serves(node, process, &mut within).await {
+            let is_first = self.started_in().is_zero() && !self.members[node.0].lock().has_joined;
+            if is_first && deadline.elapsed() >= ELSEWHERE_FOR && self.listens_elsewhere(node) {
+                let since = elsewhere_since.get_or_insert_with(Instant::now);
+                not_yet.hopeless |= since.elapsed() >= ELSEWHERE_FOR;
+            } else {
+                elsewhere_since = None;
+            }
             within = within.min(deadline.left());
             self.check_no_exits()?;
             // Another thread may have collected the exit.

@@ -20,6 +20,7 @@ use crate::host::container::Inside;
 use crate::host::disk::{Disk, Syncs};
 use crate::host::fabric::Fabric;
 use crate::host::process::{Process, Spawn, User, exit_code};
+use crate::host::view::View;
 use crate::runner::client::CpuUse;
 use crate::targets::NodeCommand;
 use crate::targets::description::Argv;
@@ -104,6 +105,7 @@ pub struct NodeTask {
     fabric: Arc<Fabric>,
     clocks: Arc<Clocks>,
     syncs: Option<Syncs>,
+    view: View,
     running: Arc<RunningCommands>,
     is_abandoned: Arc<AtomicBool>,
     node: NodeId,
@@ -228,6 +230,7 @@ impl NodeTask {
     pub fn into_client(self, cwd: PathBuf) -> NodeTask {
         NodeTask {
             is_client: true,
+            view: View::default(),
             running: Arc::default(),
             cwd,
             ..self
@@ -309,6 +312,7 @@ impl NodeTask {
             clock: self.clocks.of(self.node).filter(|_| !self.is_client),
             syncs: self.syncs.clone().filter(|_| !self.is_client),
             user: self.user.clone(),
+            view: self.view.clone(),
             stdout: Some(self.log.clone()),
             stderr: Some(self.log.clone()),
         }
@@ -394,6 +398,7 @@ impl Cluster {
             fabric: Arc::clone(&self.fabric),
             clocks: Arc::clone(&self.clocks),
             syncs: self.disks.of(node).and_then(Disk::syncs),
+            view: self.view(node, &command.program),
             running: Arc::clone(&member.commands),
             is_abandoned: Arc::default(),
             node,

@@ -28,7 +28,47 @@ impl Cluster {
         made
     }
 
+    /// From now on, the node starts without the words of `first-start`.
+    pub(super) fn end_first_start(&self, node: NodeId) {
+        let mut state = self.members[node.0].lock();
+        state.has_joined = true;
+        let mode = state.mode;
+        if self.has_first_command(node) {
+            state.modes.note_start(mode, true);
+        }
+    }
+
+    fn has_first_command(&self, node: NodeId) -> bool {
+        let mut processes = self.target.description.processes(node).iter();
+        processes.any(|kind| kind.first_command.is_some())
+    }
+
+    /// A node that has lost its disk is a member again once it has opened its port.
+    pub(super) fn end_first_starts(&self) {
+        if self.started_in().is_zero() {
+            return;
+        }
+        for node in self.all().filter(|node| self.has_first_command(*node)) {
+            if self.members[node.0].lock().has_joined {
+                continue;
+            }
+            let port = self.target.description.port_of(node);
+            let sockets = self.fabric.listeners(node).unwrap_or_default();
+            if sockets.iter().any(|socket| socket.port() == port) {
+                self.end_first_start(node);
+            }
+        }
+    }
+
+    /// A node without a disk joins again. Only n1 does not, because it would found a second cluster.
+    pub(super) fn forget_first_start(&self, node: NodeId) {
+        let mut state = self.members[node.0].lock();
+        state.initialised.clear();
+        state.has_joined &= node == NodeId(0) && self.members.len() > 1;
+    }
+
     fn initialise(&self, node: NodeId, process: usize) -> Result<(), String> {
+        self.make_fixed_paths(node)?;
         let data = self.members[node.0].data();
         let kind = &self.target.description.processes(node)[process];
         let place = self.place(node);

@@ -91,6 +91,8 @@ pub struct State {
     pub starved: bool,
     /// Processes whose `init` has run on the current disk.
     pub initialised: HashSet<usize>,
+    /// Its first start is over, so it no longer gets the words of `first-start`.
+    pub has_joined: bool,
     /// Processes that have exited with 0, as they may.
     pub finished: HashSet<usize>,
     /// How often `restart` has started a process again.

@@ -30,6 +30,12 @@ fn clear(dir: &Path) -> io::Result<()> {
     disks::empty(dir, &[], &mut Contents::default())
 }
 
+fn has_files(dir: &Path) -> bool {
+    let mut entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    entries
+        .any(|entry| !entry.file_type().is_ok_and(|kind| kind.is_dir()) || has_files(&entry.path()))
+}
+
 impl Cluster {
     pub(in crate::backend) fn node_dir(&self, node: NodeId) -> &Path {
         self.members[node.0].dir()
@@ -107,9 +113,9 @@ impl Cluster {
         let dir = mounted.map_or_else(|| member.data(), |it| it.backing().to_owned());
         member.lock().mode = mode;
         (member.lock().initialised).extend(0..self.target.description.processes(node).len());
-        clear(&dir)
-            .and_then(|()| image.save(&dir))
-            .map_err(cannot(&dir))
+        let saved = clear(&dir).and_then(|()| image.save(&dir));
+        member.lock().has_joined = self.members.len() > 1 || has_files(&dir);
+        saved.map_err(cannot(&dir))
     }
 
     /// Starts the processes that are not running. A library is opened by its first call.

@@ -13,6 +13,9 @@ use crate::targets::description::Start;
 use crate::targets::description::role::Stage;
 use crate::topology::node::NodeId;
 
+/// The time for n1 to elect itself, if the target has neither `leader` nor `failover-time`.
+const FIRST_ELECTION: Duration = Duration::from_secs(3);
+
 /// How far each node has come.
 type Stages = watch::Sender<Vec<Option<Stage>>>;
 
@@ -62,6 +65,9 @@ impl Cluster {
                 deadline = Deadline::after(within);
                 if kind.start == Start::InOrder {
                     until_done(node, deadline).await?;
+                    if kind.joins_first && node == nodes[0] {
+                        self.until_first_leads(node, deadline).await?;
+                    }
                     // The node may have copied data from nodes that started earlier. That copy
                     // survives even a strict power cut.
                     if node != nodes[0] || !self.target.whole_disk {
@@ -79,6 +85,24 @@ impl Cluster {
                 .await?;
         }
         reach(if once { Stage::Finished } else { Stage::Ready });
+        Ok(())
+    }
+
+    /// A node that asks to join before the first one has elected itself is often turned away.
+    async fn until_first_leads(&self, node: NodeId, deadline: Deadline) -> Result<(), String> {
+        let description = &self.target.description;
+        let name = self.topology.name(node);
+        self.show_awaited(format!("{name} to elect itself"));
+        if description.leader.is_empty() {
+            tokio::time::sleep(description.notices.unwrap_or(FIRST_ELECTION)).await;
+            return Ok(());
+        }
+        while let Err(not_yet) = self.task(node, &description.leader)?.run_async().await {
+            self.check_no_exits()?;
+            deadline
+                .wait(&format!("{name} did not lead"), not_yet)
+                .await?;
+        }
         Ok(())
     }
 

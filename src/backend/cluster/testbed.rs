@@ -279,6 +279,7 @@ impl Disks for Cluster {
         if let Some(replaced) = self.replace_container(node) {
             return replaced;
         }
+        self.forget_first_start(node);
         let data = self.members[node.0].data();
         let mut removed = Contents::default();
         let emptied = disks::empty(&data, &[], &mut removed);

@@ -7,6 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::capture::Capture;
 use super::detour::Detour;
+use super::localhost::Localhost;
 use crate::faults::link::impositions::ActiveConditions;
 use crate::host::refused::Refused;
 use crate::host::uml::calls::Shortcuts;
@@ -19,6 +20,7 @@ pub(super) struct Control {
     /// A new capture for the thread to pick up.
     capture: Mutex<Option<Capture>>,
     detour: Mutex<Option<Detour>>,
+    localhost: Mutex<Option<Localhost>>,
     has_load_begun: AtomicBool,
     stopped: AtomicBool,
     /// Wakes the thread when it is idle.
@@ -37,6 +39,7 @@ impl Control {
             impositions: Mutex::new(ActiveConditions::new(nodes)),
             capture: Mutex::new(None),
             detour: Mutex::new(None),
+            localhost: Mutex::new(None),
             has_load_begun: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake,
@@ -77,6 +80,15 @@ impl Control {
 
     pub(super) fn take_detour(&self) -> Option<Detour> {
         self.detour.lock().take()
+    }
+
+    pub(super) fn start_localhost(&self, localhost: Localhost) {
+        *self.localhost.lock() = Some(localhost);
+        self.change(|_| ());
+    }
+
+    pub(super) fn take_localhost(&self) -> Option<Localhost> {
+        self.localhost.lock().take()
     }
 
     pub(super) fn begin_load(&self) {

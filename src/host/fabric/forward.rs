@@ -1,5 +1,6 @@
 //! The forwarding thread: reads frames, applies link conditions and delivers frames when due.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::os::fd::AsFd;
@@ -18,6 +19,7 @@ use super::control::Control;
 use super::detour::{Detour, Way};
 use super::lane::{Lane, Sent};
 use super::link::Links;
+use super::localhost::Localhost;
 use super::wire::Wire;
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
@@ -49,6 +51,7 @@ pub(super) struct Switch {
     agenda: BinaryHeap<Reverse<(Instant, usize)>>,
     capture: Option<Capture>,
     detour: Option<Detour>,
+    localhost: Option<Localhost>,
     epoll: Epoll,
     /// Fires when the next packet is due. A timerfd is more precise than an epoll timeout.
     timer: TimerFd,
@@ -96,6 +99,7 @@ impl Switch {
             agenda: BinaryHeap::new(),
             capture: None,
             detour: None,
+            localhost: None,
             epoll,
             timer,
             timer_at: None,
@@ -172,12 +176,18 @@ impl Switch {
             let packet = frame
                 .get_mut(self.wires[from].header_bytes..)
                 .unwrap_or_default();
+            if let Some(localhost) = &mut self.localhost
+                && !localhost.depart(from, packet)
+            {
+                let _ = write(&self.wires[from].fd, frame);
+                continue;
+            }
             let from = match self.detour.as_ref().map(|it| it.depart(from, packet)) {
                 None => from,
                 Some(Way::From(port)) => port,
                 Some(Way::To(port)) => {
                     // TCP makes up for a loss.
-                    let _ = write(&self.wires[port].fd, frame);
+                    let _ = self.write_to(port, frame);
                     continue;
                 }
                 Some(Way::Nowhere) => continue,
@@ -226,11 +236,26 @@ impl Switch {
         }
     }
 
-    /// Writes a frame to the receiver unchanged, since all ports use the same frame format.
+    /// All ports use the same frame format.
+    fn write_to(&mut self, to: usize, frame: &[u8]) -> Result<usize, Errno> {
+        let Wire { fd, header_bytes } = &self.wires[to];
+        let mut frame = Cow::Borrowed(frame);
+        if let Some(localhost) = &mut self.localhost
+            && let Some(ends) = localhost.arrive(to, &frame[*header_bytes..])
+        {
+            ends.write(&mut frame.to_mut()[*header_bytes..]);
+        }
+        loop {
+            match write(fd, &frame) {
+                Err(Errno::EINTR) => {}
+                written => return written,
+            }
+        }
+    }
+
     fn deliver(&mut self, link: usize, frame: &[u8]) {
         let (_, to) = self.links.ends(link);
-        let Wire { fd, header_bytes } = &self.wires[to];
-        let packet = &frame[*header_bytes..];
+        let packet = &frame[self.wires[to].header_bytes..];
         let hub = &self.wires[self.links.nodes()];
         if self
             .detour
@@ -239,13 +264,7 @@ impl Switch {
         {
             return self.record(to, Direction::Received, packet);
         }
-        let written = loop {
-            match write(fd, frame) {
-                Err(Errno::EINTR) => {}
-                written => break written,
-            }
-        };
-        if written.is_err() {
+        if self.write_to(to, frame).is_err() {
             count(&self.links.counters(link).overrun_packets);
             return;
         }
@@ -292,6 +311,9 @@ impl Switch {
         }
         self.version = version;
         self.detour = self.detour.take().or_else(|| self.control.take_detour());
+        if let Some(localhost) = self.control.take_localhost() {
+            self.localhost = Some(localhost);
+        }
         if let Some(capture) = self.control.take_capture() {
             self.write_capture(Capture::flush);
             self.capture = Some(capture);

@@ -1,10 +1,13 @@
 //! A minimal `netlink(7)` client that batches requests.
 //!
-//! The requests are grouped by kernel subsystem: `interfaces`, `queues` and `nftables`.
+//! The requests are grouped by kernel subsystem: `interfaces`, `policy`, `queues`, `nftables` and
+//! `sockets`.
 
 mod interfaces;
 mod nftables;
+mod policy;
 mod queues;
+mod sockets;
 
 use std::os::fd::{AsRawFd, OwnedFd};
 
@@ -16,6 +19,7 @@ use nix::sys::socket::{
 pub(super) use interfaces::{IfReq, VethEnd, interface_index, is_running};
 pub(super) use nftables::Step;
 pub(super) use queues::{QueueCounters, RATE_MAX, class};
+pub(super) use sockets::listening;
 
 use crate::host::refused::Refused;
 

@@ -86,7 +86,13 @@ fn flip(bytes: &mut [u8], bit: Roll) -> bool {
     true
 }
 
-/// The ends of a TCP segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Protocol {
+    Tcp,
+    Udp,
+}
+
+/// The ends of a TCP segment or a UDP datagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ends {
     pub from: SocketAddrV4,
@@ -94,18 +100,27 @@ pub(super) struct Ends {
 }
 
 impl Ends {
+    /// `None` unless the packet is a TCP segment.
     pub fn of(packet: &[u8]) -> Option<Ends> {
-        let header = Segment::of(packet).filter(|it| it.protocol == TCP)?.header;
+        match Ends::with_protocol(packet)? {
+            (Protocol::Tcp, ends) => Some(ends),
+            (Protocol::Udp, _) => None,
+        }
+    }
+
+    pub fn with_protocol(packet: &[u8]) -> Option<(Protocol, Ends)> {
+        let Segment {
+            protocol, header, ..
+        } = Segment::of(packet)?;
         let end = |ip: usize, port: usize| {
             SocketAddrV4::new(
                 chunk(packet, ip).into(),
                 u16::from_be_bytes([packet[port], packet[port + 1]]),
             )
         };
-        Some(Ends {
-            from: end(12, header),
-            to: end(16, header + 2),
-        })
+        let (from, to) = (end(12, header), end(16, header + 2));
+        let protocol = if protocol == TCP { Protocol::Tcp } else { Protocol::Udp };
+        Some((protocol, Ends { from, to }))
     }
 
     pub fn reversed(self) -> Ends {
@@ -115,11 +130,13 @@ impl Ends {
         }
     }
 
-    /// Readdresses a TCP segment. Its checksums are adjusted (RFC 1624), so damage still shows.
+    /// Readdresses a packet. Its checksums are adjusted (RFC 1624), so damage still shows.
     pub fn write(self, packet: &mut [u8]) {
         let Some(segment) = Segment::of(packet) else {
             return;
         };
+        let checksum_at = segment.checksum()..segment.checksum() + 2;
+        let has_checksum = segment.protocol == TCP || packet[checksum_at.clone()] != [0, 0];
         let mut replace = |at: usize, new: &[u8], checksums: &[usize]| {
             let without_old = sum(&checksum(&packet[at..at + new.len()], 0));
             packet[at..at + new.len()].copy_from_slice(new);
@@ -139,7 +156,14 @@ impl Ends {
             ends.map(|it| it.port().to_be_bytes()).as_flattened(),
             &[segment.checksum()],
         );
+        if !has_checksum {
+            packet[checksum_at].fill(0);
+        }
     }
+}
+
+pub(super) fn is_for_loopback(packet: &[u8]) -> bool {
+    packet.get(16) == Some(&127)
 }
 
 pub(super) fn time_to_live(packet: &[u8]) -> Option<u8> {

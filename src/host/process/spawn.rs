@@ -21,6 +21,7 @@ use crate::host::container::{self, Inside, Steps};
 use crate::host::disk::Syncs;
 use crate::host::fabric::Diversion;
 use crate::host::listener::{Installer, Intercepted, Interceptors};
+use crate::host::view::View;
 use crate::host::{shortage, terminal};
 
 /// A process to start. Its stdin is empty unless piped. It inherits the caller's environment, and
@@ -45,6 +46,8 @@ pub struct Spawn<'a> {
     pub syncs: Option<Syncs>,
     /// The user that the process appears to run as; the current user if `None`.
     pub user: Option<User>,
+    /// Its host name and its fixed paths, outside a container.
+    pub view: View,
 }
 
 impl<'a> Spawn<'a> {
@@ -61,6 +64,7 @@ impl<'a> Spawn<'a> {
             diversion: None,
             syncs: None,
             user: None,
+            view: View::default(),
         }
     }
 
@@ -148,8 +152,13 @@ impl<'a> Spawn<'a> {
         let by_watch = watch.as_ref().map(|watch| watch.installer());
         let installer = by_watch.or_else(|| intercepted.as_ref().map(Intercepted::installer));
         let user = self.user.clone().filter(|_| inside.is_none());
+        let host_name = self.view.host_name.clone();
         let prepare = move || {
             prepare(network, &entry, has_terminal)?;
+            // Without a namespace of its own, the process would rename the host.
+            if let (Some(name), Entry::Namespace(_)) = (&host_name, &entry) {
+                nix::unistd::sethostname(name)?;
+            }
             steps.as_ref().map_or(Ok(()), Steps::while_privileged)?;
             user.as_ref().map_or(Ok(()), User::enter)?;
             installer.as_ref().map_or(Ok(()), Installer::install)?;
@@ -169,7 +178,8 @@ impl<'a> Spawn<'a> {
             unsafe { command.args(&self.args).pre_exec(prepare) }.spawn()
         };
         let started = match inside {
-            None => spawn(self.command()),
+            None if self.view.paths.is_empty() => spawn(self.command()),
+            None => on_own_thread(|| self.view.enter().and_then(|()| spawn(self.command()))),
             Some(inside) => self.spawn_in(inside, spawn),
         };
         let started = started.map(|child| Process {
@@ -208,7 +218,6 @@ impl<'a> Spawn<'a> {
         command
     }
 
-    /// Calls `spawn` on a temporary thread, because a thread cannot leave a container.
     fn spawn_in(
         &self,
         inside: &Inside,
@@ -225,12 +234,16 @@ impl<'a> Spawn<'a> {
                 _ => error,
             })
         };
-        let started = thread::scope(|scope| {
-            let thread = thread::Builder::new().spawn_scoped(scope, work)?;
-            thread.join().unwrap_or_else(|panic| resume_unwind(panic))
-        });
-        started.map_err(|error| inside.way_in.cause_of(error))
+        on_own_thread(work).map_err(|error| inside.way_in.cause_of(error))
     }
+}
+
+/// Calls `work` on a temporary thread, because a thread cannot leave a container or a view.
+fn on_own_thread(work: impl FnOnce() -> io::Result<Child> + Send) -> io::Result<Child> {
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().spawn_scoped(scope, work)?;
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
 }
 
 /// Checks that the host supports fake clocks by running `true` with `clock`.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::command_line::{CommandLine, Word, argv};
 use super::process::SetupStep;
-use super::{Description, Nodes, On, Probe, ProcessKind, Start};
+use super::{ClientKind, Description, Nodes, On, Probe, ProcessKind, Start};
 use crate::targets::template::Template;
 use crate::text::names::counted;
 use crate::text::typed::OneOrMore;
@@ -80,7 +80,7 @@ impl Description {
                 hosts: Vec::new(),
             };
         }
-        if self.port != 0 && !self.is_library() {
+        if (self.port != 0 || self.client_needs_port()) && !self.is_library() {
             let listens = Probe::Tcp(Template::of("{ip}:{port}"));
             shared.ready.get_or_insert(listens);
         }
@@ -186,6 +186,12 @@ impl Description {
             )),
             _ => Ok(()),
         }
+    }
+
+    pub(crate) fn client_needs_port(&self) -> bool {
+        let mut templates = self.client.templates().into_iter();
+        matches!(self.client, ClientKind::Resp | ClientKind::BuiltIn(_))
+            || templates.any(|text| text.names(&["port"]))
     }
 
     /// The name of a field that cannot be followed without namespaces.
