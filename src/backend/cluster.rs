@@ -412,12 +412,7 @@ impl Deployment for Cluster {
     fn finish(&self) -> Ending {
         let mut crashes = self.crashes_in_order();
         crashes.extend(self.logged_failures(&crashes));
-        // A start that has failed has its advice in the error.
-        if !self.started_in().is_zero() {
-            for advice in self.gather_advice() {
-                tracing::warn!("{advice}");
-            }
-        }
+        self.advise_at_the_end();
         // The nodes are stopped one by one, which their assertions need not expect.
         self.sdk.catch_up();
         self.sdk.inbox.close();

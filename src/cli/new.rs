@@ -1,6 +1,7 @@
 //! `faultbench new`: writes a target file, a draft of a workload, or the skeleton of a client
 //! program or a driver.
 
+mod commands;
 mod driver;
 mod images;
 mod pytest;
@@ -13,7 +14,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::{CommandResult, Failure};
-use crate::targets::ready::{GO_SKELETON, PYTHON_SKELETON};
+use crate::targets::ready::{GO_CLIENT, GO_SKELETON, PYTHON_CLIENT, PYTHON_SKELETON};
 use crate::text::file::replace;
 use crate::verdict::Exit;
 
@@ -31,10 +32,11 @@ pub struct NewArgs {
 
 #[derive(Subcommand)]
 enum Starter {
-    /// Write a commented target file, from a compose file if there is one
+    /// Write a commented target file, from start commands or a compose file if there are any
     #[command(after_help = "\
 Examples:
   faultbench new target mystore.toml
+  faultbench new target mystore.toml --commands Procfile
   faultbench new target mystore.toml --replicated
   faultbench new target --compose compose.yaml")]
     Target(target::TargetArgs),
@@ -55,6 +57,10 @@ Examples:
         /// The client's language
         #[arg(long, value_enum, default_value = "python")]
         lang: Language,
+
+        /// Write a longer example for Redis, with every function of the workload `key-value`
+        #[arg(long)]
+        full: bool,
 
         /// The directory for the files
         #[arg(default_value = ".")]
@@ -79,15 +85,17 @@ pub fn main(args: &NewArgs) -> CommandResult {
         Starter::Target(args) => target::main(args),
         Starter::Pytest(args) => pytest::main(args),
         Starter::Workload(args) => workload::main(args),
-        Starter::Client { lang, dir } => client(*lang, dir),
+        Starter::Client { lang, full, dir } => client(*lang, *full, dir),
         Starter::Driver(args) => driver::main(args),
     }
 }
 
-fn client(lang: Language, dir: &Path) -> CommandResult {
+fn client(lang: Language, is_full: bool, dir: &Path) -> CommandResult {
     let files = match lang {
-        Language::Python => PYTHON_SKELETON,
-        Language::Go => GO_SKELETON,
+        Language::Python if is_full => PYTHON_SKELETON,
+        Language::Python => PYTHON_CLIENT,
+        Language::Go if is_full => GO_SKELETON,
+        Language::Go => GO_CLIENT,
     };
     write(files, dir)?;
     outln!(

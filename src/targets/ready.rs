@@ -35,6 +35,18 @@ pub const GO_SKELETON: Files = embed!(
     "go.mod"
 );
 
+/// Only `get` and `put`, beside the library of [`PYTHON_SKELETON`].
+pub(crate) const PYTHON_CLIENT: Files = &[
+    ("client.py", include_str!("ready/skeleton/short/client.py")),
+    PYTHON_SKELETON[1],
+];
+
+pub(crate) const GO_CLIENT: Files = &[
+    ("client.go", include_str!("ready/skeleton/short/client.go")),
+    GO_SKELETON[1],
+    GO_SKELETON[2],
+];
+
 /// A working driver for a well-known engine.
 pub struct Driver {
     pub files: Files,

@@ -56,6 +56,21 @@ impl Cluster {
         all
     }
 
+    /// A start that has failed has its advice in the error. A node that has just been restarted may
+    /// not listen yet, so only files are worth a warning.
+    pub(super) fn advise_at_the_end(&self) {
+        if self.started_in().is_zero() {
+            return;
+        }
+        for advice in self
+            .gather_advice()
+            .iter()
+            .filter(|advice| advice.key == files::KEY)
+        {
+            tracing::warn!("{advice}");
+        }
+    }
+
     pub(in crate::backend) fn save_advice(&self, run_dir: &Path) {
         let all = self.advice.lock();
         if all.is_empty() {

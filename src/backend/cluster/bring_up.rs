@@ -79,8 +79,11 @@ impl Cluster {
     /// deadline, the error quotes its log.
     pub async fn bring_up(&self, within: Duration) -> Result<Duration, String> {
         self.start_all(within).await.map_err(|why| {
-            let advice = self.gather_advice().into_iter();
-            advice.fold(why, |text, advice| format!("{text}\n{advice}"))
+            // Further lines quote a log.
+            let (first, quoted) = why.split_at(why.find('\n').unwrap_or(why.len()));
+            let advice = self.gather_advice();
+            let advice = String::from_iter(advice.iter().map(|advice| format!("; {advice}")));
+            format!("{first}{advice}{quoted}")
         })
     }
 

@@ -1,7 +1,7 @@
 //! `faultbench new target`: writes a commented target file.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -11,7 +11,7 @@ use super::images::{Known, known};
 use crate::cli::{CommandResult, Failure};
 use crate::plan::portable::{dir_of, relative};
 use crate::targets::compose::{Compose, FILE_NAMES, Source};
-use crate::targets::description::Description;
+use crate::targets::description::{Description, FILE_BYTES_MAX};
 use crate::text::shell;
 use crate::verdict::Exit;
 
@@ -24,6 +24,11 @@ pub struct TargetArgs {
     /// The compose file [default: the one in the directory of FILE, if any]
     #[arg(long, value_name = "FILE")]
     compose: Option<PathBuf>,
+
+    /// A Procfile, or a file with the command of each node as in a README; `-` reads pasted lines
+    /// [default: the Procfile in the directory of FILE, if there is no compose file]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["compose", "expand", "replicated"])]
+    commands: Option<PathBuf>,
 
     /// Write the services out as roles instead of referring to the compose file. This includes the
     /// values of their variables
@@ -38,7 +43,7 @@ pub struct TargetArgs {
 const REPLICATED: &str = include_str!("replicated.toml");
 
 const WITHOUT_COMPOSE: &str = r#"# A system under test. Replace the commands, and then try it with `faultbench probe FILE`.
-# For a store whose nodes are all alike, see `faultbench new target --replicated`.
+# For a replicated store, see `faultbench new target --commands -` and `--replicated`.
 
 # The role that clients call, and what they ask of it. See `faultbench list workloads`.
 serves = "app"
@@ -83,11 +88,18 @@ pub fn main(args: &TargetArgs) -> CommandResult {
         .canonicalize()
         .map_err(|it| named(dir, it.to_string()))?;
     let mut nearby = FILE_NAMES.iter().map(|name| dir.join(name));
-    let text = match args.compose.clone().or(nearby.find(|path| path.is_file())) {
+    let compose = args.compose.clone().or(nearby.find(|path| path.is_file()));
+    let procfile = dir.join("Procfile");
+    let of_file = |file: &Path| of_commands(file, &dir).map_err(|error| named(file, error));
+    let text = match (&args.commands, compose) {
         _ if args.replicated => REPLICATED.to_owned(),
-        None if args.expand => return Err(Failure::usage("--expand needs --compose FILE")),
-        None => WITHOUT_COMPOSE.to_owned(),
-        Some(file) => {
+        (Some(file), _) => of_file(file)?,
+        (None, None) if args.expand => {
+            return Err(Failure::usage("--expand needs --compose FILE"));
+        }
+        (None, None) if procfile.is_file() => of_file(&procfile)?,
+        (None, None) => WITHOUT_COMPOSE.to_owned(),
+        (None, Some(file)) => {
             let source = Source {
                 file,
                 ..Source::default()
@@ -112,6 +124,30 @@ pub fn main(args: &TargetArgs) -> CommandResult {
     let file = shell::quote(&args.file.to_string_lossy());
     outln!("wrote {file}\nReview it, and then run `faultbench probe {file}`.");
     Ok(Exit::Valid)
+}
+
+fn of_commands(file: &Path, dir: &Path) -> Result<String, String> {
+    let mut text = String::new();
+    let read = if file == Path::new("-") {
+        if io::stdin().is_terminal() {
+            errln!("Paste the command of each node, and then press Ctrl-D.");
+        }
+        io::stdin()
+            .take(FILE_BYTES_MAX + 1)
+            .read_to_string(&mut text)
+    } else {
+        File::open(file).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
+    };
+    if read.map_err(|error| format!("cannot read it: {error}"))? as u64 > FILE_BYTES_MAX {
+        return Err(format!(
+            "it is longer than {FILE_BYTES_MAX} bytes; give only the commands"
+        ));
+    }
+    let draft = super::commands::draft(&text, dir)?;
+    for warning in &draft.warnings {
+        errln!("warning: {warning}");
+    }
+    Ok(draft.text)
 }
 
 /// A role of the compose file.

@@ -95,7 +95,7 @@ impl Word {
         Some(operator.strip_prefix('>')?.trim_start_matches('>'))
     }
 
-    fn is_assignment(&self) -> bool {
+    pub(crate) fn is_assignment(&self) -> bool {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_';
         let name = self.typed.split_once('=').map(|(name, _)| name);
         name.is_some_and(|name| !name.is_empty() && name.chars().all(is_plain))

@@ -209,7 +209,12 @@ impl Description {
 
     /// Whether the nodes and their clients reach each other at 127.0.0.1.
     pub(crate) fn shares_localhost(&self) -> bool {
-        let mut words = self.process.iter().flat_map(|process| &process.command);
+        let words = self.process.iter().flat_map(|process| &process.command);
+        let files = self
+            .process
+            .iter()
+            .flat_map(|process| process.files.values());
+        let mut words = words.chain(files).chain(self.env.values());
         let has_addresses = |word: &Template| word.names(&ADDRESSES) || self.lists_nodes(word);
         self.localhost.unwrap_or_else(|| {
             !(self.commands.is_empty() || self.is_library())

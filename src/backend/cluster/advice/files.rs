@@ -13,6 +13,7 @@ use super::Advice;
 use crate::host::process::files_open_for_writing;
 use crate::topology::node::NodeId;
 
+pub(super) const KEY: &str = "data-paths";
 const NOT_DATA: [&str; 4] = ["/dev", "/proc", "/sys", "/run"];
 /// How many entries are searched below a directory that a command names.
 const ENTRIES_MAX: usize = 256;
@@ -45,9 +46,24 @@ impl Cluster {
         allowed.extend(NOT_DATA.map(PathBuf::from));
         allowed.extend([self.dir.real(), self.dir.plain()].map(Path::to_owned));
         allowed.extend(self.dir.real().canonicalize());
-        let is_stray = |path: &Path| !allowed.iter().any(|dir| path.starts_with(dir));
         let words = self.words_of(node);
         let values = words.iter().filter_map(|word| word.rsplit('=').next());
+        // Who writes `{dir}` or `{run}` into a path has chosen that place.
+        let is_chosen = |path: &&Path| path.starts_with(project) && path != project;
+        let mut commands = self.target.description.processes(node).iter();
+        if commands.any(|kind| kind.command.iter().any(|word| word.names(&["dir"]))) {
+            allowed.extend(
+                values
+                    .clone()
+                    .map(Path::new)
+                    .filter(is_chosen)
+                    .map(Path::to_owned),
+            );
+        }
+        let is_stray = |path: &Path| {
+            !allowed.iter().any(|dir| path.starts_with(dir))
+                && !path.to_string_lossy().contains(&self.target.run)
+        };
         // A directory that holds the project or the run has other reasons to change.
         let is_own = |path: &&Path| {
             path.is_absolute() && !project.starts_with(path) && !self.dir.real().starts_with(path)
@@ -103,7 +119,7 @@ impl Cluster {
         };
         Some(Advice {
             reason: reason?,
-            key: "data-paths".to_owned(),
+            key: KEY.to_owned(),
             value: Value::from(Vec::from_iter(paths.iter().filter(is_outermost).cloned())),
         })
     }

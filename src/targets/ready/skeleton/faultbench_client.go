@@ -3,6 +3,7 @@
 //	the client returns                            answer
 //	no error                                      ok
 //	Declined or Unavailable                       fail
+//	NotLeader                                     not-leader
 //	another error while connecting or reading     fail
 //	another error at any other time               info
 //
@@ -16,6 +17,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strconv"
 )
 
 // A Client is a connection to the store.
@@ -72,8 +74,54 @@ type Unavailable string
 
 func (reason Unavailable) Error() string { return string(reason) }
 
-// Serve answers requests until stdin is closed. After any error except Declined, Serve closes the
-// client and connects again, so that a delayed response is not matched to the next request.
+// NotLeader means that the node refused because it does not lead. It holds the leader's name or
+// address, or is empty.
+type NotLeader string
+
+func (hint NotLeader) Error() string { return "not the leader" }
+
+// ServeKeys serves the workloads register, last-write and key-value. The server is the program's
+// argument. get returns nil for a missing key.
+func ServeKeys(get func(server, key string) (*string, error), put func(server, key, value string) error) {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: client HOST:PORT")
+	}
+	Serve(func() (Client, error) { return keys{get, put}, nil })
+}
+
+type keys struct {
+	get func(server, key string) (*string, error)
+	put func(server, key, value string) error
+}
+
+func (keys) Close() error { return nil }
+
+// Workloads whose keys are numbers also have numbers as values.
+func (k keys) Call(request Request) (any, error) {
+	server, key, hasNumbers := os.Args[1], request.Name, request.Name == ""
+	if hasNumbers {
+		key = strconv.FormatInt(request.Key, 10)
+	}
+	switch {
+	case request.F == "write" && hasNumbers:
+		return nil, k.put(server, key, string(request.Value))
+	case request.F == "write":
+		return nil, k.put(server, key, Value[string](request))
+	case request.F != "read":
+		return nil, Declined("unsupported: the client has no operation " + request.F)
+	}
+	text, err := k.get(server, key)
+	if err == nil && text != nil && hasNumbers {
+		if number, err := strconv.ParseInt(*text, 10, 64); err == nil {
+			return number, nil
+		}
+	}
+	return text, err
+}
+
+// Serve answers requests until stdin is closed. After any error except Declined and NotLeader, Serve
+// closes the client and connects again, so that a delayed response is not matched to the next
+// request.
 func Serve(connect func() (Client, error)) {
 	requests, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	// A stray fmt.Println must not be mistaken for an answer.
@@ -107,7 +155,7 @@ func (s *session) call(request Request) (any, error) {
 		s.client = client
 	}
 	value, err := s.client.Call(request)
-	if err != nil && !errors.As(err, new(Declined)) {
+	if err != nil && !errors.As(err, new(Declined)) && !errors.As(err, new(NotLeader)) {
 		s.client.Close()
 		s.client = nil
 	}
@@ -116,9 +164,15 @@ func (s *session) call(request Request) (any, error) {
 
 func classify(request Request, value any, err error) map[string]any {
 	answer := map[string]any{"id": request.ID}
+	var hint NotLeader
 	switch {
 	case err == nil:
 		answer["type"], answer["value"] = "ok", value
+	case errors.As(err, &hint):
+		answer["type"] = "not-leader"
+		if hint != "" {
+			answer["leader"] = string(hint)
+		}
 	case errors.As(err, new(Declined)):
 		answer["type"], answer["error"] = "fail", err.Error()
 	case errors.As(err, new(Unavailable)) || onlyReads(request):
