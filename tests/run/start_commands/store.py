@@ -74,8 +74,8 @@ class Client(BaseHTTPRequestHandler):
             status = 200 if body else 404
         except OSError as error:
             print(f"cannot reach the first node: {type(error).__name__}", flush=True)
-            is_guessed = args.bug and not value and key in seen
-            status, body = (200, seen[key]) if is_guessed else (503, "")
+            body = seen.get(key, "")
+            status = (200 if body else 404) if args.bug and not value else 503
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
