@@ -21,6 +21,7 @@ pub const TESTS: &[Test] = tests![
     files_outside_the_disk_get_the_line_to_add,
     datagrams_reach_another_nodes_localhost,
     the_short_client_reads_and_writes,
+    clients_beside_a_node_reach_its_localhost,
 ];
 
 /// The directories below `/` and `/var/lib` must not exist on the host, before or after a run.
@@ -199,6 +200,14 @@ fn the_short_client_reads_and_writes() -> Outcome {
     let program = "client.command = ['python3', '{dir}/client.py', 'localhost:{port}']\n#";
     let file = drafted(&lab, README).replace("client.http", program);
     let run = run_with_faults(&lab, &file, "kill on n1 at 2s for 200ms");
+    assert_eq!(run.code, Some(0), "{run}");
+    Ok(())
+}
+
+fn clients_beside_a_node_reach_its_localhost() -> Outcome {
+    let lab = with_python()?;
+    let file = format!("clients = 'beside'\n{}", drafted(&lab, README));
+    let run = run_with_faults(&lab, &file, "delay on n2 at 1s for 1s");
     assert_eq!(run.code, Some(0), "{run}");
     Ok(())
 }

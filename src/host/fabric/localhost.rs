@@ -24,7 +24,7 @@ use nix::sys::socket::SockProtocol;
 
 use super::link::{Links, Port};
 use super::netlink::{self, Batch};
-use super::packet::{Ends, Protocol, is_opening};
+use super::packet::{Ends, Protocol, destination, is_opening};
 use super::{Fabric, Namespace};
 use crate::topology::node::NodeId;
 
@@ -134,7 +134,7 @@ fn divert(links: &Links, side: usize, namespace: &Namespace) -> io::Result<Owned
     }
     let index = netlink::interface_index(&namespace.netlink, interface);
     let mut batch = Batch::default();
-    batch.divert_loopback(index.map_err(io::Error::other)?);
+    batch.divert_local(index.map_err(io::Error::other)?, links.addresses()[side]);
     let sent = batch.send(&namespace.netlink, "the kernel needs policy routing");
     sent.map_err(io::Error::other)?;
     let socket = diagnostic_socket()?;
@@ -146,11 +146,13 @@ fn divert(links: &Links, side: usize, namespace: &Namespace) -> io::Result<Owned
 impl Localhost {
     /// Gives a packet its true addresses. Returns false if it stays with its sender.
     pub fn depart(&mut self, from: usize, packet: &mut [u8]) -> bool {
+        let own = self.links.addresses()[from];
+        let is_local = destination(packet).is_some_and(|to| to.is_loopback() || to == own);
         let Some((protocol, ends)) = Ends::with_protocol(packet) else {
-            return !super::packet::is_for_loopback(packet);
+            return !is_local;
         };
         let key = FlowKey::of(from, protocol, ends);
-        if !ends.from.ip().is_loopback() && !ends.to.ip().is_loopback() {
+        if !is_local && !ends.from.ip().is_loopback() {
             self.flows.remove(&key);
             return true;
         }
@@ -161,25 +163,33 @@ impl Localhost {
             (None, Protocol::Udp) => self.open(key, ends),
             (None, Protocol::Tcp) => from,
         };
-        if peer != from {
-            let addresses = self.links.addresses();
-            let from = SocketAddrV4::new(addresses[from], key.own_port);
-            let to = SocketAddrV4::new(addresses[peer], key.peer_port);
-            Ends { from, to }.write(packet);
+        if peer == from {
+            let opposite = self
+                .flows
+                .get(&FlowKey::of(from, protocol, ends.reversed()));
+            if let Some(flow) = opposite.filter(|flow| flow.peer == from) {
+                flow.ends.reversed().write(packet);
+            }
+            return false;
         }
-        peer != from
+        let from = SocketAddrV4::new(own, key.own_port);
+        let to = SocketAddrV4::new(self.links.addresses()[peer], key.peer_port);
+        Ends { from, to }.write(packet);
+        true
     }
 
     /// Begins a flow, and returns its peer.
     fn open(&mut self, key: FlowKey, ends: Ends) -> usize {
         let peer = self.owner(key.side, key.protocol, ends.to);
         let peer = peer.unwrap_or(key.side);
+        self.flows.insert(key, Flow { ends, peer });
         if peer == key.side {
-            self.flows.remove(&key);
-            self.flows
-                .remove(&FlowKey::of(peer, key.protocol, ends.reversed()));
-        } else {
-            self.flows.insert(key, Flow { ends, peer });
+            // A node's commands find its server at `{ip}`, as its clients do.
+            let opposite = FlowKey::of(peer, key.protocol, ends.reversed());
+            if ends.to.ip().is_loopback() || self.accept(opposite, peer, ends).is_none() {
+                self.flows.remove(&key);
+                self.flows.remove(&opposite);
+            }
         }
         peer
     }

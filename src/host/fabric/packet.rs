@@ -1,6 +1,6 @@
 //! Modifies IPv4 packets in flight: flips bits, changes addresses, and makes TCP resets.
 
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::faults::link::dice::Roll;
 
@@ -162,8 +162,12 @@ impl Ends {
     }
 }
 
-pub(super) fn is_for_loopback(packet: &[u8]) -> bool {
-    packet.get(16) == Some(&127)
+pub(super) fn destination(packet: &[u8]) -> Option<Ipv4Addr> {
+    packet
+        .get(16..)?
+        .first_chunk::<4>()
+        .copied()
+        .map(Ipv4Addr::from)
 }
 
 pub(super) fn time_to_live(packet: &[u8]) -> Option<u8> {

@@ -1,18 +1,16 @@
-//! Routes a namespace's own loopback traffic through an interface (`ip-rule(8)`).
+//! Routes a namespace's traffic to itself through an interface (`ip-rule(8)`).
 
 use std::net::Ipv4Addr;
 
 use super::Batch;
 
 /// From linux/fib_rules.h.
-const FRA_DST: u16 = 1;
 const FRA_IIFNAME: u16 = 3;
 const FRA_PRIORITY: u16 = 6;
 const FR_ACT_TO_TBL: u8 = 1;
 
 const TABLE: u8 = 127;
-const LOOPBACK_NET: [u8; 4] = [127, 0, 0, 0];
-const LOOPBACK_BITS: u8 = 8;
+const LOOPBACK_NET: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 0);
 
 /// `struct rtmsg`, and the first part of `struct fib_rule_hdr`: family, destination prefix length,
 /// source prefix length, type of service, table, protocol, scope, type or action, flags.
@@ -26,36 +24,31 @@ fn header(bits: u8, table: u8, rest: [u8; 3]) -> Vec<u8> {
 }
 
 impl Batch {
-    /// Packets for 127.0.0.0/8 leave through the interface if this namespace sends them, and are
-    /// delivered if they come in.
-    pub(in super::super) fn divert_loopback(&mut self, index: i32) {
-        let create = libc::NLM_F_CREATE | libc::NLM_F_EXCL;
-        let kind = [libc::RTPROT_STATIC, libc::RT_SCOPE_LINK, libc::RTN_UNICAST];
-        let route = header(LOOPBACK_BITS, TABLE, kind);
-        self.request(
-            "RTM_NEWROUTE",
-            (libc::RTM_NEWROUTE, create),
-            &route,
-            |route| {
-                route.attribute(libc::RTA_DST, &LOOPBACK_NET);
-                route.attribute(libc::RTA_OIF, &index.to_ne_bytes());
-                route.attribute(libc::RTA_PREFSRC, &Ipv4Addr::LOCALHOST.octets());
-            },
-        );
+    /// Packets for 127.0.0.0/8 and for the address `own` leave through the interface if this
+    /// namespace sends them, and are delivered if they come in.
+    pub(in super::super) fn divert_local(&mut self, index: i32, own: Ipv4Addr) {
+        let new_route = (libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL);
+        let unicast = [libc::RTPROT_STATIC, libc::RT_SCOPE_LINK, libc::RTN_UNICAST];
+        for (net, bits, source) in [(LOOPBACK_NET, 8, Ipv4Addr::LOCALHOST), (own, 32, own)] {
+            self.request(
+                "RTM_NEWROUTE",
+                new_route,
+                &header(bits, TABLE, unicast),
+                |route| {
+                    route.attribute(libc::RTA_DST, &net.octets());
+                    route.attribute(libc::RTA_OIF, &index.to_ne_bytes());
+                    route.attribute(libc::RTA_PREFSRC, &source.octets());
+                },
+            );
+        }
         let (new, lookup) = (
             (libc::RTM_NEWRULE, libc::NLM_F_CREATE),
             [0, 0, FR_ACT_TO_TBL],
         );
-        self.request(
-            "RTM_NEWRULE",
-            new,
-            &header(LOOPBACK_BITS, TABLE, lookup),
-            |rule| {
-                rule.attribute(FRA_PRIORITY, &1_u32.to_ne_bytes());
-                rule.attribute(FRA_DST, &LOOPBACK_NET);
-                rule.text(FRA_IIFNAME, "lo");
-            },
-        );
+        self.request("RTM_NEWRULE", new, &header(0, TABLE, lookup), |rule| {
+            rule.attribute(FRA_PRIORITY, &1_u32.to_ne_bytes());
+            rule.text(FRA_IIFNAME, "lo");
+        });
         // The rule for local addresses has priority 0, so it must move behind ours.
         let local = header(0, libc::RT_TABLE_LOCAL, lookup);
         self.request("RTM_NEWRULE", new, &local, |rule| {
