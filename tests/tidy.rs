@@ -10,6 +10,8 @@ mod findings;
 #[cfg(target_os = "linux")]
 #[path = "tidy/help.rs"]
 mod help;
+#[path = "tidy/interface.rs"]
+mod interface;
 #[path = "tidy/layers.rs"]
 mod layers;
 #[cfg(target_os = "linux")]
