@@ -143,8 +143,8 @@ pub struct Setting {
     /// New plans have this for a lone node, and with `--post-recovery-check`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sequel: bool,
-    /// The post-recovery check leaves out its restarts. A rerun uses this to tell whether a failure
-    /// needs them.
+    /// The post-recovery check leaves out its restarts, because the nodes have no disks, or to tell
+    /// whether a failure needs them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_restarts: bool,
     /// The nodes get virtual disks if the machine has them, and the results have `changed_files`.
@@ -290,6 +290,9 @@ impl Setting {
     }
 
     pub fn workload(&self) -> Result<Box<dyn Workload>, PlanError> {
+        if let Some(eventual) = self.eventual() {
+            return Ok(Box::new(eventual));
+        }
         workload(
             &self.workload,
             self.custom_workload.as_ref(),

@@ -9,6 +9,7 @@ mod answers;
 mod changed_files;
 pub mod checks;
 pub mod client;
+pub(crate) mod convergence;
 pub mod demands;
 pub mod disks;
 mod driver;
@@ -139,7 +140,7 @@ impl RunContext {
             answers: Answers::new(plan.setting.topology()),
             leadership: Default::default(),
             reactions: Reactions::default(),
-            updates: Updates::default(),
+            updates: Updates::new(&plan.setting),
             injections: Mutex::default(),
             plan,
             system: parts.system,

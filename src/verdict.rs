@@ -22,10 +22,12 @@ pub mod sentence;
 pub(crate) mod shown;
 pub mod symptom;
 pub(crate) mod unanswered;
+pub(crate) mod weaker;
 
 use std::time::Duration;
 
 use faultbench_checkers::check::report::{Report, Validity};
+use faultbench_checkers::eventual;
 use faultbench_checkers::statistics::Statistics;
 use serde::{Deserialize, Serialize};
 
@@ -271,7 +273,8 @@ const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
 fn is_lag(findings: &VerdictInputs<'_>) -> bool {
     let workload = findings.setting.and_then(|it| it.workload().ok());
     let mut anomalies = findings.report.iter().flat_map(|it| &it.findings);
-    workload.is_some_and(|it| it.converges()) && anomalies.all(|it| LAGGING.contains(&it.anomaly))
+    workload.is_some_and(|it| it.converges())
+        && anomalies.all(|it| LAGGING.contains(&it.anomaly) || it.anomaly == eventual::DISAGREE)
 }
 
 /// If a busy machine can explain the anomalies or a missed deadline, says which, and why.

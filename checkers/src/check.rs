@@ -315,7 +315,11 @@ impl Check {
     /// Computes the verdict within the budget. If any part of the history was skipped, the verdict
     /// is `unknown`, because a skipped operation could explain an apparent anomaly.
     pub fn finish(self, budget: &Budget) -> Report {
-        let mut report = self.checker.finish(budget);
+        let budget = self
+            .durability
+            .as_ref()
+            .map_or(*budget, |durability| durability.limit(budget));
+        let mut report = self.checker.finish(&budget);
         if let Some(foresight) = self.foresight {
             foresight.conclude(&mut report);
         }

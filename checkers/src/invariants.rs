@@ -8,6 +8,7 @@ pub mod dirty_reads;
 pub mod dumps;
 pub mod echo;
 pub mod etcd;
+pub mod eventual;
 pub mod g2;
 pub mod kafka;
 pub mod leader_per_term;

@@ -61,4 +61,6 @@ pub use invariants::bank::{Bank, FUNCTIONS as BANK_FUNCTIONS};
 #[doc(hidden)]
 pub use invariants::dumps;
 #[doc(hidden)]
+pub use invariants::eventual;
+#[doc(hidden)]
 pub use linearizable::expiring;

@@ -30,7 +30,7 @@ use crate::plan::Plan;
 use crate::runner::faults::FaultRecord;
 use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::stop::Stop;
-use crate::runner::{Malformed, sequel};
+use crate::runner::{Malformed, Taken, sequel};
 use crate::targets::description::Description;
 use crate::verdict::analysis::Limits;
 use crate::verdict::run_dir::{RunDir, cannot_write};
@@ -234,7 +234,10 @@ impl Recording {
         run.facts.disks.reactions.clear();
         run.facts.recovery.clear();
         run.facts.injections.retain(|it| Some(it.end) < crash_ns);
-        run.facts.sequel = None;
+        run.facts.sequel = failure.story.restarts_ns.first().map(|_| Taken {
+            down_ns: failure.story.restarts_ns.clone(),
+            ..Taken::default()
+        });
         run.times.recovery = None;
         let mut problems = Vec::new();
         if let Some(after) = failure.facts {

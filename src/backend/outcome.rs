@@ -132,6 +132,7 @@ impl FinishedRun {
             messages: None,
         };
         results.sentence += &sentence::evidence(&results);
+        results.warnings.extend(verdict::weaker::advice(&results));
         results
     }
 
@@ -181,6 +182,9 @@ impl FinishedRun {
             warnings.extend(of_calls.and_then(coverage::unfelt));
         } else {
             warnings.extend(sentence::caveats(setting, &self.facts));
+        }
+        if verdict.exit() == verdict::Exit::Valid {
+            warnings.extend(sentence::limits(setting));
         }
         if matches!(
             verdict.exit(),

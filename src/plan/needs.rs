@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use super::Plan;
 use super::PlanError;
 use faultbench_checkers::check::spelling::Spelling;
+use faultbench_checkers::eventual;
+use faultbench_workloads::eventual::Eventual;
 use faultbench_workloads::grammar::{Generator, Grammar};
 
 use super::Setting;
@@ -16,6 +18,14 @@ use crate::faults::trigger::{Event, FileEvent, Operation};
 use crate::topology::node::NodeId;
 
 impl Setting {
+    /// The calls that take the place of the workload's own, if the model lets reads lag.
+    pub(crate) fn eventual(&self) -> Option<Eventual> {
+        if self.model.as_deref() != Some(eventual::NAME) || self.custom_workload.is_some() {
+            return None;
+        }
+        Eventual::instead_of(&self.workload)
+    }
+
     pub fn grammar(&self) -> Option<&Grammar> {
         self.custom_workload.as_ref()?.grammar.as_ref()
     }

@@ -7,6 +7,7 @@ use faultbench_checkers::history::events::Phase;
 use faultbench_workloads::closing::Element;
 use faultbench_workloads::grammar::Group;
 
+use super::convergence::Writes;
 use super::steps::RunStep;
 use super::{RunContext, RunFacts, after_load, enter, recovery, sum_up};
 use crate::topology::node::NodeId;
@@ -20,6 +21,7 @@ pub(crate) struct Earlier {
     /// A number that no process has yet.
     pub process: i64,
     pub published: Vec<Element>,
+    pub writes: Writes,
     pub groups: Vec<Group>,
 }
 
@@ -33,6 +35,7 @@ pub(crate) async fn run(
         .next_process
         .store(earlier.process, Ordering::Relaxed);
     context.answers.note_published(&earlier.published);
+    context.updates.set_writes(earlier.writes.clone());
     if let Some(groups) = &context.groups {
         groups.add(&earlier.groups, context.first_server());
     }

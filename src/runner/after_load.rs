@@ -41,9 +41,10 @@ pub(super) async fn finish(
     let had_recovered = facts.has_recovered();
     let meter = CpuMeter::start(&*context.system, &context.topology);
     enter(context, Phase::FinalReads);
-    let mut read = final_reads::make(context, issued, facts).await;
+    let reads = context.workload.final_reads(issued);
+    let mut read = final_reads::make(context, &reads, facts).await;
     if had_recovered && read == StepOutcome::Done && final_reads::outlast_keys(context).await {
-        read = final_reads::make(context, issued, facts).await;
+        read = final_reads::make(context, &reads, facts).await;
     }
     facts.steps.record(RunStep::FinalReads, read, &context.stop);
     // Skip the checks if the store is down, because their errors would look like violations.

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::expiry::has_expiry;
 use super::steps::{StepOutcome, StepProblem};
 use super::worker::Worker;
-use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved};
+use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, convergence};
 use crate::topology::node::NodeId;
 
 /// How long to wait for an element that no node shows. Only an element that some node has can be
@@ -29,6 +29,7 @@ const EXPIRY_WAITS_MAX: u32 = 3;
 
 /// What the readers of all nodes share.
 struct Reading {
+    reads: Vec<Call>,
     /// The nodes that have missed the recovery deadline. They get only one more chance.
     down: Vec<NodeId>,
     start: Instant,
@@ -39,9 +40,15 @@ struct Reading {
     unanswered: AtomicUsize,
 }
 
-pub(super) async fn make(context: &Arc<RunContext>, calls: u64, facts: &RunFacts) -> StepOutcome {
+pub(super) async fn make(
+    context: &Arc<RunContext>,
+    reads: &[Call],
+    facts: &mut RunFacts,
+) -> StepOutcome {
+    convergence::wait(context, reads, facts).await;
     let down = facts.recovery.iter().filter(|(_, served)| served.is_err());
     let reading = Arc::new(Reading {
+        reads: reads.to_vec(),
         down: down.map(|(node, _)| *node).collect(),
         start: Instant::now(),
         acknowledged: context.answers.published(),
@@ -57,7 +64,7 @@ pub(super) async fn make(context: &Arc<RunContext>, calls: u64, facts: &RunFacts
     for node in context.servers() {
         let (context, reading) = (Arc::clone(context), Arc::clone(&reading));
         readers.spawn(async move {
-            let missing = reading.read_node(&context, node, calls).await.err();
+            let missing = reading.read_node(&context, node).await.err();
             missing.filter(|_| !context.excuse_for_damage(node))
         });
     }
@@ -112,13 +119,12 @@ impl Reading {
         &self,
         context: &Arc<RunContext>,
         node: NodeId,
-        calls: u64,
     ) -> Result<(), (String, Unserved)> {
         let mut reader = Worker::new(node, context);
         let is_down = self.down.contains(&node) || context.lacks_majority();
         let patience = if is_down { Duration::ZERO } else { MUST_SUCCEED_WITHIN };
-        for call in context.workload.final_reads(calls) {
-            let read = self.read(context, &mut reader, &call, patience).await;
+        for call in &self.reads {
+            let read = self.read(context, &mut reader, call, patience).await;
             let node = context.topology.name(node);
             read.map_err(|why| (format!("{} through {node}", call.f()), why))?;
         }

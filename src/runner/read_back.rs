@@ -9,8 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
-use faultbench_workloads::call::Step;
-use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -52,25 +50,14 @@ fn is_like(one: &Call, other: &Call) -> bool {
     discriminant(one) == discriminant(other)
 }
 
+/// `None` for a conditional write, a delete or a key with a lifetime, which may leave no trace.
 fn read_of(update: &Call) -> Option<Call> {
-    Some(match *update {
-        Call::Write { key, .. } | Call::Inc { key } | Call::Pay { key, .. } => Call::Read { key },
-        Call::Add { .. } | Call::Broadcast { .. } => Call::ReadSet,
-        Call::KeyValue { ref call } => match &**call {
-            KeyValueCall::Write { key, .. } => KeyValueCall::Read { key: key.clone() }.into(),
-            _ => return None,
-        },
-        Call::Increment { .. } => Call::ReadCounter,
-        Call::Txn { ref ops } => {
-            let step = ops.iter().find_map(|step| match *step {
-                Step::Append { key, .. } => Some(Step::Read { key }),
-                Step::Write { key, .. } => Some(Step::ReadRegister { key }),
-                _ => None,
-            });
-            Call::Txn { ops: vec![step?] }
-        }
-        _ => return None,
-    })
+    match update {
+        Call::Add { .. } | Call::Broadcast { .. } => Some(Call::ReadSet),
+        Call::Increment { .. } => Some(Call::ReadCounter),
+        _ if update.is_optional() => None,
+        _ => update.reads_back().into_iter().next(),
+    }
 }
 
 fn unanswered(read: &Call) -> String {
@@ -89,18 +76,29 @@ impl Reader {
         if context.answers.is_unsupported(read) {
             return None;
         }
+        // After a refusal, the client asks the next node.
+        for _ in context.topology.servers() {
+            if let Some(answer) = self.ask(context, read).await.ok()? {
+                return Some(answer);
+            }
+        }
+        None
+    }
+
+    /// `None` if the read was refused. Fails if its outcome is unknown.
+    async fn ask(&mut self, context: &RunContext, read: &Call) -> Result<Option<Value>, ()> {
         let within = context.plan.setting.op_timeout() + context.start_allowance.get();
         match timeout(within, self.client.call(read)).await {
-            Ok(Outcome::Ok(answer)) => Some(match (read, answer.unwrap_or_default()) {
+            Ok(Outcome::Ok(answer)) => Ok(Some(match (read, answer.unwrap_or_default()) {
                 (Call::ReadSet, Value::List(items)) => Value::Set(items),
                 // A scan may return its rows in any order.
                 (Call::KeyValue { .. }, Value::List(rows)) => Value::Set(rows),
                 (_, answer) => answer,
-            }),
-            Ok(Outcome::Fail(_)) => None,
+            })),
+            Ok(Outcome::Fail(_)) => Ok(None),
             _ => {
                 self.client = context.connect(self.node);
-                None
+                Err(())
             }
         }
     }

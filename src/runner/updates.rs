@@ -7,6 +7,8 @@ use faultbench_workloads::{Call, Driver, Failure, Outcome, Workload};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::convergence::{self, Writes};
+use crate::plan::Setting;
 use crate::text::names::Name;
 
 /// A function that the store has declined since its last success.
@@ -21,8 +23,11 @@ pub(crate) struct Lapse {
     pub declines: u64,
 }
 
-#[derive(Default)]
-pub(super) struct Updates(Mutex<Option<Noted>>);
+pub(super) struct Updates {
+    noted: Mutex<Option<Noted>>,
+    /// Kept only if the run waits for its replicas to converge.
+    writes: Option<Mutex<Writes>>,
+}
 
 #[derive(Default)]
 struct Noted {
@@ -39,8 +44,25 @@ struct Function {
 }
 
 impl Updates {
+    pub fn new(setting: &Setting) -> Updates {
+        Updates {
+            noted: Mutex::default(),
+            writes: if convergence::is_needed(setting) { Some(Mutex::default()) } else { None },
+        }
+    }
+
+    pub fn writes(&self) -> Option<Writes> {
+        Some(self.writes.as_ref()?.lock().clone())
+    }
+
+    pub fn set_writes(&self, writes: Writes) {
+        if let Some(own) = &self.writes {
+            *own.lock() = writes;
+        }
+    }
+
     pub fn load_begins(&self, workload: &dyn Workload) {
-        *self.0.lock() = (workload.driver() == Driver::Client).then(|| {
+        *self.noted.lock() = (workload.driver() == Driver::Client).then(|| {
             let reads = workload.final_reads(1);
             let reads = reads.iter().filter(|it| !it.is_read());
             Noted {
@@ -51,7 +73,7 @@ impl Updates {
     }
 
     /// `span_ns` lasts from the invocation to the answer.
-    pub fn note(&self, call: &Call, outcome: &Outcome, span_ns: impl FnOnce() -> Range<i64>) {
+    pub fn note(&self, call: &Call, outcome: &Outcome, span_ns: impl Fn() -> Range<i64>) {
         // Maintenance and flushes store nothing new, and a dequeue may have found nothing.
         let stores_nothing = matches!(
             call.f(),
@@ -60,7 +82,10 @@ impl Updates {
         if call.is_read() || stores_nothing {
             return;
         }
-        let mut noted = self.0.lock();
+        if let (Some(writes), Outcome::Ok(_)) = (&self.writes, outcome) {
+            (writes.lock()).note(call.key().as_ref(), &call.value(), span_ns());
+        }
+        let mut noted = self.noted.lock();
         let Some(noted) = noted.as_mut().filter(|it| !it.reads.contains(&call.f())) else {
             return;
         };
@@ -93,11 +118,11 @@ impl Updates {
 
     /// When the first update was acknowledged.
     pub fn first_ns(&self) -> Option<i64> {
-        self.0.lock().as_ref()?.first_ns
+        self.noted.lock().as_ref()?.first_ns
     }
 
     pub fn lapses(&self) -> Vec<Lapse> {
-        let noted = self.0.lock();
+        let noted = self.noted.lock();
         let functions = noted.iter().flat_map(|it| it.functions.values());
         let lapses = functions.map(|it| it.lapse.clone());
         lapses.filter(|it| it.declines > 0).collect()

@@ -1,6 +1,8 @@
 //! What to run, as typed options. A [`RunSpec`] and a seed make a plan.
 
 mod command;
+#[cfg(feature = "run")]
+mod in_memory;
 pub mod options;
 #[cfg(feature = "run")]
 mod planning;

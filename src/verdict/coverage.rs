@@ -6,8 +6,9 @@
 //! - The store must have served requests during at least one fault that left a majority of nodes
 //!   connected, if there were such faults that were not brief.
 
-use faultbench_checkers::expiring;
+use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
+use faultbench_checkers::{eventual, expiring};
 
 use super::{Cause, Part, VerdictInputs, asked};
 pub use crate::compat::coverage::*;
@@ -86,8 +87,38 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         && !facts.disks.lacks_majority
     {
         exposure(&mut part, &setting.topology(), facts, statistics);
+        let unexposed = findings
+            .report
+            .and_then(|report| no_write_at_risk(report, facts));
+        part.add(Cause::TooFewReads, unexposed);
     }
     part
+}
+
+/// Where only the final reads count, one of them must find a write that each kind of fault could
+/// have lost.
+fn no_write_at_risk(report: &Report, facts: &RunFacts) -> Option<String> {
+    if !report.findings.is_empty() {
+        return None;
+    }
+    let kept_ns = report.figures.get(eventual::FIRST_KEPT_NS)?.as_i64()?;
+    let is_too_early = |kind: &&str| {
+        let mut faults = facts
+            .faults
+            .iter()
+            .filter(|fault| fault.kind == *kind && fault.observed());
+        faults.all(|fault| {
+            fault.end_ns.is_some_and(|end_ns| end_ns < kept_ns)
+                && !fault.effects().is_after_the_run()
+        })
+    };
+    let kind = asked::observed_kinds(&facts.faults)
+        .into_iter()
+        .find(is_too_early)?;
+    Some(format!(
+        "the final reads found no write from before the end of a fault of kind {kind}, so it could \
+         lose none; let the fault begin later"
+    ))
 }
 
 /// Checks that clients were active where and when each kind of fault could do harm.

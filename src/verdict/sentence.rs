@@ -7,10 +7,12 @@ use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_checkers::check::suite;
 use faultbench_checkers::consistency::{Model, ModelSet, weaker_or_equal};
 
+use crate::faults::effects::Process;
 use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
-use crate::targets::{self, description::Choices};
+use crate::targets;
+use crate::targets::description::{Choices, Description};
 use crate::text::names::counted;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
@@ -168,12 +170,31 @@ pub fn caveats(setting: &Setting, facts: &RunFacts) -> Vec<String> {
     let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
     let families: Vec<&str> = begun.map(|fault| fault.family).collect();
     targets::describe(&setting.target).map_or(Vec::new(), |target| {
-        [
-            target.weaknesses(setting),
-            target.caveats(&setting.options, &families),
-        ]
-        .concat()
+        let mut all = target.weaknesses(setting);
+        all.extend(target.caveats(&setting.options, &families));
+        if target.in_memory && exceeds_memory(setting, facts) {
+            all.push(Description::IN_MEMORY.to_owned());
+        }
+        all
     })
+}
+
+/// Whether a majority of the nodes has restarted, or some have in a run that took others away.
+fn exceeds_memory(setting: &Setting, facts: &RunFacts) -> bool {
+    let begun = facts.faults.iter().filter(|fault| fault.begin_ns.is_some());
+    let restarts = begun.clone().filter(|fault| fault.effects().restarts());
+    let restarted = Vec::from_iter(restarts.flat_map(|fault| fault.nodes.clone()));
+    let mut others = begun.map(FaultRecord::effects);
+    let mut groups = setting.topology().groups().into_iter();
+    groups.any(|group| group.votes_of(&restarted) >= group.majority())
+        || !restarted.is_empty()
+            && others.any(|effects| effects.cuts_off() || effects.process == Process::Paused)
+}
+
+/// What a valid run says nothing about.
+pub(crate) fn limits(setting: &Setting) -> Option<String> {
+    let target = targets::describe(&setting.target).ok()?;
+    if target.in_memory { Some(Description::IN_MEMORY.to_owned()) } else { None }
 }
 
 /// A note for a failed run in which most nodes lost their disks, which few stores can survive.

@@ -69,6 +69,7 @@ const REFERENCE: &[&str] = &[
     "docs/reference/logs.md",
     "docs/reference/other-checkers.md",
     "docs/reference/platforms.md",
+    "docs/reference/promises.md",
     "docs/reference/roles.md",
     "docs/reference/runs.md",
     "docs/reference/size-limits.md",

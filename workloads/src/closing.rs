@@ -3,6 +3,7 @@
 
 use faultbench_checkers::Value;
 
+use crate::call::key_value::KeyValueCall;
 use crate::call::storage::StorageCall;
 use crate::call::{Call, Step};
 
@@ -83,11 +84,39 @@ impl Call {
         }
     }
 
-    /// The elements in this call's result.
+    /// The reads of the keys that this update changes. Empty for a read, and for an update of data
+    /// that the workload's final reads show as a whole.
+    #[doc(hidden)]
+    pub fn reads_back(&self) -> Vec<Call> {
+        let read_of = |step: &Step| match *step {
+            Step::Append { key, .. } => Some(Step::Read { key }),
+            Step::Write { key, .. } | Step::Delete { key } => Some(Step::ReadRegister { key }),
+            Step::Read { .. } | Step::ReadRegister { .. } | Step::Scan { .. } => None,
+        };
+        match self {
+            Call::Write { key, .. }
+            | Call::Cas { key, .. }
+            | Call::Inc { key }
+            | Call::Pay { key, .. } => vec![Call::Read { key: *key }],
+            Call::KeyValue { call } if !call.is_read() => {
+                let keys = call.key().into_iter().map(str::to_owned);
+                keys.map(|key| KeyValueCall::Read { key }.into()).collect()
+            }
+            Call::Txn { ops } => {
+                let reads = ops.iter().filter_map(read_of);
+                reads.map(|read| Call::Txn { ops: vec![read] }).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The elements in this call's result. The value of a register counts as one.
     pub fn shown(&self, result: &Value) -> Vec<Element> {
         let items = || result.as_items().unwrap_or_default().iter();
         match *self {
             Call::ReadSet => items().filter_map(|it| Some((0, it.as_int()?))).collect(),
+            Call::Read { key } => Vec::from_iter(result.as_int().map(|value| (key, value))),
+            Call::KeyValue { .. } => Vec::from_iter(result.as_int().map(|value| (0, value))),
             Call::Watch { key } => {
                 let parts = items().filter_map(|part| part.get("events"));
                 let lists = parts.chain([result]);

@@ -12,6 +12,8 @@ pub mod closing;
 pub mod counter;
 pub mod custom;
 #[doc(hidden)]
+pub mod eventual;
+#[doc(hidden)]
 pub mod grammar;
 pub mod health;
 pub mod key_value;

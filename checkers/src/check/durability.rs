@@ -5,6 +5,9 @@ mod counters;
 mod keys;
 mod ledger;
 
+use std::time::Duration;
+
+use super::budget::Budget;
 use super::report::{Finding, Report, Validity};
 use crate::history::CallId;
 use crate::{Op, Process};
@@ -12,9 +15,13 @@ use counters::Counters;
 use keys::Keys;
 use ledger::Ledger;
 
-/// The harness's event after a lone node's restart. Its value is a time, and later reads must show
-/// each update that was acknowledged before that time.
+/// The harness's event after a lone node's restart, or once replicas have had time to converge. Its
+/// value is a time, and later reads must show each update that was acknowledged before that time.
+/// After a value of nil, reads may lag again.
 pub const RECOVERED: &str = "recovered";
+
+/// Once a loss has decided the verdict, the search for a violation of the model gets this long.
+const SEARCH_AFTER_LOSS: Duration = Duration::from_secs(2);
 
 pub(super) struct Durability {
     data: Data,
@@ -63,6 +70,15 @@ impl Durability {
                 Data::Accounts(ledger) => ledger.take(call, op, self.owed_before),
             };
         }
+    }
+
+    /// The budget for the check of the model.
+    pub fn limit<'a>(&self, budget: &Budget<'a>) -> Budget<'a> {
+        let mut limited = *budget;
+        if self.found.is_some() {
+            limited.wall = budget.wall.min((budget.clock)() + SEARCH_AFTER_LOSS);
+        }
+        limited
     }
 
     /// A violation of the model says more.

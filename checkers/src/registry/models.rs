@@ -6,7 +6,7 @@ use super::claims::Judged;
 use crate::check::commands::NoModel;
 use crate::check::{Checker, Params, suite};
 use crate::invariants::{
-    bank, breaker, comments, counter_bounds, dirty_reads, dumps, echo, etcd, g2, kafka,
+    bank, breaker, comments, counter_bounds, dirty_reads, dumps, echo, etcd, eventual, g2, kafka,
     leader_per_term, lock_safety, log_agreement, long_fork, monotonic, payments, sequential_keys,
     set, storage, total_queue, unique_ids, watch,
 };
@@ -51,6 +51,16 @@ pub static DUMPS: ModelKind = ModelKind {
     functions: &[],
     judged: Judged::Invariant,
     build: |_| Box::<dumps::Dumps>::default(),
+};
+
+/// It needs reads that are marked as final, so no history is taken for one by itself.
+static EVENTUAL: ModelKind = ModelKind {
+    name: eventual::NAME,
+    aliases: &[],
+    about: "registers whose reads may lag: no acknowledged write is lost, and replicas converge",
+    functions: eventual::FUNCTIONS,
+    judged: Judged::Invariant,
+    build: |_| Box::<eventual::Eventual>::default(),
 };
 
 /// All models. This is a `static` because each use of a `const` would compile the checkers again.
@@ -466,6 +476,6 @@ fn versioned(numbering: Numbering, params: &Params) -> Box<dyn Checker> {
 pub fn model_named(name: &str) -> Option<&'static ModelKind> {
     MODELS
         .iter()
-        .chain([&SUITE, &DUMPS])
+        .chain([&SUITE, &DUMPS, &EVENTUAL])
         .find(|kind| kind.name == name || kind.aliases.contains(&name))
 }

@@ -13,8 +13,9 @@ use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{CustomFaults, FaultStep};
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
+use crate::runner::convergence::{POLL_PAUSE, Writes};
 use crate::runner::sequel::maintenance::MAINTENANCE_PAUSE;
-use crate::runner::sequel::{LAG_MAX, Step};
+use crate::runner::sequel::{LAG_MAX, Step, reads_after};
 use crate::targets::library::Library;
 use crate::text::pattern;
 use crate::topology::node::NodeId;
@@ -39,6 +40,8 @@ pub struct Session<'a> {
     is_restarted: bool,
     /// After each start, the store gets time to apply what it has recovered.
     pub is_patient: bool,
+    /// That time is the whole deadline, if its reads need it.
+    converges: bool,
     /// The words of the refusals that a library has not taken back in an earlier session. To wait
     /// for each again would cost a deadline for every state that has the same damage.
     lasting: &'a mut BTreeSet<String>,
@@ -62,6 +65,7 @@ impl<'a> Session<'a> {
             within: setting.recovery_deadline(),
             is_restarted: false,
             is_patient: false,
+            converges: setting.eventual().is_some(),
             lasting,
         }
     }
@@ -91,23 +95,44 @@ impl<'a> Session<'a> {
             .map_err(Unserved::NotReady)?;
         self.story.enter(Phase::FinalReads);
         let mut updated = Instant::now();
-        for step in steps {
-            self.like.is_final = matches!(step, Step::Read(_)) && workload.converges();
+        for (at, step) in steps.iter().enumerate() {
+            let is_read = matches!(step, Step::Read(_) | Step::ReadBack(_));
+            self.like.is_final = is_read && workload.converges();
             match step {
                 Step::Recovered => {
-                    if self.is_patient {
+                    if self.is_patient && self.converges {
+                        self.converge(&reads_after(&steps[at..])).await?;
+                    } else if self.is_patient {
                         self.call(&workload.probe()).await?;
                         sleep(LAG_MAX).await;
                     }
                     self.story.note_recovery();
                 }
-                Step::Read(call) | Step::Update(call) => self.call(call).await?,
+                Step::Read(call) | Step::ReadBack(call) | Step::Update(call) => {
+                    self.call(call).await?
+                }
                 Step::Updated => updated = Instant::now(),
                 Step::Maintain(name) => self.maintain(name).await?,
                 Step::Restart => self.restart().await?,
             }
         }
         Ok(updated)
+    }
+
+    /// Repeats each read until it is up to date, or the time is up.
+    async fn converge(&mut self, reads: &[Call]) -> Result<(), Unserved> {
+        let (began, writes) = (Instant::now(), Writes::of(self.story.ops()));
+        for read in reads {
+            while !self.is_over(began) {
+                self.call(read).await?;
+                let answer = self.story.ops().last().and_then(|op| op.value.as_int());
+                if writes.are_settled(read, &[answer]) {
+                    break;
+                }
+                sleep(POLL_PAUSE).await;
+            }
+        }
+        Ok(())
     }
 
     /// A server may refuse while it is doing such work of its own accord.
@@ -133,6 +158,7 @@ impl<'a> Session<'a> {
     }
 
     async fn restart(&mut self) -> Result<(), Unserved> {
+        self.story.note_restart();
         let restarted = self.cluster.restart_alone(self.within).await;
         self.connect();
         self.is_restarted = true;

@@ -39,6 +39,8 @@ pub struct Story {
     /// The events of the reference instances, which hold wherever the story ends.
     replays: Arc<[Op]>,
     pub crashes: Vec<Crash>,
+    /// When a sequel has stopped the lone node since the last crash.
+    pub restarts_ns: Vec<i64>,
     /// The moment `since` has the time `since_ns` in the history.
     since: Instant,
     since_ns: i64,
@@ -97,6 +99,7 @@ impl Story {
             run: ops.into(),
             own: Vec::new(),
             crashes: Vec::new(),
+            restarts_ns: Vec::new(),
             replays,
             since: zero,
             since_ns: 0,
@@ -265,6 +268,7 @@ impl Story {
         story.shared = self.run[..self.shared].partition_point(|it| it.time < Some(at_ns));
         story.own.retain(|it| it.time < Some(at_ns));
         story.process += 1;
+        story.restarts_ns.clear();
         let mut open = BTreeMap::new();
         for op in story.ops() {
             match op.process.client() {
@@ -315,10 +319,16 @@ impl Story {
     /// The elements of the planned calls that were acknowledged, which reads may show only later.
     pub fn published(&self, planned: &[PlannedOp]) -> Vec<Element> {
         let calls = planned.iter().map(|it| &it.call);
+        let publishing = calls.filter(|it| it.publishes().is_some()).cloned();
+        let acknowledged = self.acknowledged(publishing.collect());
+        acknowledged.iter().filter_map(Call::publishes).collect()
+    }
+
+    /// Those of the calls that it has made with success.
+    pub fn acknowledged(&self, mut calls: Vec<Call>) -> Vec<Call> {
         let mut open = BTreeMap::new();
         let mut acknowledged = HashSet::new();
-        let mut publishing = Vec::from_iter(calls.filter(|it| it.publishes().is_some()));
-        for op in self.ops().take_while(|_| !publishing.is_empty()) {
+        for op in self.ops().take_while(|_| !calls.is_empty()) {
             match (op.kind, op.process.client()) {
                 (OpType::Invoke, Some(process)) => drop(open.insert(process, op)),
                 (OpType::Ok, Some(process)) => {
@@ -327,8 +337,8 @@ impl Story {
                 _ => {}
             }
         }
-        publishing.retain(|it| acknowledged.contains(&words(&invocation(0, it))));
-        publishing.into_iter().filter_map(Call::publishes).collect()
+        calls.retain(|it| acknowledged.contains(&words(&invocation(0, it))));
+        calls
     }
 
     pub fn free_process(&self) -> i64 {
@@ -387,6 +397,10 @@ impl Story {
 
     pub fn change_process(&mut self) {
         self.process += 1;
+    }
+
+    pub fn note_restart(&mut self) {
+        self.restarts_ns.push(self.time_ns(Instant::now()));
     }
 
     pub fn note_recovery(&mut self) {

@@ -267,22 +267,21 @@ impl<'a> Trials<'a> {
     }
 
     fn steps(&self, story: &Story, depth: Depth) -> Vec<Step> {
-        let sequel = Sequel {
+        let mut sequel = Sequel {
             workload: &*self.workload,
             issued: story.issued(),
             planned: self.planned,
             earlier: story.crashes.len() as u64,
+            earlier_updates: Vec::new(),
             maintenance: &self.maintenance,
             reopens_first: depth != Depth::Sequel,
         };
+        let rounds = (0..sequel.earlier).flat_map(|earlier| [(earlier, 0), (earlier, 1)]);
+        let mut updates = Vec::from_iter(rounds.flat_map(|(of, round)| sequel.revision(of, round)));
+        updates.retain(|update| !update.reads_back().is_empty());
+        sequel.earlier_updates = story.acknowledged(updates);
         let steps = match depth {
-            Depth::Plain => {
-                let reads = self.workload.final_reads(sequel.issued).into_iter();
-                [Step::Recovered]
-                    .into_iter()
-                    .chain(reads.map(Step::Read))
-                    .collect()
-            }
+            Depth::Plain => sequel.reading(self.workload.final_reads(sequel.issued), &[]),
             Depth::Reads => sequel.reads(),
             Depth::Sequel | Depth::Reopened | Depth::Recorded => sequel.steps(),
         };

@@ -1,28 +1,30 @@
 //! The sequel in a run in which nodes have crashed or met an I/O error.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
 use faultbench_checkers::check::durability::RECOVERED;
-use faultbench_workloads::Call;
+use faultbench_workloads::{Call, Workload};
 use tokio::time::{Instant, sleep};
 
 use super::maintenance::{Maintained, Maintenance};
-use super::{LAG_MAX, Sequel, Step, may_lag, suits};
+use super::{LAG_MAX, Sequel, Step, may_lag, reads_after, reads_back, suits};
 use crate::faults::blocking;
 use crate::faults::testbed::Testbed;
 use crate::runner::overload::{CpuMeter, Part};
 use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::worker::Worker;
 use crate::runner::{
-    MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, final_reads, final_updates,
-    recovery,
+    MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, checks, convergence, final_reads,
+    final_updates, recovery,
 };
 use crate::text::names::Name;
 use crate::topology::node::NodeId;
 
-/// Each of them may take a timeout, so no further update is sent until the next restart.
+/// Each of them may take a timeout, so no further update is sent until the next restart. Each
+/// other node may refuse one more, while the client looks for the leader.
 const UNSERVED_UPDATES_MAX: u32 = 6;
 
 /// What a run's sequel has done.
@@ -97,6 +99,7 @@ pub(in crate::runner) async fn take(
         issued,
         planned: facts.calls_planned,
         earlier: 0,
+        earlier_updates: Vec::new(),
         maintenance: &context.system.maintenance(),
         reopens_first: context.plan.setting.seed.is_multiple_of(2) && !has_refused,
     };
@@ -112,6 +115,7 @@ pub(in crate::runner) async fn take(
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
         unserved_updates: 0,
         is_refusing: false,
+        do_reads_count: true,
         maintained: Vec::new(),
         overload: None,
         taken: Taken::default(),
@@ -138,11 +142,24 @@ pub(in crate::runner) async fn take(
     outcome
 }
 
+/// The final reads, and those after the first of these steps that read an update back.
+pub(super) fn cluster_reads(workload: &dyn Workload, issued: u64, steps: &[Step]) -> Vec<Call> {
+    let mut reads = workload.final_reads(issued);
+    for step in steps.iter().skip(1) {
+        match step {
+            Step::ReadBack(read) => reads.push(read.clone()),
+            Step::Read(_) => {}
+            _ => break,
+        }
+    }
+    reads
+}
+
 /// A cluster is read as after its faults: through each node, once all serve, and with the checks.
 async fn compare_nodes(
     context: &Arc<RunContext>,
     facts: &mut RunFacts,
-    issued: u64,
+    reads: &[Call],
 ) -> StepOutcome {
     let after_faults = std::mem::take(&mut facts.recovery);
     let recovered = recovery::wait(context, None).await.add_to(facts, context);
@@ -151,10 +168,21 @@ async fn compare_nodes(
     }
     facts.recovery = after_faults;
     (context.recorder).mark_calls_final(context.workload.converges());
-    let read = final_reads::make(context, issued, facts).await;
+    let read = final_reads::make(context, reads, facts).await;
     context.recorder.mark_calls_final(false);
     let broken = checks::after_load(context).await;
     StepOutcome::of(read.problems().iter().cloned().chain(broken))
+}
+
+/// The reads of all final updates so far.
+fn final_updates_read_back(
+    context: &RunContext,
+    facts: &RunFacts,
+) -> impl Iterator<Item = Call> + use<> {
+    let first = facts.calls_planned + 1;
+    let rounds = first..first + context.update_rounds.load(Ordering::Relaxed);
+    let updates = Vec::from_iter(rounds.flat_map(|n| context.workload.final_updates(n)));
+    reads_back(updates.iter(), &[]).into_iter()
 }
 
 struct Live<'a> {
@@ -167,6 +195,8 @@ struct Live<'a> {
     unserved_updates: u32,
     /// The last update was not served.
     is_refusing: bool,
+    /// False if the wait for a store whose reads may lag was cut short.
+    do_reads_count: bool,
     maintained: Vec<(Maintenance<'a>, Maintained)>,
     /// How a node was starved in a restart or in maintenance that has failed.
     overload: Option<String>,
@@ -178,7 +208,11 @@ impl Live<'_> {
     async fn take_all(&mut self, steps: &[Step], facts: &mut RunFacts, issued: u64) -> StepOutcome {
         let context = self.context;
         let is_cluster = context.topology.size() > 1;
-        for (at, step) in steps.iter().enumerate() {
+        let mut steps = steps.to_vec();
+        for at in 0.. {
+            let Some(step) = &steps.get(at).cloned() else {
+                break;
+            };
             if context.stop.is_requested() {
                 return StepOutcome::Interrupted;
             }
@@ -188,15 +222,24 @@ impl Live<'_> {
                 if !accepted.problems().is_empty() {
                     return accepted;
                 }
+                steps.extend(final_updates_read_back(context, facts).map(Step::ReadBack));
             }
             let outcome = match step {
                 Step::Recovered if is_cluster && at > 0 => {
-                    compare_nodes(context, facts, issued).await
+                    let reads = cluster_reads(&*context.workload, issued, &steps[at..]);
+                    compare_nodes(context, facts, &reads).await
                 }
-                Step::Recovered | Step::Read(_) if is_cluster => continue,
+                Step::Recovered | Step::Read(_) | Step::ReadBack(_) if is_cluster => continue,
+                Step::Recovered if convergence::is_needed(&context.plan.setting) => {
+                    let reads = reads_after(&steps[at..]);
+                    self.do_reads_count = convergence::wait(context, &reads, facts).await;
+                    StepOutcome::Done
+                }
                 _ => StepOutcome::of(self.take(step).await.err().map(|why| {
                     let what = match step {
-                        Step::Read(call) | Step::Update(call) => format!("`{}`", call.f()),
+                        Step::Read(call) | Step::ReadBack(call) | Step::Update(call) => {
+                            format!("`{}`", call.f())
+                        }
                         _ => "the restart in the post-recovery check".to_owned(),
                     };
                     why.as_problem(&format!("the store had recovered, but then {what} failed"))
@@ -211,8 +254,11 @@ impl Live<'_> {
 
     async fn take(&mut self, step: &Step) -> Result<(), Unserved> {
         let context = self.context;
-        let is_final = matches!(step, Step::Read(_)) && context.workload.converges();
-        context.recorder.mark_calls_final(is_final);
+        let is_final =
+            matches!(step, Step::Read(_) | Step::ReadBack(_)) && context.workload.converges();
+        context
+            .recorder
+            .mark_calls_final(is_final && self.do_reads_count);
         match step {
             Step::Recovered => {
                 if !context.system.is_library() && may_lag(&context.plan.setting) {
@@ -222,7 +268,7 @@ impl Live<'_> {
                     context.record_event(RECOVERED, Value::Int(down_ns));
                 }
             }
-            Step::Read(call) => self.read(call).await?,
+            Step::Read(call) | Step::ReadBack(call) => self.read(call).await?,
             Step::Update(call) => self.update(call).await?,
             Step::Updated => {}
             Step::Maintain(name) => self.maintain(name).await,
@@ -251,7 +297,8 @@ impl Live<'_> {
 
     /// Sending it again could apply it twice. The final updates show whether a server takes any.
     async fn update(&mut self, call: &Call) -> Result<(), Unserved> {
-        if self.unserved_updates >= UNSERVED_UPDATES_MAX {
+        let followers = self.context.topology.servers().count() as u32 - 1;
+        if self.unserved_updates >= UNSERVED_UPDATES_MAX + followers {
             self.taken.updates_left_out += 1;
             return Ok(());
         }

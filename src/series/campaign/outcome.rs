@@ -9,3 +9,4 @@ pub(super) mod memory;
 pub(super) mod operations;
 pub(super) mod tolerance;
 pub(super) mod untested;
+mod weaker;

@@ -21,6 +21,9 @@ use crate::text::names;
 
 /// Longer than the default timeout, because a client program is restarted whenever it times out.
 const PROGRAM_OP_TIMEOUT: Duration = Duration::from_secs(3);
+const NO_DISKS: &str = "crash states and crash points need disks, and the store is in memory";
+const NO_VIRTUAL_DISKS: &str = "crash states and crash points need virtual disks, and so a local \
+    cluster with namespaces and /dev/fuse; `faultbench doctor` says how to get them";
 const SEEDS_PER_CAMPAIGN: u64 = 3;
 /// Most runs in real time wait most of the time.
 pub(super) const RUNS_PER_CORE_MAX: usize = 10;
@@ -116,6 +119,9 @@ impl Selection {
             ..Campaign::default()
         };
         campaign.notes.extend(space.matrix.notes());
+        if space.target.in_memory {
+            campaign.notes.insert(Description::IN_MEMORY.to_owned());
+        }
         let mut rejected = Vec::new();
         for single in space.singles(&self.seeds()) {
             match check(&space, &single) {
@@ -187,6 +193,7 @@ impl Selection {
         // A fault that is named counts.
         more.all |= !self.faults.is_empty();
         let mut space = Space::new(target, given, &more);
+        space.fit_to_memory();
         let power = space.classes.named(POWER.name);
         if !space.classes[power].is_promised {
             // Any setting may lose data then.
@@ -258,8 +265,7 @@ impl Selection {
                 Err(_) => {}
             }
         } else {
-            let why = "crash states and crash points need virtual disks, and so a local cluster \
-                       with namespaces and /dev/fuse; `faultbench doctor` says how to get them";
+            let why = if space.target.in_memory { NO_DISKS } else { NO_VIRTUAL_DISKS };
             if [Strategy::CrashPoints, Strategy::CrashStates]
                 .iter()
                 .any(|it| self.strategies.contains(it))
@@ -354,7 +360,7 @@ fn required(space: &Space, campaign: &Campaign, strategies: &[Strategy]) -> Vec<
             .kinds
             .iter()
             .any(|it| it.is_possible && it.request.family() == *family);
-        let is_tried = strategies.contains(&Strategy::Swarm)
+        let is_tried = strategies.contains(&Strategy::Swarm) && class.is_drawn()
             || strategies.contains(&Strategy::Single)
                 && campaign.tests().any(|it| it.has_family(family));
         class.is_promised && is_possible && is_tried

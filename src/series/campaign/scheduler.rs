@@ -367,6 +367,7 @@ impl Search<'_> {
                 ..alone.written()
             };
             let attempt = self.add(&draft, None);
+            let attempt = self.around_findings(attempt);
             let part_of = Some(at);
             self.due.push_back(Attempt { part_of, ..attempt });
         }

@@ -47,7 +47,8 @@ pub const OPTIONS: &[RunOption] = &[
         short: Some('w'),
         takes: Takes::Name("WORKLOAD", workloads),
         help: "The operations that clients perform: a name from `faultbench list workloads` or \
-               from the target file [default: bank; register for `compare`]",
+               from the target file [default: bank if the target has it, or else its first \
+               workload; register for `compare`]",
         read: |spec, text| set(&mut spec.workload, text.parse()),
         write: |spec| one(spec.workload.as_ref()),
     },

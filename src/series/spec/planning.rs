@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use faultbench_checkers::check::suite::NAME as ANY_SUITE;
+use faultbench_checkers::eventual;
 use faultbench_workloads::workload_named;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 
-use super::{RunSpec, Schedule};
+use super::{RunSpec, Schedule, in_memory};
 use crate::faults::link::conditions::Conditions;
 use crate::faults::request::Request;
 use crate::plan::images::PlannedImage;
@@ -87,7 +88,8 @@ impl RunSpec {
             (None, [only], _) => only,
             (None, ..) if plain.len() == 1 => &plain[0],
             (None, all, Some(suite)) if all.len() == description.suites.len() => suite,
-            (None, ..) => "bank",
+            (None, all, _) if all.iter().any(|name| name == "bank") => "bank",
+            (None, all, _) => plain.first().or(all.first()).map_or("bank", String::as_str),
         };
         self.setting_of(&description, workload, seed)
     }
@@ -132,7 +134,10 @@ impl RunSpec {
             custom_workload: custom.cloned(),
             suite: suite.map(|suite| suite.clone().for_one_run(pick)),
             program: self.test_program()?,
-            model: custom.and_then(|custom| custom.model.clone()),
+            model: match custom {
+                Some(custom) => custom.model.clone(),
+                None => self.model_for_stale_reads(description, workload),
+            },
             network: Conditions::default(),
             nemesis: Vec::new(),
             mixed: false,
@@ -140,7 +145,7 @@ impl RunSpec {
             whole_disk: false,
             disk_model: Default::default(),
             sequel: false,
-            skips_restarts: false,
+            skips_restarts: description.in_memory,
             lists_changed_files: false,
             bursts: Vec::new(),
             virtual_time: self.virtual_time.clone(),
@@ -158,6 +163,14 @@ impl RunSpec {
         }
         targets::secrets::hide(&mut setting);
         Ok(setting)
+    }
+
+    /// The user's consistency models go before the target's `stale-reads`.
+    fn model_for_stale_reads(&self, target: &Description, workload: &str) -> Option<String> {
+        if target.allows_stale_reads(workload) && self.consistency.is_empty() {
+            return Some(eventual::NAME.to_owned());
+        }
+        None
     }
 
     fn test_program(&self) -> Result<Option<TestProgram>, PlanError> {
@@ -208,7 +221,10 @@ impl RunSpec {
         seed: Seed,
     ) -> Result<(Vec<Request>, Option<Script>), String> {
         let (mut custom, topology) = (target.custom_faults()?, target.topology(0));
-        if let Some(script) = self.script(target)? {
+        if let Some(mut script) = self.script(target)? {
+            for entry in &mut script.entries {
+                entry.request = in_memory::fitted(entry.request.clone(), target)?;
+            }
             return Ok((script.requests(), Some(script)));
         }
         if self.fault_duration.is_some() {
@@ -217,6 +233,7 @@ impl RunSpec {
                 .for_each(|request| request.duration = None);
         }
         let mut lacking = self.excluded.clone();
+        lacking.extend(in_memory::left_out_of_mixes(target));
         lacking.retain(|family| !target.defines(family));
         let excluded = if target.has_hosts() { &target.forbidden() } else { &lacking };
         let mut in_all = custom.clone();
@@ -232,7 +249,8 @@ impl RunSpec {
                 requests.extend(swarm::draw(&in_all, excluded, seed));
             } else {
                 let request = Request::parse_in(entry, &custom, &topology);
-                requests.push(request.map_err(|problem| format!("--nemesis: {problem}"))?);
+                let request = request.map_err(|problem| format!("--nemesis: {problem}"))?;
+                requests.push(in_memory::fitted(request, target)?);
             }
         }
         Ok((requests, None))
@@ -322,7 +340,8 @@ impl RunSpec {
             plan.setting.asked.clear();
             return self.rebuilt(self.moved(plan));
         }
-        let base = self.with_skipped_ops(self.setting(seed)?)?;
+        let mut base = self.with_skipped_ops(self.setting(seed)?)?;
+        base.model = self.model.clone().or(base.model);
         let target = targets::describe(&base.target).map_err(PlanError::Options)?;
         let servers = base.topology().servers().count();
         let workload = base.workload()?;
@@ -343,7 +362,6 @@ impl RunSpec {
         let clients = self.concurrency.map(|it| it.clients(servers));
         let setting = Setting {
             consistency: self.models(&base, &target)?,
-            model: self.model.clone().or(base.model.clone()),
             network: self.network.unwrap_or_default(),
             mixed: mixed || self.allow_skips && !nemesis.is_empty(),
             sequel: self.sequel,

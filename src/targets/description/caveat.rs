@@ -95,7 +95,12 @@ impl Description {
         let text = format!("The workload {workload} checks more than the store promises.");
         let of_workload = self.weak_workloads.contains(workload);
         let of_workload = of_workload.then(|| self.with_link(&text, workload));
-        of_options.chain(of_workload).collect()
+        let mut all = Vec::from_iter(of_options.chain(of_workload));
+        if self.allows_stale_reads(workload) && setting.eventual().is_none() {
+            let text = "With `stale-reads = true`, the store promises less than this run checks.";
+            all.push(text.to_owned());
+        }
+        all
     }
 
     /// The keys that `[manual]` may have.

@@ -1,4 +1,7 @@
-//! What a store promises to survive, beyond the faults that every store must.
+//! What a store promises to survive, beyond the faults that every store must, and what a store
+//! with stale reads or without disks leaves out.
+
+use faultbench_workloads::eventual::Eventual;
 
 use super::Description;
 use crate::faults::effects::{Data, Effects, Members};
@@ -37,6 +40,34 @@ impl Survives {
 }
 
 impl Description {
+    /// The limits of `in-memory`, for reports.
+    pub(crate) const IN_MEMORY: &str = "With `in-memory = true`, the store promises to keep its data \
+        only if a minority of its nodes restart, while the others are up and connected. Disk \
+        faults and crash states do not apply.";
+
+    /// Whether `stale-reads` has a meaning for this workload.
+    pub(crate) fn can_allow_stale_reads(&self, workload: &str) -> bool {
+        Eventual::instead_of(workload).is_some() && !self.workload.contains_key(workload)
+    }
+
+    /// An entry in `promises` goes before `stale-reads`.
+    pub(crate) fn allows_stale_reads(&self, workload: &str) -> bool {
+        self.stale_reads
+            && self.can_allow_stale_reads(workload)
+            && self.promised(workload).is_none()
+    }
+
+    /// Whether the fault is one of a disk or of its files, which the nodes do not have.
+    pub(crate) fn lacks_disk_for(&self, effects: Effects) -> bool {
+        let harms_files = effects.data != Data::Nothing && effects.members == Members::Unchanged;
+        self.in_memory && (effects.needs_disk() || harms_files)
+    }
+
+    /// Whether the fault takes all data from its nodes, because they have no disks.
+    pub(crate) fn is_emptied_by(&self, effects: Effects) -> bool {
+        self.in_memory && effects.restarts()
+    }
+
     /// What the target promises if its options have these values, or else their usual ones.
     pub(crate) fn promises_with<'a>(
         &'a self,

@@ -188,8 +188,9 @@ impl Keys {
             _ => "lacked it".to_owned(),
         };
         let acknowledged = lost.ended?;
-        let summary =
-            format!("{what} was acknowledged {acknowledged}, but a read after the restart {found}");
+        let summary = format!(
+            "{what} was acknowledged {acknowledged}, but a read after the recovery {found}"
+        );
         let finding = Finding::new(
             "lost-write",
             summary,

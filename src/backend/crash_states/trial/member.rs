@@ -13,6 +13,7 @@ use crate::backend::crash_states::story::Story;
 use crate::faults::testbed::Processes;
 use crate::plan::Plan;
 use crate::runner::after_crash::{self, Earlier};
+use crate::runner::convergence::Writes;
 use crate::runner::steps::ProblemKind;
 use crate::runner::stop::stop_pair;
 use crate::runner::{RunContext, RunFacts, RunInputs, Silent};
@@ -61,6 +62,7 @@ impl Trials<'_> {
             issued: story.issued(),
             planned: self.planned,
             process: story.free_process(),
+            writes: Writes::of(story.ops()),
             groups: story.groups(),
             published: story.published(&self.of.plan.ops),
         };

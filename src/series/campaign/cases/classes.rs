@@ -96,7 +96,7 @@ impl Hit<'_> {
     }
 }
 
-fn is_for_many(choice: &NodeChoice) -> bool {
+pub(super) fn is_for_many(choice: &NodeChoice) -> bool {
     [ALL.name, MAJORITY.name].contains(&choice.name)
 }
 

@@ -10,7 +10,9 @@ use faultbench_workloads::key_value;
 use crate::faults::choice::{ALL, LEADER, ONE};
 use crate::faults::places::Places;
 use crate::faults::request::Request;
-use crate::faults::{CLOCK, CLOCK_JUMP, DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, Scope};
+use crate::faults::{
+    CLOCK, CLOCK_JUMP, DELAY, KILL, PARTITION, PAUSE, POWER, POWER_CLEAN, RESTART, Scope,
+};
 use crate::plan::script::Entry;
 use crate::series::campaign::Strategy;
 use crate::targets::description::{Choices, Description};
@@ -335,6 +337,10 @@ fn single_faults(target: &Description) -> Vec<SingleFault> {
     };
     if target.nodes.max > 1 {
         usual.push(Request::of(&KILL).on(&ALL));
+    }
+    // No sequence restarts such nodes.
+    if target.in_memory && target.role.is_empty() {
+        usual.push(Request::of(&RESTART).on(&ONE));
     }
     let fault = |name, request| SingleFault {
         name,

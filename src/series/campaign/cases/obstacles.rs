@@ -1,8 +1,10 @@
 //! Finds the classes of fault that this host or target cannot have, and says why.
 
-use super::classes::{Class, Kind, known};
+use super::classes::{Class, Kind, is_for_many, known};
+use super::matrix::SingleFault;
 use super::space::Space;
 use crate::backend::check_faults;
+use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
 use crate::faults::{POWER, families};
@@ -10,17 +12,33 @@ use crate::plan::script::{Entry, Script};
 use crate::series::spec::RunSpec;
 
 const TRIAL_MS: u64 = 10_000;
+const IN_MEMORY: &str = "the store keeps its data only in memory";
 const NOT_HERE: &str = "it cannot be injected here; see `faultbench doctor`";
 
 impl Space {
     /// Power cuts are excluded where there are no virtual disks.
     pub(crate) fn has_disks(&self) -> bool {
-        !self.excluded.contains(&POWER.name)
+        !self.excluded.contains(&POWER.name) && !self.target.in_memory
+    }
+
+    /// Whether the nodes have no disks, and the fault needs one or may leave no copy of the data.
+    fn exceeds_memory(&self, request: &Request) -> bool {
+        let (target, effects) = (&self.target, request.effects());
+        let topology = target.topology(self.sizes()[0]);
+        let hits_all = match request.places() {
+            Some(Places::Choice(choice, _)) if is_for_many(choice) => true,
+            Some(Places::Choice(_, Some(role))) => {
+                topology.only(role).unwrap_or_default().size() == 1
+            }
+            _ => topology.size() == 1 || effects.is_upgrade(),
+        };
+        !target.defines(request.family())
+            && (target.lacks_disk_for(effects) || target.is_emptied_by(effects) && hits_all)
     }
 
     /// Call this once [`Space::excluded`] is known.
     pub fn find_obstacles(&mut self) {
-        if !self.has_disks() {
+        if !self.has_disks() && !self.target.in_memory {
             let of_disks = families().filter(|it| Request::of(it).effects().needs_disk());
             let built_in = of_disks
                 .map(|it| it.name)
@@ -33,6 +51,7 @@ impl Space {
                 Vec::from_iter(class.kinds.iter().map(|it| self.try_kind(class, it).err()));
             let obstacle = match class.name {
                 known::LOAD => None,
+                START_UP if self.target.in_memory => Some(IN_MEMORY.to_owned()),
                 START_UP if !self.has_disks() => Some(NOT_HERE.to_owned()),
                 START_UP => (self.target.has_several_processes_on_a_node())
                     .then(|| "a node has several processes".to_owned()),
@@ -50,12 +69,32 @@ impl Space {
             let is_refused_here =
                 class.kinds.iter().any(is_refused) || class.name == START_UP && !self.has_disks();
             let class = &mut self.classes[id];
-            class.is_refused_here = is_refused_here;
+            class.is_refused_here = is_refused_here && obstacle.as_deref() != Some(IN_MEMORY);
             for (kind, problem) in class.kinds.iter_mut().zip(problems) {
                 kind.is_possible = problem.is_none() && obstacle.is_none();
             }
             class.obstacle = obstacle;
         }
+    }
+
+    /// Leaves a store without disks only the single faults that it promises to survive.
+    pub(in crate::series::campaign) fn fit_to_memory(&mut self) {
+        let fitting = |faults: &[SingleFault]| {
+            let mut faults = faults.to_vec();
+            faults.retain(|fault| !self.exceeds_memory(&fault.entry.request));
+            faults
+        };
+        let matrix = &self.matrix;
+        let all = [
+            &matrix.faults,
+            &matrix.control_faults,
+            &matrix.key_value_faults,
+        ];
+        [
+            self.matrix.faults,
+            self.matrix.control_faults,
+            self.matrix.key_value_faults,
+        ] = all.map(|faults| fitting(faults));
     }
 
     fn size_for(&self, kind: &Kind) -> Option<usize> {
@@ -65,6 +104,9 @@ impl Space {
 
     /// Makes a plan with one such fault.
     fn try_kind(&self, class: &Class, kind: &Kind) -> Result<(), String> {
+        if self.exceeds_memory(&kind.request) {
+            return Err(IN_MEMORY.to_owned());
+        }
         if self.excluded.contains(&kind.request.family()) {
             return Err(match self.target.has_hosts() {
                 true => "the target file does not `allow` it".to_owned(),

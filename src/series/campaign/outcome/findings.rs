@@ -20,6 +20,7 @@ use crate::verdict::explanation::Explanation;
 use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::weaker::Weaker;
 use crate::verdict::{Exit, Symptom};
 pub(crate) use group::Group;
 use message::Message;
@@ -40,6 +41,8 @@ pub(crate) struct Account {
     pub has_smallest_plan: bool,
     /// One for each symptom, if its workload has a grammar.
     pub of_grammar: Vec<Failed>,
+    /// What its violation leaves standing, unless it has options of the campaign's choice.
+    pub weaker: Option<Weaker>,
 }
 
 impl Account {

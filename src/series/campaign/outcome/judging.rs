@@ -155,6 +155,7 @@ impl Campaign {
         self.judge();
         self.learn_from_smallest_plans();
         self.judge();
+        self.note_weaker_promises();
         if self.judgement.gaps.contains(&Gap::Unchecked) {
             let note = "A known failure has ended every run with its fault before the data was \
                         read, so it could hide lost writes. Fix it, or name only other faults in \

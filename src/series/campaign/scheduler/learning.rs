@@ -16,6 +16,7 @@ use crate::series::record::{Record, record_of};
 use crate::series::unplanned::Unplanned;
 use crate::text::json;
 use crate::verdict::results::Results;
+use crate::verdict::weaker::Weaker;
 use crate::verdict::{Exit, Symptom};
 
 /// A journal has a key group's requests up to this size. The run's page has the others.
@@ -166,6 +167,10 @@ impl Search<'_> {
                 faults: combination.fault.clone(),
                 names: names_in(results),
                 of_grammar: results.map(Failed::all_of).unwrap_or_default(),
+                weaker: match combination.setting {
+                    None => results.and_then(Weaker::of),
+                    Some(_) => None,
+                },
                 during: combination.during.clone(),
                 texts: evidence
                     .facts

@@ -45,9 +45,15 @@ impl<'s> Search<'s> {
         attempt.map(|it| self.around_findings(it))
     }
 
-    /// Leaves out some of the operations that have failed, in the options of the run.
-    fn around_findings(&self, mut attempt: Attempt) -> Attempt {
+    /// Leaves out some of the operations that have failed, and what fails without any fault, in the
+    /// options of the run.
+    pub(super) fn around_findings(&self, mut attempt: Attempt) -> Attempt {
         let campaign = &*self.of.campaign;
+        if campaign.combinations[attempt.at].strategy != Strategy::Control
+            && let Some(spec) = campaign.weakened(&attempt.case.spec, &self.of.space.target)
+        {
+            attempt.case = Case::new(attempt.case.name, spec.spelled(), &[attempt.seed]);
+        }
         let workload = &campaign.combinations[attempt.at].workload;
         let skipped = campaign.operations_to_skip(workload, self.next_seed() + attempt.at as u64);
         if !skipped.is_empty() {
@@ -187,8 +193,8 @@ impl<'s> Search<'s> {
         let mut all = campaign.tolerance.untested(classes);
         for fault in campaign.required.iter().rev() {
             let class = classes.of_family(fault);
-            if all.contains(&class) || campaign.judgement.gaps.contains(&Gap::NeverInjected(fault))
-            {
+            let is_due = campaign.judgement.gaps.contains(&Gap::NeverInjected(fault));
+            if all.contains(&class) || is_due && classes[class].is_drawn() {
                 all.retain(|it| *it != class);
                 all.insert(0, class);
             }

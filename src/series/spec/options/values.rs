@@ -16,6 +16,9 @@ use crate::plan::images::Ids;
 use crate::series::spec::Concurrency;
 use crate::text::names;
 
+/// The workload of the built-in targets that have a grammar.
+const API: &str = "api";
+
 /// Offers built-in names in help and completions, but lets `parse` accept other values too.
 #[derive(Clone)]
 pub struct OpenList<P> {
@@ -52,7 +55,8 @@ pub fn tidied(typed: &str, known: &[PossibleValue], is_list: bool) -> String {
 }
 
 pub fn workloads() -> Vec<PossibleValue> {
-    WORKLOADS.iter().map(|it| it.name.into()).collect()
+    let built_in = WORKLOADS.iter().map(|it| it.name);
+    [API].into_iter().chain(built_in).map(Into::into).collect()
 }
 
 pub fn models() -> Vec<PossibleValue> {

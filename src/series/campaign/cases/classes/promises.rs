@@ -36,6 +36,7 @@ pub fn apply(
     let mut classes = Vec::new();
     for class in all
         .into_iter()
+        .flat_map(|class| apart_if_emptied(class, target))
         .flat_map(|it| apart(it, |kind| target.disclaims(kind.request.family())))
         .flat_map(|it| {
             apart(it, |kind| {
@@ -73,6 +74,7 @@ pub fn apply(
         let faults = with_included(class);
         class.spares_data =
             !class.effects.can_harm_data() && !faults.iter().any(|it| target.may_fail_under(it));
+        class.spares_data &= !(target.in_memory && class.effects.restart.is_some());
         if class.spares_data && !class.is_promised {
             class.caveat = faults.iter().find_map(|it| target.caveat_on_answers(it));
         }
@@ -102,6 +104,18 @@ fn caveat_on_answers(class: &Class, target: &Description, named: &Survives) -> O
     let caveat = |kind: &Kind| target.caveat_on_answers(kind.request.family());
     let first = class.kinds.iter().find_map(caveat);
     first.filter(|_| class.is_promised && !class.is_named_by(named) && class.only.is_none())
+}
+
+/// A node without a disk gets its data back only from peers that are up and connected. So its
+/// restarts run by themselves, and the pauses become a class of their own.
+fn apart_if_emptied(class: Class, target: &Description) -> Vec<Class> {
+    if class.name != known::KILL || !target.in_memory {
+        return vec![class];
+    }
+    let mut classes = apart(class, |kind| !kind.request.effects().restarts());
+    classes[0].title = "kill or restart of one node".to_owned();
+    classes[0].is_mixed = false;
+    classes
 }
 
 /// Gives each excused kind a class of its own, unless all are excused. In a class of several

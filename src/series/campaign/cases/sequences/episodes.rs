@@ -96,6 +96,7 @@ impl Stage<'_> {
             let name = if it.is_partition() { known::PARTITION } else { known::KILL };
             let id = self.space.classes.named(name);
             self.space.classes[id].is_promised
+                && !self.space.target.is_emptied_by(it.effects())
                 && self.kinds(id).iter().any(|kind| kind.request == *it)
                 && (it.is_partition() || kind.request.places().is_none())
                 && self.lessons.may_help(self.space, id, self.main)

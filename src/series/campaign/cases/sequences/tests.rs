@@ -38,6 +38,29 @@ pub fn drafts(space: &Space, count: usize) -> Vec<Draft> {
     picked(space, &lessons(space)).take(count).collect()
 }
 
+#[test]
+fn no_sequence_restarts_a_node_without_a_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("t.toml");
+    let text = "nodes = 3
+        in-memory = true
+        workloads = ['register']
+        client.command = ['client']
+        process = [{ command = ['store'] }]";
+    std::fs::write(&file, text).unwrap();
+    let space = Space::of_options(&["--target", file.to_str().unwrap()], &[]);
+    let entries = drafts(&space, 200)
+        .into_iter()
+        .flat_map(|draft| draft.schedule.entries);
+    let effects = Vec::from_iter(entries.map(|entry| entry.request.effects()));
+    assert!(effects.len() > 200 && effects.iter().any(|effects| effects.is_partition()));
+    assert!(
+        effects
+            .iter()
+            .all(|effects| !effects.restarts() && !effects.needs_disk())
+    );
+}
+
 fn with_upgrades() -> Space {
     let newer = std::env::current_exe().unwrap();
     Space::of_options(
