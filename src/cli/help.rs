@@ -70,7 +70,7 @@ const COMMON: [(&str, &str); 12] = [
 const SHORT_EXAMPLES_MAX: usize = 3;
 
 /// The headings for the options of the commands that run plans.
-const OPTIONS: [(&str, &str); 8] = [
+const OPTIONS: [(&str, &str); 9] = [
     (
         "Workload",
         "workload concurrency rate burst skip-ops op-timeout plan key-count max-txn-length \
@@ -79,7 +79,7 @@ const OPTIONS: [(&str, &str); 8] = [
     (
         "System under test",
         "target compose with reads binary upgrade-to reference bug nodes node-count bin topology \
-         recovery-deadline",
+         recovery-deadline image ids",
     ),
     (
         "Verdict",
@@ -93,10 +93,10 @@ const OPTIONS: [(&str, &str); 8] = [
         "Runs",
         "time-limit seed runs seeds until-fails shrink no-shrink only survives twice jobs shard resume list unjudged brief",
     ),
+    ("Where to run", "virtual kernel-seed real-time network-mode"),
     (
-        "Where to run",
-        "virtual kernel-seed real-time network-mode on print workers cpus memory deadline \
-         worker-image worker-user sbatch privileged claim image ids",
+        "Slurm and Kubernetes",
+        "on print workers cpus memory deadline worker-image worker-user sbatch privileged claim",
     ),
     (
         "Look inside a virtual run",

@@ -49,6 +49,16 @@ const SET: &[(&str, &str, &str)] = &[
     ("FAULTBENCH_RUN FAULTBENCH_NODE_PROCESS", "the processes of a run", "internal: these identify the processes on a machine without namespaces"),
 ];
 
+/// The first groups of the shared options.
+const HEADINGS: [&str; 6] = [
+    "System under test",
+    "Workload",
+    "Faults",
+    "Verdict",
+    "Runs",
+    "Output",
+];
+
 fn update_rest(page: &str, generated: &str) {
     let marker = "<!-- tests/tidy/reference.rs generates the rest -->\n";
     let text = read(page);
@@ -93,76 +103,140 @@ fn link(command: &str) -> String {
     format!("[`{command}`](#{})", command.replace(' ', "-"))
 }
 
-fn row(arg: &Arg) -> String {
+/// `None` unless the help lists them.
+fn values(arg: &Arg) -> Option<String> {
+    let mut values = arg.get_possible_values();
+    values.retain(|it| !it.is_hide_set());
+    if !arg.get_action().takes_values() || values.is_empty() || arg.is_hide_possible_values_set() {
+        return None;
+    }
+    let values = values.iter().map(|it| match it.get_help() {
+        None => code([it.get_name()]),
+        help => format!("`{}` ({})", it.get_name(), markdown(help)),
+    });
+    Some(Vec::from_iter(values).join(", "))
+}
+
+/// `shared` is the shared option of the same name, whose values are not listed again.
+fn row(arg: &Arg, shared: Option<&Arg>) -> String {
     let short = arg.get_long().and(arg.get_short());
     let names = short.map(|it| format!("-{it}")).into_iter();
     let help = markdown(arg.get_long_help().or(arg.get_help()));
     let mut text = format!("{}.", help.trim_end().trim_end_matches('.'));
-    if arg.get_action().takes_values() {
-        let mut values = arg.get_possible_values();
-        values.retain(|it| !it.is_hide_set());
-        if !values.is_empty() && !arg.is_hide_possible_values_set() {
-            let values = values.iter().map(|it| match it.get_help() {
-                None => code([it.get_name()]),
-                help => format!("`{}` ({})", it.get_name(), markdown(help)),
-            });
-            text += &format!(" Values: {}.", Vec::from_iter(values).join(", "));
-        }
-        let defaults = arg.get_default_values();
-        if !defaults.is_empty() && !arg.is_hide_default_value_set() {
-            let defaults = code(defaults.iter().map(|it| it.to_string_lossy()));
-            text += &format!(" Default: {defaults}.");
-        }
+    match values(arg) {
+        own @ Some(_) if own == shared.and_then(values) => text += " Values: as shared.",
+        Some(values) => text += &format!(" Values: {values}."),
+        None => {}
+    }
+    let defaults = arg.get_default_values();
+    if arg.get_action().takes_values() && !defaults.is_empty() && !arg.is_hide_default_value_set() {
+        let defaults = code(defaults.iter().map(|it| it.to_string_lossy()));
+        text += &format!(" Default: {defaults}.");
     }
     let text = Vec::from_iter(text.split_whitespace()).join(" ");
     let cells = [code(names.chain([arg.to_string()])), text];
     cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
 }
 
-/// `described` maps each option's row to the first command that has it. Later commands link there.
-fn section(name: &str, mut command: Command, described: &mut BTreeMap<String, String>) -> String {
-    let about = markdown(command.get_long_about().or(command.get_about()));
-    let usage = command.render_usage();
-    let examples = command.get_after_long_help().or(command.get_after_help());
-    let examples = examples.map(ToString::to_string).unwrap_or_default();
-    let synopsis = format!("{usage}\n\n{}", examples.replace(&Exit::help(), ""));
-    let mut text = format!(
-        "\n## {name}\n\n{about}\n\n```text\n{}\n```\n",
-        synopsis.trim_end()
-    );
-    let (mut rows, mut shared) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
-    let is_listed = |arg: &&Arg| !arg.is_hide_set() && arg.get_long() != Some("help");
-    for arg in command.get_arguments().filter(is_listed) {
-        let first = described.entry(row(arg)).or_insert(name.to_owned());
-        match arg.get_long() {
-            Some(long) if first.as_str() != name => {
-                shared
-                    .entry(first.clone())
-                    .or_default()
-                    .push(format!("--{long}"));
-            }
-            _ => rows.push(row(arg)),
+fn listed(command: &Command) -> impl Iterator<Item = &Arg> {
+    let args = command.get_arguments();
+    args.filter(|arg| !arg.is_hide_set() && arg.get_long() != Some("help"))
+}
+
+fn name_of(arg: &Arg) -> String {
+    let flag = arg.get_long().map(|long| format!("--{long}"));
+    flag.unwrap_or_else(|| arg.to_string())
+}
+
+/// For each name, the first form of an argument that several commands have.
+fn shared(commands: &[(String, Command)]) -> Vec<&Arg> {
+    let all = Vec::from_iter(commands.iter().flat_map(|(_, command)| listed(command)));
+    let rows = Vec::from_iter(all.iter().map(|arg| row(arg, None)));
+    let mut names = BTreeSet::new();
+    let is_shared = |arg: &&Arg| {
+        let own = row(arg, None);
+        rows.iter().filter(|other| **other == own).count() > 1 && names.insert(name_of(arg))
+    };
+    all.into_iter().filter(is_shared).collect()
+}
+
+fn shared_section(shared: &[&Arg]) -> String {
+    let mut groups = BTreeMap::<&str, Vec<String>>::new();
+    for arg in shared {
+        let heading = arg.get_help_heading().unwrap_or("Others");
+        groups.entry(heading).or_default().push(row(arg, None));
+    }
+    let mut groups = Vec::from_iter(groups);
+    let position = |heading| HEADINGS.iter().position(|known| *known == heading);
+    groups.sort_by_key(|(heading, _)| position(*heading).unwrap_or(HEADINGS.len()));
+    let tables = groups
+        .into_iter()
+        .map(|(heading, rows)| format!("\n### {heading}\n\n{}", table("argument | meaning", rows)));
+    format!("\n## Shared options\n{}", String::from_iter(tables))
+}
+
+/// What the command's long help says about its exit codes, unless they are the usual ones.
+fn exit_codes(command: &Command) -> Vec<String> {
+    let after = command.get_after_long_help().or(command.get_after_help());
+    let texts = [command.get_long_about(), after].into_iter().flatten();
+    let text = Vec::from_iter(texts.map(ToString::to_string)).join("\n\n");
+    let text = text.replace(&Exit::help(), "");
+    let tells = |part: &&str| {
+        ["xit code", "Exits with"]
+            .iter()
+            .any(|words| part.contains(words))
+    };
+    let paragraph = |part: &str| {
+        let is_list = part.starts_with("Exit codes:\n");
+        let lines = Vec::from_iter(
+            part.lines()
+                .map(|line| Vec::from_iter(line.split_whitespace()).join(" ")),
+        );
+        markdown(Some(
+            lines
+                .join(if is_list { "\n- " } else { " " })
+                .replacen(":\n", ":\n\n", 1),
+        ))
+    };
+    text.split("\n\n").filter(tells).map(paragraph).collect()
+}
+
+fn section(name: &str, command: &Command, shared: &[&Arg]) -> String {
+    let usage = command.clone().render_usage().to_string();
+    let usage = usage.trim_start_matches("Usage:").lines().map(str::trim);
+    let about = markdown(command.get_about());
+    let mut text = format!("\n## {name}\n\n{about}: {}.\n", code(usage));
+    let (mut rows, mut common) = (Vec::new(), Vec::new());
+    for arg in listed(command) {
+        let namesake = shared
+            .iter()
+            .copied()
+            .find(|other| name_of(other) == name_of(arg));
+        if namesake.is_some_and(|other| row(other, None) == row(arg, None)) {
+            common.push(name_of(arg));
+        } else {
+            rows.push(row(arg, namesake));
         }
     }
     if !rows.is_empty() {
         text += &format!("\n{}", table("argument | meaning", rows));
     }
-    for (first, options) in shared {
-        text += &format!("\nShared with {}: {}.\n", link(&first), code(options));
+    if !common.is_empty() {
+        text += &format!("\n[Shared](#shared-options): {}.\n", code(common));
     }
+    text.extend(exit_codes(command).iter().map(|part| format!("\n{part}\n")));
     text
 }
 
 #[test]
 fn the_page_on_commands_is_up_to_date() {
     let commands = commands();
-    let rows = commands
-        .iter()
-        .map(|(name, command)| format!("{} | {}", link(name), markdown(command.get_about())));
-    let mut text = table("command | purpose", rows);
-    let mut described = BTreeMap::new();
-    for (name, command) in commands {
-        text += &section(&name, command, &mut described);
+    let shared = shared(&commands);
+    let top = commands.iter().filter(|(name, _)| !name.contains(' '));
+    let mut text = Vec::from_iter(top.map(|(name, _)| link(name))).join(", ") + "\n";
+    text += &shared_section(&shared);
+    for (name, command) in &commands {
+        text += &section(name, command, &shared);
     }
     update_rest("reference/commands.md", &text);
 }
