@@ -1,4 +1,6 @@
 //! A YAML document as a tree with line numbers. Aliases and merge keys are expanded.
+//!
+//! Unlike in Compose, an unquoted date stays as it is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
