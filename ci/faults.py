@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Injects each kind of fault into real clusters and regenerates docs/reference/platforms.md.
+"""Injects each kind of fault into real clusters and regenerates the table in benches/methods.md.
 
     ci/faults.py [--faultbench PROGRAM] [--store DIR]
 
@@ -114,7 +114,7 @@ def write_matrix(runs, setups):
     rows += [[", ".join(names), *cells] for cells, names in groups.items()]
     lines = ["| " + " | ".join(row) + " |\n" for row in rows]
     lines.insert(1, "|---" * len(rows[0]) + "|\n")
-    page = ROOT / "docs/reference/platforms.md"
+    page = ROOT / "benches/methods.md"
     marker = "<!-- ci/faults.py generates the rest -->\n"
     legend = f"Each cell has one mark per run, in this order: {', '.join(setups)}.\n\n"
     page.write_text(page.read_text().split(marker)[0] + marker + legend + "".join(lines))
