@@ -1,5 +1,8 @@
 //! Finds out whether this machine has failed the nodes of a run. The evidence comes from the
 //! kernel. What a store prints is never enough, and no injected fault leaves such evidence.
+//!
+//! The host's disk counts as full if the run's directory has less room than `FULL`, within the
+//! user's quota. If the store complains about space and has no virtual disk, `LOW` is the limit.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};

@@ -1,5 +1,8 @@
 //! Crash states: a power cut at every point of the load. The fault leaves the load alone. The disk
 //! is recorded, and afterwards the local backend recovers the store on each state.
+//!
+//! Elections are slow, so in a cluster the node first starts alone on many states. The whole
+//! cluster then starts on those on which the node did badly, and on the first of some kinds.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -29,7 +29,8 @@ pub enum Failure {
     Io,
     /// An operation that needs space fails with `ENOSPC`, and has no effect.
     NoSpace,
-    /// A write takes only the first half of its data, and says so.
+    /// A write takes only the first half of its data, and says so. With `O_DIRECT`, that is
+    /// rounded up to whole sectors.
     ShortWrite,
     /// A file's sync fails with `EIO`, and its dirty pages count as clean, as in Linux.
     DropPages,

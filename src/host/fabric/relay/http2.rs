@@ -3,6 +3,11 @@
 //! An ordinary proxy would answer pings and choose settings by itself, and so hide a paused node
 //! from its callers. Here these still go from end to end. The relay takes over only what the
 //! streams of a connection share: header compression, the order of stream ids, and flow control.
+//!
+//! It therefore sends headers uncompressed, and renumbers streams after a late request. It turns
+//! off server push, and leaves out padding, priorities and a stream's extension frames. While a
+//! trigger waits for a gRPC response, that response's headers briefly wait for its first message.
+//! A malformed frame, or too large a block of headers, resets the connection.
 
 mod connection;
 mod frame;
