@@ -328,7 +328,8 @@ impl Selection {
     }
 
     /// Whether to try faults on requests. Nodes that are all alike get them only on demand,
-    /// unless they speak gRPC, in which they probably call each other too.
+    /// unless they speak gRPC, in which they probably call each other too. So do nodes without
+    /// disks, because such runs have many kills.
     fn fit_requests(&self, space: &mut Space) -> Result<bool, RunError> {
         let is_asked = self.strategies.contains(&Strategy::Requests);
         let is_grpc = matches!(space.target.client, ClientKind::Grpc(_));
@@ -336,7 +337,8 @@ impl Selection {
         let obstacle = &mut space.classes[id].obstacle;
         if space.target.defines(REQUEST.name) {
             *obstacle = Some("the target file has its own fault named `request`".to_owned());
-        } else if space.target.role.is_empty() && !is_grpc && !is_asked {
+        } else if (space.target.role.is_empty() && !is_grpc || space.target.in_memory) && !is_asked
+        {
             obstacle.get_or_insert_with(|| "pass --only requests".to_owned());
         }
         match obstacle {

@@ -44,7 +44,7 @@ fn check(calls: &str) -> Report {
 fn each_history_gets_its_verdict() {
     for (calls, expected) in [
         ("w1 r w2 r1 r2 r1 R2 R2", "valid"),
-        ("i1 w2 r1 R1 R1", "valid"),
+        ("y:w3 i1 w2 r1 R1 R1 y:R3", "valid"),
         // The write may take effect between the final reads.
         ("w1 i2 r1 R1 R2", "valid"),
         ("w1 i2 r1 R1 R1 r2 R2 R2", "valid"),

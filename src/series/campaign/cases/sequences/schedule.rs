@@ -276,7 +276,10 @@ impl<'a> Schedule<'a> {
         self.overlap(scene, began_ms, lasts_ms, None);
         self.at_ms += lasts_ms;
         scene.states = scene.states.after(Step::Wait);
-        let request = match strike.effects.follow_up {
+        let mut follow_up = strike.effects.follow_up;
+        // A node without a disk has no files to read again.
+        follow_up.take_if(|next| *next == FollowUp::Restart && self.space.target.in_memory);
+        let request = match follow_up {
             Some(FollowUp::PowerCut) => {
                 self.at_ms -= (5 * STEP_MS).min(lasts_ms / 2);
                 Request::of(&POWER).in_mode(&POWER_CLEAN)
