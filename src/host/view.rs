@@ -144,13 +144,32 @@ impl HostsFile {
         if !super::sandbox::has_own_mounts() {
             return Err(io::Error::other("the run has no mount namespace"));
         }
-        let own = fs::read_to_string(HOSTS)?;
-        let own = own
-            .lines()
-            .filter(|line| !line.trim_start().starts_with("::1"));
-        fs::write(file, format!("{lines}{}\n", Vec::from_iter(own).join("\n")))?;
+        fs::write(file, merged(lines, &fs::read_to_string(HOSTS)?))?;
         bind(file, Path::new(HOSTS)).map(|()| HostsFile(()))
     }
+}
+
+/// A name of `lines` loses its entries in `host`, or a caller would try each of its addresses.
+fn merged(lines: &str, host: &str) -> String {
+    let taken = Vec::from_iter(
+        lines
+            .lines()
+            .flat_map(|line| line.split_whitespace().skip(1)),
+    );
+    let mut text = lines.to_owned();
+    for line in host.lines() {
+        let mut words = line
+            .split('#')
+            .next()
+            .unwrap_or_default()
+            .split_whitespace();
+        let address = words.next().unwrap_or_default();
+        let names = Vec::from_iter(words.filter(|name| !taken.contains(name)));
+        if !names.is_empty() {
+            text += &format!("{address}\t{}\n", names.join(" "));
+        }
+    }
+    text
 }
 
 impl Drop for HostsFile {
@@ -158,5 +177,17 @@ impl Drop for HostsFile {
         if let Err(error) = umount2(HOSTS, MntFlags::MNT_DETACH) {
             tracing::warn!("cannot unmount {HOSTS}: {error}");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_given_name_has_one_address() {
+        let lines = "127.0.0.1\tlocalhost\n10.77.0.1\tkv1\n";
+        let host = "# Hosts\n127.0.0.1 localhost kv1 mine\n::1 localhost\n";
+        assert_eq!(merged(lines, host), format!("{lines}127.0.0.1\tmine\n"));
     }
 }

@@ -60,7 +60,7 @@ impl Cluster {
         }
     }
 
-    /// A node without a disk joins again. Only n1 does not, because it would found a second cluster.
+    /// A node without a disk joins again, except n1, which would found a second cluster.
     pub(super) fn forget_first_start(&self, node: NodeId) {
         let mut state = self.members[node.0].lock();
         state.initialised.clear();

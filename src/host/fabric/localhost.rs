@@ -1,6 +1,6 @@
 //! Lets the nodes and the clients share `localhost`, although each has its own network.
 //!
-//! Each namespace sends its loopback traffic to the switch. The switch asks the kernel which node
+//! Each namespace sends all its local traffic to the switch. The switch asks the kernel which node
 //! listens at the destination, and gives the packet the true addresses of its two ends. It then
 //! travels over their link like any other, and gets its loopback addresses back on arrival:
 //!

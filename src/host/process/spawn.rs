@@ -132,10 +132,7 @@ impl<'a> Spawn<'a> {
         inside: Option<&Inside>,
         has_terminal: bool,
     ) -> Result<Process, ProcessError> {
-        let cannot_start = |error| ProcessError::Start {
-            program: self.program.clone(),
-            error,
-        };
+        let cannot_start = |error| self.cannot_start(error);
         let tree = Tree::new()?;
         if inside.is_some() && tree.mark().is_some() {
             let problem = io::Error::other("a container needs namespaces");
@@ -155,10 +152,7 @@ impl<'a> Spawn<'a> {
         let host_name = self.view.host_name.clone();
         let prepare = move || {
             prepare(network, &entry, has_terminal)?;
-            // Without a namespace of its own, the process would rename the host.
-            if let (Some(name), Entry::Namespace(_)) = (&host_name, &entry) {
-                nix::unistd::sethostname(name)?;
-            }
+            set_host_name(host_name.as_deref(), &entry)?;
             steps.as_ref().map_or(Ok(()), Steps::while_privileged)?;
             user.as_ref().map_or(Ok(()), User::enter)?;
             installer.as_ref().map_or(Ok(()), Installer::install)?;
@@ -201,6 +195,11 @@ impl<'a> Spawn<'a> {
         started
             .inspect_err(shortage::note_failed_start)
             .map_err(cannot_start)
+    }
+
+    fn cannot_start(&self, error: io::Error) -> ProcessError {
+        let program = self.program.clone();
+        ProcessError::Start { program, error }
     }
 
     fn interceptors(&self, inside: Option<&Inside>) -> Interceptors {
@@ -296,6 +295,14 @@ fn prepare(network: Option<RawFd>, tree: &Entry, has_terminal: bool) -> io::Resu
             }
         }
         close_inherited()
+    }
+}
+
+/// Does nothing without a namespace, where it would rename the host.
+fn set_host_name(name: Option<&str>, tree: &Entry) -> io::Result<()> {
+    match (name, tree) {
+        (Some(name), Entry::Namespace(_)) => Ok(nix::unistd::sethostname(name)?),
+        _ => Ok(()),
     }
 }
 

@@ -48,7 +48,7 @@ def call(key: str, value: str) -> str:
                 save(f"key-{key}", value)
             return load(f"key-{key}")
     host, port = first.split(":")
-    with socket.create_connection((host, int(port) + 1000), timeout=0.5) as peer:
+    with socket.create_connection((host, int(port) + 1000), timeout=0.3) as peer:
         peer.sendall(f"{key} {value}\n".encode())
         answer = peer.makefile().readline()
     if not answer:
