@@ -186,7 +186,8 @@ impl Cluster {
         let mut elsewhere_since = None;
         while let Err(mut not_yet) = self.serves(node, process, &mut within).await {
             let is_first = self.started_in().is_zero() && !self.members[node.0].lock().has_joined;
-            if is_first && deadline.elapsed() >= ELSEWHERE_FOR && self.listens_elsewhere(node) {
+            let is_late = is_first && deadline.elapsed() >= ELSEWHERE_FOR;
+            if is_late && self.listens_elsewhere(node, process) {
                 let since = elsewhere_since.get_or_insert_with(Instant::now);
                 not_yet.hopeless |= since.elapsed() >= ELSEWHERE_FOR;
             } else {

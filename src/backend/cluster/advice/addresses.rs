@@ -7,6 +7,7 @@ use toml::Value;
 
 use super::super::Cluster;
 use super::Advice;
+use crate::targets::description::Probe;
 use crate::targets::description::named_ports::{addresses_in, client_ports};
 use crate::topology::node::NodeId;
 
@@ -67,9 +68,11 @@ impl Cluster {
     }
 
     /// Whether the node has opened its client port, but where the target file does not say.
-    pub(in super::super) fn listens_elsewhere(&self, node: NodeId) -> bool {
+    pub(in super::super) fn listens_elsewhere(&self, node: NodeId, process: usize) -> bool {
         let description = &self.target.description;
-        if !self.takes_advice() {
+        // Any other probe may be waiting for something else.
+        let probe = &description.processes(node)[process].ready;
+        if !self.takes_advice() || !matches!(probe, Some(Probe::Tcp(_) | Probe::Http(_))) {
             return false;
         }
         self.listening().get(node.0).is_some_and(|own| {
