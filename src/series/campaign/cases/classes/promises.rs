@@ -72,14 +72,18 @@ pub fn apply(
     for class in &mut classes {
         class.caveat = caveat_on_answers(class, target, &whole_under(class.setting.as_ref()));
         let faults = with_included(class);
-        class.spares_data =
-            !class.effects.can_harm_data() && !faults.iter().any(|it| target.may_fail_under(it));
-        class.spares_data &= !(target.in_memory && class.effects.restart.is_some());
+        class.spares_data = spares_data(class, &faults, target);
         if class.spares_data && !class.is_promised {
             class.caveat = faults.iter().find_map(|it| target.caveat_on_answers(it));
         }
     }
     classes
+}
+
+fn spares_data(class: &Class, faults: &[&str], target: &Description) -> bool {
+    let may_empty_a_node = target.in_memory && class.effects.restart.is_some();
+    let may_fail = faults.iter().any(|it| target.may_fail_under(it));
+    !(class.effects.can_harm_data() || may_empty_a_node || may_fail)
 }
 
 /// What is promised with the usual settings, of which one may be replaced.
