@@ -6,6 +6,7 @@
 pub mod access;
 mod admin;
 mod built_in_client;
+mod clients;
 pub mod compose;
 pub mod description;
 pub(crate) mod draft;
@@ -18,7 +19,7 @@ pub mod grammars;
 mod grpc;
 pub mod http;
 mod http_kv;
-mod json_calls;
+pub(crate) mod json_calls;
 mod lease;
 pub mod library;
 pub mod location;
@@ -30,21 +31,25 @@ mod outcomes;
 pub mod place;
 pub(crate) mod programs;
 mod rabbitmq;
+pub(crate) mod reading;
 pub mod ready;
 mod redis;
 mod responses;
+mod routing;
 pub(crate) mod secrets;
+mod session;
 pub mod sql;
 pub(crate) mod start_modes;
 mod status;
 mod stdio;
+pub(crate) mod survey;
 mod table;
 mod tarantool;
 pub mod template;
+pub(crate) mod text;
 pub mod version;
 mod zookeeper;
 
-use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -54,21 +59,17 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub use faultbench_checkers::history::json;
-use faultbench_workloads::{Call, Outcome};
 use parking_lot::Mutex;
 
 pub use crate::compat::targets::*;
 use crate::plan::Setting;
-use crate::runner::client::Client;
 use crate::text::names;
 use crate::text::secret;
 use crate::topology::node::NodeId;
 use description::{ClientKind, ClientPlacement, Description};
 pub use driver::Driver;
-use location::ClientLocation;
 use place::Place;
 pub use programs::assume_found;
-use sql::client::SqlClient;
 pub use status::{NodeStatus, newest_leader, one_leads, one_leads_in};
 pub use table::{TARGETS, TargetKind};
 use template::Template;
@@ -119,6 +120,7 @@ pub struct Target {
     /// The client configuration error that `prepare` found, if any.
     client_error: OnceLock<String>,
     grpc_schema: grpc::SharedSchema,
+    shared: clients::Shared,
 }
 
 /// Loads the description of a built-in target by name, or of a target file by path.
@@ -255,6 +257,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     let run: u64 = if setting.virtual_time.is_some() { 0 } else { rand::random() };
     let target = Target {
         libraries: library::all(&description, &setting.topology()),
+        shared: clients::Shared::new(&description, run),
         description,
         run: format!("r{:012x}", run >> 16),
         driver,
@@ -341,62 +344,6 @@ impl Target {
         }
     }
 
-    pub fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
-        let client = self.client(location);
-        client.unwrap_or_else(|problem| Box::new(NoClient(problem)))
-    }
-
-    fn client(&self, location: ClientLocation) -> Result<Box<dyn Client>, String> {
-        self.client_error.get().cloned().map_or(Ok(()), Err)?;
-        sql::check_built(&self.description.client)?;
-        if let Some(client) = self.sql_client(&location) {
-            return Ok(Box::new(client));
-        }
-        if let Some(library) = self.libraries.get(location.node.0) {
-            return Ok(Box::new(library.clone()));
-        }
-        // Clients have no directory of their own.
-        let addresses = Arc::clone(&location.addresses);
-        let place = self.place(location.node, &addresses, Path::new("."));
-        Ok(match (&self.description.client, &self.driver) {
-            (ClientKind::Command(argv), _) => {
-                Box::new(stdio::Program::new(location, self.command(argv, &place)?))
-            }
-            (ClientKind::Resp, _) => {
-                Box::new(redis::resp::RespClient::new(location.server(), location))
-            }
-            (ClientKind::Redis(url), _) => {
-                let server = redis::resp::server(&self.render(url, &place))?;
-                Box::new(redis::resp::RespClient::new(server, location))
-            }
-            (ClientKind::Http(api), _) => {
-                let render = |text: &Template| self.render(text, &place);
-                Box::new(http_kv::HttpClient::new(location, api, render)?)
-            }
-            (ClientKind::Grpc(api), _) => {
-                self.read_grpc_schema()?;
-                let render = |text: &Template| self.render(text, &place);
-                let schema = Arc::clone(&self.grpc_schema);
-                Box::new(grpc::GrpcClient::new(location, api, schema, render)?)
-            }
-            (ClientKind::Embedded | ClientKind::BuiltIn(_), Some(driver)) => {
-                driver.connect(self.among_servers(&location))
-            }
-            _ => return Err("this target has no embedded client".to_owned()),
-        })
-    }
-
-    fn sql_client(&self, location: &ClientLocation) -> Option<SqlClient> {
-        let serves = self.description.serves_clients(location.node);
-        let (dialect, database) = sql::spoken(&self.description.client).filter(|_| serves)?;
-        let place = self.place(location.node, &location.addresses, Path::new("."));
-        let render = |text: &Template| self.render(text, &place);
-        // A grammar's local dumps must not take a proxy's port for that of the servers.
-        let has_grammar = self.description.has_grammar(&self.workload);
-        let at = if has_grammar { self.among_servers(location) } else { location.clone() };
-        Some(SqlClient::new(at, dialect, database, render))
-    }
-
     /// Expands a template for a node.
     pub fn render(&self, text: &Template, place: &Place<'_>) -> String {
         text.render(|name| match name {
@@ -464,14 +411,5 @@ impl Target {
         self.programs()
             .into_iter()
             .try_for_each(|(_, path)| path.map(drop))
-    }
-}
-
-/// A stub for a client that could not be created. Every operation fails with the original error.
-struct NoClient(String);
-
-impl Client for NoClient {
-    fn call<'a>(&'a mut self, _call: &'a Call) -> BoxFuture<'a, Outcome> {
-        Box::pin(async { Outcome::ClientBroken(format!("cannot create the client: {}", self.0)) })
     }
 }

@@ -1,5 +1,7 @@
 //! The interface between the runner and a target.
 
+pub(crate) mod spare_keys;
+
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 
@@ -39,6 +41,12 @@ pub trait Client: Send {
     /// The node that received the last call, for clients that may call nodes other than their own.
     fn contacted(&self) -> Option<NodeId> {
         None
+    }
+
+    /// Whether a refusal has sent the last call to another node, so that its outcome says nothing
+    /// about the client's own.
+    fn has_left_own_node(&self) -> bool {
+        false
     }
 
     /// Resolves when the client learns that it has lost its lock. From then on, the lock counts as
@@ -117,6 +125,17 @@ pub enum MaintainedBy {
     SomeNodes,
 }
 
+/// What the clients know about a follower's refusal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refusals {
+    /// The client was written for its store, and deals with them by itself.
+    Handled,
+    /// The target file has a rule for them.
+    Declared,
+    /// The target file could have a rule for them.
+    Undeclared,
+}
+
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
@@ -127,6 +146,10 @@ pub trait System: Send + Sync {
     /// for built-in clients.
     fn complaints(&self, _node: NodeId) -> Option<String> {
         None
+    }
+
+    fn refusals(&self) -> Refusals {
+        Refusals::Handled
     }
 
     /// Called once, just before the first call of the load.

@@ -1,5 +1,7 @@
 //! How a run makes its calls. The workload decides this once, before the run begins.
 
+mod election;
+
 use faultbench_workloads::Call;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
@@ -67,5 +69,12 @@ pub(super) struct Clients;
 impl CallDriver for Clients {
     fn connect(&self, context: &RunContext, node: NodeId) -> Box<dyn Client> {
         context.system.connect(node)
+    }
+
+    fn before_load<'a>(&'a self, context: &'a RunContext) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async {
+            election::wait(context).await;
+            Ok(())
+        })
     }
 }

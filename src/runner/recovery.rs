@@ -7,6 +7,7 @@ use faultbench_checkers::history::sorting::sort_few;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::client::Refusals;
 use super::overload::{self, CpuMeter, Part};
 use super::steps::{ProblemKind, StepOutcome};
 use super::worker::Worker;
@@ -16,6 +17,8 @@ use crate::topology::node::NodeId;
 
 /// How often the recovery deadline is granted to nodes that get too little CPU time.
 const WAITS_MAX: usize = 3;
+const MAY_BE_FOLLOWER: &str = ". It never served in this run. If it is a follower, `faultbench \
+    probe FILE --update` teaches the clients to find the leader";
 pub(super) const IN_TIME: &str = "within --recovery-deadline after the load ended";
 
 /// Brings back the nodes that are no members. One that fails to join stays out, so no later wait
@@ -56,14 +59,18 @@ impl Recovery {
         facts.recovery = self.nodes;
         facts.followers_refusing = self.followers_refusing;
         facts.overload = self.overload.or(facts.overload.take());
+        let does_one_serve = facts.recovery.iter().any(|(_, served)| served.is_ok());
+        let refusals = context.system.refusals();
         let silent = facts.recovery.iter().filter_map(|(node, served)| {
-            let node = context.topology.name(*node);
-            Some(
-                served
-                    .as_ref()
-                    .err()?
-                    .as_problem(&format!("{node} did not serve again {IN_TIME}")),
-            )
+            let name = context.topology.name(*node);
+            let why = served.as_ref().err()?;
+            let mut problem = why.as_problem(&format!("{name} did not serve again {IN_TIME}"));
+            let has_always_refused = matches!(why, Unserved::Unavailable(_))
+                && context.answers.last_made_ns(*node).is_none();
+            if has_always_refused && does_one_serve && refusals == Refusals::Undeclared {
+                problem.text += MAY_BE_FOLLOWER;
+            }
+            Some(problem)
         });
         StepOutcome::of(silent.chain(self.unsettled.map(|it| ProblemKind::Unsettled.with(it))))
     }

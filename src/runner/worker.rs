@@ -127,7 +127,9 @@ impl Worker {
             served => served,
         };
         let answers = &self.context.answers;
-        answers.note(self.caller.node, made, call, &outcome);
+        let node = self.client.contacted().unwrap_or(self.caller.node);
+        let heard = if self.client.has_left_own_node() { node } else { self.caller.node };
+        answers.note(heard, made, call, &outcome);
         // Nothing but its disk can be the reason, since it has no peers and no network.
         if let Outcome::Info(why) = &outcome
             && !late
@@ -149,7 +151,6 @@ impl Worker {
         self.holds = self.holds_after(call, &served);
         self.failing = Failing::after(self.failing, &served).filter(|_| !retire);
         let refused = matches!(outcome, Outcome::Fail(Failure::Unavailable(_)));
-        let node = self.client.contacted().unwrap_or(self.caller.node);
         self.context.note_serving(served.is_ok().then_some(node));
         let caller = Caller {
             node,

@@ -46,6 +46,10 @@ impl Target {
 
     /// See [`Driver::status`].
     pub async fn status(&self, location: &ClientLocation) -> Option<NodeStatus> {
+        if self.description.learns_leader() {
+            let leader = self.shared.leader();
+            return Some(NodeStatus { leader, term: 0 });
+        }
         let (driver, at) = self.driver_at(location)?;
         driver.status(&at).await
     }

@@ -31,6 +31,7 @@ pub mod role;
 mod security;
 pub mod suites;
 mod survives;
+pub mod text;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -410,6 +411,7 @@ impl Description {
         self.check_manual()?;
         self.log.check()?;
         self.check_unsupported()?;
+        self.check_responses()?;
         self.check_options()?;
         self.check_placeholders()
     }

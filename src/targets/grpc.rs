@@ -20,10 +20,12 @@ use super::description::ClientKind;
 use super::description::grpc::{GrpcApi, GrpcOp};
 use super::description::http::REQUESTS;
 use super::http_kv::in_url;
-use super::json_calls::argument;
 use super::location::ClientLocation;
 use super::outcomes::{declined, unsupported};
+use super::reading::function_of;
+use super::reading::response::Response;
 use super::responses::{NoResponse, answered};
+use super::session::{NodeClient, Session};
 use super::template::Template;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
@@ -34,7 +36,7 @@ use schema::Schema;
 /// All clients of a run share it. With reflection, the first one that gets an answer sets it.
 pub(super) type SharedSchema = Arc<OnceLock<Schema>>;
 
-pub struct GrpcClient {
+pub(super) struct GrpcClient {
     channel: Channel,
     schema: SharedSchema,
     node: Option<NodeId>,
@@ -43,6 +45,7 @@ pub struct GrpcClient {
     ops: BTreeMap<String, GrpcOp>,
     metadata: Vec<(HeaderName, Template)>,
     routes: BTreeMap<&'static str, Route>,
+    session: Session,
 }
 
 impl Target {
@@ -82,6 +85,7 @@ impl GrpcClient {
         location: ClientLocation,
         api: &GrpcApi,
         schema: SharedSchema,
+        session: Session,
         render: impl Fn(&Template) -> String,
     ) -> Result<GrpcClient, String> {
         let url = render(&api.url);
@@ -107,13 +111,15 @@ impl GrpcClient {
             metadata: metadata.collect::<Result<_, String>>()?,
             routes: BTreeMap::new(),
             schema,
+            session,
             node,
             ops,
         })
     }
 
     async fn make(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
-        let f = if matches!(call, Call::Grammar { .. }) { REQUESTS } else { call.f() };
+        self.session.begin_call();
+        let f = function_of(call);
         let op = match (self.ops.get(f), call) {
             (_, Call::Grammar { call }) if call.is_local() && !self.is_own_node => {
                 return Ok(declined("the URL does not lead to this node"));
@@ -127,7 +133,7 @@ impl GrpcClient {
         };
         for (name, template) in &self.metadata {
             let value = template
-                .render(|it| argument(call, it).map(|it| in_url(&it)))
+                .render(|name| Some(in_url(&self.session.argument(call, name)?)))
                 .parse();
             let value = value.map_err(|_| NoResponse::Invalid(wrong_metadata(name.as_str())))?;
             self.channel.metadata.insert(name, value);
@@ -139,15 +145,21 @@ impl GrpcClient {
                 self.schema.get_or_init(|| reflected)
             }
         };
-        if let Call::Grammar { call } = call {
-            let asked = requests::ask(&mut self.channel, schema, op, &call.requests()).await;
+        if let Call::Grammar { call: drawn } = call {
+            let check = |response| self.session.check_leader(call, response);
+            let requests = drawn.requests();
+            let asked = requests::ask(&mut self.channel, schema, op, &requests, check).await;
             return asked.map(answered);
         }
         if !self.routes.contains_key(f) {
-            self.routes
-                .insert(f, Route::new(f, op, schema).map_err(NoResponse::Invalid)?);
+            let route = Route::new(f, op, schema).map_err(NoResponse::Invalid)?;
+            let rules = Arc::make_mut(&mut self.session.rules);
+            route.fit(call, rules).map_err(NoResponse::Invalid)?;
+            self.routes.insert(f, route);
         }
-        self.routes[f].make(&mut self.channel, call).await
+        let response = self.routes[f].ask(&mut self.channel, call, &self.session);
+        let response = response.await?;
+        Ok(self.session.outcome(call, response))
     }
 }
 
@@ -162,6 +174,16 @@ impl Client for GrpcClient {
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(async { self.make(call).await.unwrap_or_else(|it| it.outcome(call)) })
+    }
+}
+
+impl NodeClient for GrpcClient {
+    fn take_response(&mut self) -> Option<Response> {
+        self.session.response.take()
+    }
+
+    fn keeps_responses(&self) -> bool {
+        true
     }
 }
 

@@ -8,7 +8,9 @@ use futures_util::FutureExt;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING};
+use hyper::header::{
+    AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, LOCATION, TRANSFER_ENCODING,
+};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 
@@ -41,6 +43,8 @@ pub struct Answer {
     pub body: Bytes,
     /// False if the body ended with the connection, which a killed server may have closed early.
     pub is_whole: bool,
+    /// The header `Location`.
+    pub(crate) location: Option<String>,
 }
 
 /// Why a request got no response.
@@ -87,6 +91,8 @@ impl Http {
         let status = response.status();
         let has = |header| response.headers().contains_key(header);
         let is_whole = has(CONTENT_LENGTH) || has(TRANSFER_ENCODING);
+        let location = response.headers().get(LOCATION);
+        let location = location.map(|url| String::from_utf8_lossy(url.as_bytes()).into_owned());
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX);
         let body = body.collect().await;
         let body = body.map_err(|error| HttpError::InDoubt(error.to_string()))?;
@@ -95,6 +101,7 @@ impl Http {
             status,
             body: body.to_bytes(),
             is_whole,
+            location,
         })
     }
 

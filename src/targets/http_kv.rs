@@ -12,24 +12,27 @@ use hyper::header::{CONTENT_TYPE, HeaderName};
 use serde_json::Value as Json;
 
 use super::description::http::{CALL_PLACEHOLDERS, HttpApi, HttpOp, REQUESTS};
-use super::http::{Answer, Http, HttpError};
-use super::json_calls::{self, Pointers, argument};
+use super::http::{Http, HttpError};
+use super::json_calls::plain;
 use super::location::ClientLocation;
 use super::outcomes::{declined, in_doubt, unavailable, unsupported};
+use super::reading::response::Response;
 use super::responses::answered;
+use super::session::{NodeClient, Session};
 use super::template::Template;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
-pub struct HttpClient {
+pub(super) struct HttpClient {
     http: Http,
     node: Option<NodeId>,
     is_own_node: bool,
     routes: BTreeMap<String, Route>,
     /// The headers that name a call's arguments.
     headers_per_call: Vec<(HeaderName, Template)>,
+    session: Session,
 }
 
 /// The request for one operation. Only per-call placeholders such as `{key}` remain unexpanded.
@@ -41,9 +44,10 @@ struct Route {
 }
 
 impl HttpClient {
-    pub fn new(
+    pub(super) fn new(
         location: ClientLocation,
         api: &HttpApi,
+        session: Session,
         render: impl Fn(&Template) -> String,
     ) -> Result<HttpClient, String> {
         let url = render(&api.url);
@@ -82,11 +86,13 @@ impl HttpClient {
             node,
             is_own_node,
             headers_per_call,
+            session,
             routes: routes.collect::<Result<_, _>>()?,
         })
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
+        self.session.begin_call();
         let f = match call {
             Call::Grammar { call } if call.is_local() && !self.is_own_node => {
                 return declined("the URL does not lead to this node");
@@ -103,7 +109,8 @@ impl HttpClient {
                 _ => unsupported(call),
             };
         };
-        let encoded = |name: &str| argument(call, name).map(|json| in_url(&json));
+        let argument = |name: &str| self.session.argument(call, name);
+        let encoded = |name: &str| argument(name).map(|json| in_url(&json));
         for (name, template) in &self.headers_per_call {
             let Ok(value) = template.render(encoded).parse() else {
                 return Outcome::ClientBroken(format!("the header {name} is not valid HTTP"));
@@ -111,7 +118,8 @@ impl HttpClient {
             self.http.headers.insert(name, value);
         }
         if let Call::Grammar { call: drawn } = call {
-            let asked = requests::ask(&mut self.http, &route.rules, &drawn.requests()).await;
+            let check = |response| self.session.check_leader(call, response);
+            let asked = requests::ask(&mut self.http, &route.rules, &drawn.requests(), check).await;
             return asked.map_or_else(|it| it.outcome(call), answered);
         }
         let path = route.path.render(encoded);
@@ -123,16 +131,14 @@ impl HttpClient {
         let body = match call.as_key_value() {
             Some(KeyValueCall::Delete { .. }) if route.rules.body.is_none() => String::new(),
             Some(_) if is_form => route.body.render(encoded),
-            _ => route
-                .body
-                .render(|name| argument(call, name).map(|json| json.to_string())),
+            _ => route.body.render_json(argument),
         };
         match self
             .http
             .ask(route.method.clone(), &path, body.into_bytes())
             .await
         {
-            Ok(answer) => outcome_of(call, &route.rules, &answer),
+            Ok(answer) => self.session.outcome(call, Response::of_http(&answer)),
             Err(HttpError::NotSent(reason)) => unavailable(reason),
             Err(HttpError::InDoubt(reason)) => in_doubt(call, reason),
         }
@@ -146,6 +152,16 @@ impl Client for HttpClient {
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
+    }
+}
+
+impl NodeClient for HttpClient {
+    fn take_response(&mut self) -> Option<Response> {
+        self.session.response.take()
+    }
+
+    fn keeps_responses(&self) -> bool {
+        true
     }
 }
 
@@ -199,11 +215,7 @@ impl Route {
 
 /// Percent-encodes a value. Strings are unquoted, and null becomes "".
 pub fn in_url(value: &Json) -> String {
-    let text = match value {
-        Json::Null => String::new(),
-        Json::String(text) => text.clone(),
-        other => other.to_string(),
-    };
+    let text = plain(value);
     let encoded = |byte: u8| {
         if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
             char::from(byte).to_string()
@@ -214,56 +226,16 @@ pub fn in_url(value: &Json) -> String {
     text.bytes().map(encoded).collect()
 }
 
-/// The 4xx codes that servers and proxies also send after applying a write: a timeout, a conflict
-/// between replicas, a full quota, and nginx's code for a closed connection.
-const IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
-
-fn outcome_of(call: &Call, rules: &HttpOp, answer: &Answer) -> Outcome {
-    let (status, code) = (answer.status, answer.status.as_u16());
-    let is_in = |codes: &Option<Vec<u16>>, default| {
-        codes
-            .as_ref()
-            .map_or(default, |codes| codes.contains(&code))
-    };
-    if rules.declined.contains(&code) {
-        return declined(status);
-    }
-    let had_no_effect = status.is_client_error() && !IN_DOUBT.contains(&code);
-    let document = serde_json::from_slice::<Json>(&answer.body);
-    let outcome = if is_in(
-        &rules.missing,
-        json_calls::may_be_missing(call) && code == 404,
-    ) {
-        json_calls::missing(call)
-    } else if is_in(&rules.unavailable, had_no_effect) {
-        return unavailable(status);
-    } else if !status.is_success() {
-        return in_doubt(call, status);
-    } else {
-        let pointers = Pointers {
-            result: rules.pointer.as_deref(),
-            error: rules.error.as_deref(),
-            row_key: rules.row_key.as_deref(),
-            row_value: rules.row_value.as_deref(),
-        };
-        json_calls::outcome(call, pointers, document.as_ref().ok())
-    };
-    outcome.unwrap_or_else(|lack| {
-        let problem = lack.problem(&String::from_utf8_lossy(&answer.body));
-        match document.is_err_and(|error| error.is_eof() && !answer.is_whole) {
-            true => in_doubt(call, problem),
-            false => Outcome::Malformed(problem),
-        }
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use faultbench_checkers::Value;
     use hyper::StatusCode;
 
     use super::*;
+    use crate::targets::description::ClientKind;
+    use crate::targets::http::Answer;
     use crate::targets::mock_server;
+    use crate::targets::reading::Rules;
 
     const READ: Call = Call::Read { key: 1 };
     const WRITE: Call = Call::Write { key: 1, value: 2 };
@@ -273,8 +245,11 @@ mod tests {
             status: StatusCode::from_u16(status).unwrap(),
             body: body.into(),
             is_whole: false,
+            location: None,
         };
-        outcome_of(call, &toml::from_str(rules).unwrap(), &answer)
+        let api = format!("url = ''\n[ops.{}]\n{rules}", call.f());
+        let rules = Rules::of_client(&ClientKind::Http(toml::from_str(&api).unwrap()));
+        rules.outcome(call, &Response::of_http(&answer))
     }
 
     #[test]
@@ -342,7 +317,8 @@ mod tests {
             })
         };
         let location = mock_server::location(vec![vec![expect(1), expect(2)]]).await;
-        let mut client = HttpClient::new(location, &api, |text| text.render(|_| None)).unwrap();
+        let render = |text: &Template| text.render(|_| None);
+        let mut client = HttpClient::new(location, &api, Session::default(), render).unwrap();
         for key in [1, 2] {
             let outcome = client.make(&Call::Pay { key, amount: 10 }).await;
             assert_eq!(outcome, Outcome::Ok(None));

@@ -1,23 +1,29 @@
 //! Calls as JSON, whatever carries them: the arguments of a request, and the result in a response.
 
+use std::borrow::Cow;
+
 use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::Value as Json;
 
 use super::json;
-use super::outcomes::{declined, in_doubt};
+use super::outcomes::declined;
 use crate::text::shell::excerpt;
 
-/// The JSON pointers to the parts of a response.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Pointers<'a> {
-    /// Without it, the whole response is the result of a call that has one.
-    pub result: Option<&'a str>,
-    /// An error in a successful response.
-    pub error: Option<&'a str>,
-    /// The key within each row of a scan. Without these two, a row is `[key, value]`.
-    pub row_key: Option<&'a str>,
-    pub row_value: Option<&'a str>,
+/// The JSON pointers within each row of a result. Without them, a scan's row is `[key, value]`.
+#[derive(Debug, Clone, Default)]
+pub struct Rows {
+    key: Option<String>,
+    value: Option<String>,
+}
+
+impl Rows {
+    pub fn at(key: &Option<String>, value: &Option<String>) -> Rows {
+        Rows {
+            key: key.clone(),
+            value: value.clone(),
+        }
+    }
 }
 
 /// A response that lacks the call's result.
@@ -45,34 +51,33 @@ pub fn argument(call: &Call, placeholder: &str) -> Option<Json> {
         }
         ("key", _) => json::of(&call.key().unwrap_or_default()),
         ("value", _) => value(),
+        ("length", _) => plain(&argument(call, "value")?).len().into(),
         ("old" | "from", _) => value().get_mut(0)?.take(),
         ("new" | "to", _) => value().get_mut(1)?.take(),
         _ => return None,
     })
 }
 
-/// The outcome of a successful response. `document` is `None` if the response is not JSON.
-pub fn outcome(
-    call: &Call,
-    pointers: Pointers<'_>,
-    document: Option<&Json>,
-) -> Result<Outcome, NoResult> {
-    if let Some(error) = pointers.error.and_then(|it| error_in(document?, it)) {
-        return Ok(in_doubt(call, excerpt(&error)));
+/// A value as text. A string has no quotes, and null is empty.
+pub fn plain(value: &Json) -> Cow<'_, str> {
+    match value {
+        Json::Null => "".into(),
+        Json::String(text) => text.into(),
+        other => other.to_string().into(),
     }
-    if pointers.result.is_none() && call.returned(None).is_ok() {
-        return Ok(Outcome::Ok(None));
-    }
-    let result = document.and_then(|it| it.pointer(pointers.result.unwrap_or_default()));
+}
+
+/// The outcome of a successful response that has this result, if any.
+pub fn outcome(call: &Call, pointers: &Rows, result: Option<&Json>) -> Result<Outcome, NoResult> {
     match (call.as_key_value(), result) {
         (Some(KeyValueCall::Scan { .. }), Some(Json::Array(rows))) => {
             with_result(call, Some(&as_pairs(rows, pointers)?))
         }
         (Some(_), _) => with_result(call, result),
-        (None, Some(Json::Array(rows))) if pointers.row_value.is_some() => {
+        (None, Some(Json::Array(rows))) if pointers.value.is_some() => {
             let values = rows
                 .iter()
-                .map(|it| it.pointer(pointers.row_value?).map(unquoted));
+                .map(|it| it.pointer(pointers.value.as_ref()?).map(unquoted));
             let expected = "a list of rows, each with a value at `row-value`";
             with_result(
                 call,
@@ -83,10 +88,10 @@ pub fn outcome(
     }
 }
 
-fn as_pairs(rows: &[Json], pointers: Pointers<'_>) -> Result<Json, NoResult> {
+fn as_pairs(rows: &[Json], pointers: &Rows) -> Result<Json, NoResult> {
     let parts = [
-        pointers.row_key.unwrap_or("/0"),
-        pointers.row_value.unwrap_or("/1"),
+        pointers.key.as_deref().unwrap_or("/0"),
+        pointers.value.as_deref().unwrap_or("/1"),
     ];
     let pair =
         |row: &Json| -> Option<Json> { parts.iter().map(|it| row.pointer(it).cloned()).collect() };
@@ -126,11 +131,10 @@ fn with_result(call: &Call, result: Option<&Json>) -> Result<Outcome, NoResult> 
     }
 }
 
-/// Null, false, 0 and anything empty mean that there is no error.
-pub fn error_in(document: &Json, pointer: &str) -> Option<String> {
-    let error = unquoted(document.pointer(pointer)?).to_string();
-    let is_none = ["null", "false", "0", "\"\"", "[]", "{}"].contains(&&*error);
-    (!is_none).then_some(error)
+/// Null, false, 0 and anything empty are unset.
+pub fn is_set(field: &Json) -> bool {
+    let text = unquoted(field).to_string();
+    !["null", "false", "0", "\"\"", "[]", "{}"].contains(&&*text)
 }
 
 /// Many stores hold only strings, so "7" counts as a number.
@@ -163,12 +167,8 @@ mod tests {
     fn rows_may_be_pairs_or_records_or_a_map() {
         let (from, to) = ("kv-a".to_owned(), "kv-c".to_owned());
         let (scan, text) = (KeyValueCall::Scan { from, to }.into(), Payload(7).text());
-        let plain = Pointers::default();
-        let named = Pointers {
-            row_key: Some("/k"),
-            row_value: Some("/v"),
-            ..plain
-        };
+        let plain = &Rows::default();
+        let named = &Rows::at(&Some("/k".to_owned()), &Some("/v".to_owned()));
         let records = json!([{"k": "kv-a", "v": text}, {"k": "kv-b", "v": ""}]);
         assert!(outcome(&scan, plain, Some(&records)).is_err());
         for (pointers, rows) in [

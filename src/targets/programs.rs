@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 
 use faultbench_checkers::history::sorting::sort_few;
 
-use super::description::{ClientKind, Description};
+use super::description::Description;
 use super::{NodeCommand, Target};
 use crate::text::secret;
 use crate::topology::node::NodeId;
@@ -139,10 +139,8 @@ impl Target {
     pub fn files(&self) -> BTreeSet<PathBuf> {
         let nowhere = vec![Ipv4Addr::LOCALHOST; self.description.layout.len().max(1)];
         let mut files = BTreeSet::from_iter(self.found_programs().into_values());
-        let client = match &self.description.client {
-            ClientKind::Command(argv) => Some((NodeId(0), argv)),
-            _ => None,
-        };
+        let client = self.description.client.program();
+        let client = client.map(|argv| (NodeId(0), argv));
         let processes = self.description.all_processes();
         for (node, argv) in processes
             .map(|(node, it)| (node, &it.command))

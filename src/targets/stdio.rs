@@ -14,8 +14,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
+use super::json_calls::plain;
 use super::location::{ClientLocation, Pipes};
-use super::outcomes::{declined, unavailable};
+use super::outcomes::{declined, in_doubt, unavailable};
+use super::reading::response::{Ending, Response};
+use super::session::NodeClient;
 use super::{ANSWER_BYTES_MAX, NodeCommand, json};
 use crate::runner::client::{Client, Silence};
 use crate::topology::node::NodeId;
@@ -26,6 +29,8 @@ pub struct Program {
     running: Option<Running>,
     /// The node named in the last answer.
     contacted: Option<NodeId>,
+    /// Present if the last answer was `not-leader`.
+    refusal: Option<Response>,
     /// The id of the next call.
     next: u64,
 }
@@ -52,14 +57,26 @@ struct Answer {
     /// The name or address of the node that received the call.
     #[serde(default)]
     node: Json,
+    /// In a refusal, the name or address of the node that leads.
+    #[serde(default)]
+    leader: Json,
+}
+
+/// What an answer says about nodes.
+#[derive(Debug, Default)]
+pub(super) struct Nodes {
+    contacted: Json,
+    /// Present if the node does not lead. It is empty if the answer names no leader.
+    leader: Option<String>,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 enum Kind {
     Ok,
     Fail,
     Info,
+    NotLeader,
 }
 
 fn given<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Json>, D::Error> {
@@ -71,6 +88,9 @@ const FLUSHED_WITHIN: Duration = Duration::from_millis(300);
 
 /// How the error for an unknown function starts. The second form is that of earlier skeletons.
 const UNSUPPORTED: [&str; 2] = ["unsupported", "the client has no operation"];
+
+/// The type of a refusal, and the start of its error.
+const NOT_LEADER: &str = "not-leader";
 
 /// The capacity of a pipe on Linux.
 const PIPE_BYTES: usize = 64 << 10;
@@ -85,6 +105,7 @@ impl Program {
             command,
             running: None,
             contacted: None,
+            refusal: None,
             next: 0,
         }
     }
@@ -97,7 +118,7 @@ impl Program {
     }
 
     async fn exchange(&mut self, call: &Call) -> Outcome {
-        self.contacted = None;
+        (self.contacted, self.refusal) = (None, None);
         let running = match self.running.take() {
             Some(running) => running,
             None => match self.start() {
@@ -110,8 +131,12 @@ impl Program {
         let id = self.next;
         self.next += 1;
         let running = self.running.insert(running);
-        let (outcome, node) = running.ask(id, call).await;
-        self.contacted = self.node_named(&node);
+        let (outcome, nodes) = running.ask(id, call).await;
+        self.contacted = self.node_named(&nodes.contacted);
+        self.refusal = nodes.leader.map(|leader| Response {
+            redirect: Some(leader),
+            ..Response::new(Ending::Error, NOT_LEADER)
+        });
         if !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_)) {
             self.running = None;
         }
@@ -186,6 +211,12 @@ impl Client for Program {
     }
 }
 
+impl NodeClient for Program {
+    fn take_response(&mut self) -> Option<Response> {
+        self.refusal.take()
+    }
+}
+
 impl Running {
     pub(super) fn on(pipes: Pipes) -> Running {
         Running {
@@ -196,12 +227,12 @@ impl Running {
         }
     }
 
-    /// Returns the outcome, and the answer's `node` field.
-    pub(super) async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Json) {
+    /// Returns the outcome, and the nodes that the answer names.
+    pub(super) async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Nodes) {
         let request = request(id, call);
         if let Err(error) = self.send(&request).await {
             let how = format!("cannot write to the client's stdin: {error}");
-            return (Outcome::ClientEnded(how), Json::Null);
+            return (Outcome::ClientEnded(how), Nodes::default());
         }
         let mut line = Vec::new();
         let mut read = self.read_line(&mut line).await;
@@ -215,12 +246,12 @@ impl Running {
                 "the client answered {request} with more than {ANSWER_BYTES_MAX} bytes; end each \
                  answer with a newline"
             );
-            return (Outcome::ClientBroken(how), Json::Null);
+            return (Outcome::ClientBroken(how), Nodes::default());
         }
         // The program may exit in the middle of a line.
         if read.is_err() || !line.ends_with(b"\n") {
             let how = format!("the client ended without an answer to {request}");
-            return (Outcome::ClientEnded(how), Json::Null);
+            return (Outcome::ClientEnded(how), Nodes::default());
         }
         // Checking is much faster than the lossy conversion.
         let line =
@@ -229,7 +260,7 @@ impl Running {
             let [request, line] = [&request.to_string(), line.trim_end()]
                 .map(|it| String::from_iter(it.chars().take(QUOTED_CHARS_MAX)));
             let how = format!("the client answered {request} with {line}: {problem}");
-            (Outcome::ClientBroken(how), Json::Null)
+            (Outcome::ClientBroken(how), Nodes::default())
         })
     }
 
@@ -285,7 +316,7 @@ fn says_lost(line: &[u8]) -> bool {
         && serde_json::from_slice::<Json>(line).is_ok_and(|output| output["type"] == "lost")
 }
 
-fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), String> {
+fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Nodes), String> {
     let answer: Answer = serde_json::from_str(line).map_err(|error| {
         format!(
             "a valid response looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})"
@@ -294,6 +325,7 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), Str
     if answer.id != id {
         return Err(format!("its id must be {id}, as in the request"));
     }
+    let mut leader = None;
     let outcome = match answer.kind {
         Kind::Ok => {
             let value = answer.value.as_ref().map(json::value);
@@ -311,8 +343,16 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Json), Str
         }
         Kind::Fail => declined(answer.error),
         Kind::Info => Outcome::Info(answer.error),
+        Kind::NotLeader => {
+            let hint = leader.insert(plain(&answer.leader).into_owned());
+            in_doubt(
+                call,
+                format!("{NOT_LEADER} {hint} {}", answer.error).trim_end(),
+            )
+        }
     };
-    Ok((outcome, answer.node))
+    let contacted = answer.node;
+    Ok((outcome, Nodes { contacted, leader }))
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ use super::{Deployment, Ending, log};
 use crate::faults::link::impositions::ActiveConditions;
 use crate::plan::Plan;
 use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, System};
+use crate::runner::client::{Client, Refusals, System};
 use crate::targets::access::Access;
 use crate::targets::description::ClientKind;
 use crate::targets::location::ClientLocation;
@@ -244,6 +244,10 @@ impl Deployment for Hosts {
 impl System for Hosts {
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         self.target.connect(self.monitor(node))
+    }
+
+    fn refusals(&self) -> Refusals {
+        self.target.refusals()
     }
 
     fn complaints(&self, node: NodeId) -> Option<String> {

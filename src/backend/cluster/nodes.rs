@@ -134,7 +134,7 @@ pub(super) trait Nodes: Testbed {
 
     fn leader_poll(&self) -> Option<Duration> {
         let first = self.topology().leading().nodes().next()?;
-        match self.target().says_leader() {
+        match self.target().says_leader() || self.target().description.learns_leader() {
             true => Some(LEADER_STATUS_POLL),
             false if self.target().description.leader_of(first).is_empty() => None,
             false => Some(LEADER_COMMAND_POLL),

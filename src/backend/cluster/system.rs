@@ -9,16 +9,30 @@ use futures_util::future::BoxFuture;
 use super::nodes::Nodes;
 use super::{Cluster, log, network};
 use crate::runner::checks::CheckRules;
-use crate::runner::client::{Client, CpuUse, MaintainedBy, System, TestRun};
+use crate::runner::client::spare_keys::SpareKeys;
+use crate::runner::client::{Client, CpuUse, MaintainedBy, Refusals, System, TestRun};
 use crate::runner::demands::Desk;
 use crate::runner::sdk::Inbox;
 use crate::targets::description::{ClientKind, Probe};
+use crate::targets::survey::Survey;
 use crate::text::shell::Output;
 use crate::topology::node::NodeId;
+
+impl Cluster {
+    pub(in crate::backend) fn survey(&self, keys: SpareKeys, op_timeout: Duration) -> Survey<'_> {
+        let servers = self.topology.servers();
+        let locations = servers.map(|node| self.location(node, &self.clients));
+        Survey::new(&self.target, locations.collect(), keys, op_timeout)
+    }
+}
 
 impl System for Cluster {
     fn connect(&self, node: NodeId) -> Box<dyn Client> {
         self.target.connect(self.location(node, &self.clients))
+    }
+
+    fn refusals(&self) -> Refusals {
+        self.target.refusals()
     }
 
     fn complaints(&self, node: NodeId) -> Option<String> {

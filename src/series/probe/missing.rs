@@ -157,6 +157,7 @@ impl Subject<'_> {
             ClientKind::Grpc(_) => {
                 format!("set `method`, `body` and `pointer` in [client.grpc.ops.{f}]")
             }
+            ClientKind::Text(_) => format!("set `ops.{f}` in [client.text], and check `responses`"),
             ClientKind::Command(_) => "make the client program handle it".to_owned(),
             ClientKind::Stdio => "make the driver handle it".to_owned(),
             _ => "send it from a client program, which `faultbench new client` writes".to_owned(),

@@ -1,17 +1,20 @@
 //! The client settings of a target file.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 
 use faultbench_workloads::storage::StorageCall;
-use faultbench_workloads::{Call, workload_named};
+use faultbench_workloads::{Call, WORKLOADS, workload_named};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use super::grpc::GrpcApi;
-use super::http::HttpApi;
+use super::http::{HttpApi, REQUESTS};
+use super::responses::Responses;
+use super::text::TextApi;
 use super::{Argv, Description, STOP};
 use crate::targets::template::Template;
 use crate::text::names;
@@ -74,6 +77,8 @@ pub enum ClientKind {
     #[default]
     #[serde(skip)]
     Health,
+    /// One line over TCP, or one run of a program, per call.
+    Text(TextApi),
 }
 
 /// The settings of an SQL client: `postgres = "URL"`, or a table.
@@ -141,7 +146,7 @@ impl Description {
 
     /// Whether each call goes through a program of the user, and from there over the network.
     pub fn has_slow_calls(&self) -> bool {
-        matches!(self.client, ClientKind::Command(_)) || self.is_library() && self.role.len() > 1
+        self.client.program().is_some() || self.is_library() && self.role.len() > 1
     }
 
     pub(super) fn check_library(&self) -> Result<(), String> {
@@ -189,7 +194,7 @@ impl Description {
 
     /// Whether the client is a program that gets a list of nodes, and not its own node.
     pub(crate) fn program_chooses_node(&self) -> bool {
-        let ClientKind::Command(argv) = &self.client else {
+        let Some(argv) = self.client.program() else {
             return false;
         };
         argv.iter().any(|it| self.lists_nodes(it))
@@ -208,11 +213,64 @@ impl Description {
             (_, Call::Custom { .. } | Call::Grammar { .. }) => true,
             (ClientKind::Http(api), _) => ["read", "write"].contains(&f) || api.ops.contains_key(f),
             (ClientKind::Grpc(api), _) => api.ops.contains_key(f),
+            (ClientKind::Text(api), _) => api.ops.contains_key(f),
             _ => true,
         };
         let is_named =
             |name: &String| name == f || name == STOP && *call == StorageCall::Reopen.into();
         has_request && !self.unsupported.iter().any(is_named)
+    }
+
+    /// Checks the requests and the rules for their responses.
+    pub(super) fn check_responses(&self) -> Result<(), String> {
+        let calls = WORKLOADS.iter().flat_map(|kind| {
+            let workload = (kind.build)();
+            [
+                workload.setup(),
+                workload.examples(),
+                workload.final_reads(1),
+            ]
+            .concat()
+        });
+        let known =
+            LazyCell::new(|| BTreeSet::from_iter(calls.map(|call| call.f()).chain([REQUESTS])));
+        // A misspelled function would only go untested. Those of a custom workload are unknown.
+        let check_function = |f: &str| {
+            let has_custom_calls = self.workload.values().any(|own| own.grammar.is_none());
+            if has_custom_calls || known.contains(f) {
+                return Ok(());
+            }
+            Err(names::missing("function", f, known.iter().copied()))
+        };
+        let (table, functions) = match &self.client {
+            ClientKind::Grpc(api) => ("grpc", api.functions()),
+            ClientKind::Text(api) => ("text", api.check().map(|()| api.ops.keys().collect())?),
+            _ => ("", Vec::new()),
+        };
+        for f in functions {
+            check_function(f).map_err(|problem| format!("[client.{table}]: {problem}"))?;
+        }
+        self.responses.check(check_function)?;
+        let beyond_refusals = Responses {
+            not_leader: Vec::new(),
+            unavailable: Vec::new(),
+            ..self.responses.clone()
+        };
+        if !self.client.can_follow_leader() && self.responses != Responses::default() {
+            Err("`responses` does not apply to this client; remove it".to_owned())
+        } else if !self.client.has_ops() && beyond_refusals != Responses::default() {
+            Err(
+                "with this client, `responses` takes only `not-leader` and `unavailable`"
+                    .to_owned(),
+            )
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether the leader is the node that acknowledges updates, for lack of a `leader` command.
+    pub(crate) fn learns_leader(&self) -> bool {
+        !self.responses.not_leader.is_empty() && self.leader_of(NodeId(0)).is_empty()
     }
 
     /// A generator's functions are not known in advance, so they cannot be listed.
@@ -226,11 +284,6 @@ impl Description {
         let known = calls.map(|call| call.f()).chain(custom.map(|op| op.f));
         let of_driver = [STOP, "reopen"].into_iter().filter(|_| self.is_library());
         let known = BTreeSet::from_iter(known.chain(of_driver));
-        if let ClientKind::Grpc(api) = &self.client
-            && self.workload.values().all(|it| it.grammar.is_some())
-        {
-            api.check_functions()?;
-        }
         let unknown = self
             .unsupported
             .iter()
@@ -243,7 +296,41 @@ impl Description {
 impl ClientKind {
     /// Whether the target file gives the request for each function.
     pub(crate) fn has_ops(&self) -> bool {
-        matches!(self, ClientKind::Http(_) | ClientKind::Grpc(_))
+        matches!(
+            self,
+            ClientKind::Http(_) | ClientKind::Grpc(_) | ClientKind::Text(_)
+        )
+    }
+
+    /// Whether the target file gives a request for more than `read` and `write`.
+    pub(crate) fn has_more_ops(&self) -> bool {
+        let functions = match self {
+            ClientKind::Http(api) if api.by_workload.is_empty() => Vec::from_iter(api.ops.keys()),
+            ClientKind::Grpc(api) => api.functions(),
+            ClientKind::Text(api) => Vec::from_iter(api.ops.keys()),
+            _ => return true,
+        };
+        functions
+            .iter()
+            .any(|f| !["read", "write"].contains(&f.as_str()))
+    }
+
+    /// Whether it calls the node that faultbench chooses. The others know their store's leader.
+    pub(crate) fn can_follow_leader(&self) -> bool {
+        self.has_ops()
+            || matches!(
+                self,
+                ClientKind::Resp | ClientKind::Redis(_) | ClientKind::Command(_)
+            )
+    }
+
+    /// The user's program that makes the calls, with its arguments.
+    pub(crate) fn program(&self) -> Option<&Argv> {
+        match self {
+            ClientKind::Command(argv) => Some(argv),
+            ClientKind::Text(api) if !api.command.is_empty() => Some(&api.command),
+            _ => None,
+        }
     }
 
     /// Makes `ops` hold the requests of this workload.
@@ -288,6 +375,7 @@ impl ClientKind {
             ClientKind::Command(argv) => argv.iter().collect(),
             ClientKind::Http(api) => api.templates().collect(),
             ClientKind::Grpc(api) => api.templates().collect(),
+            ClientKind::Text(api) => api.templates().collect(),
             ClientKind::Redis(url) => vec![url],
             ClientKind::Postgres(database) | ClientKind::Mysql(database) => {
                 let choices = [&database.reads, &database.isolation, &database.row_locks];

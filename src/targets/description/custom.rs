@@ -388,7 +388,7 @@ impl Description {
                 && !matches!(self.client, ClientKind::Command(_) | ClientKind::Stdio)
             {
                 return Err(wrong(
-                    "a custom workload needs a `command`, `http` or `grpc` client",
+                    "a custom workload needs a `command`, `text`, `http` or `grpc` client",
                 ));
             }
         }

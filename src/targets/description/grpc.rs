@@ -1,15 +1,12 @@
 //! The settings of the gRPC client. See `docs/reference/grpc.md`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
-use faultbench_workloads::WORKLOADS;
 use serde::{Deserialize, Serialize};
 
-use super::http::REQUESTS;
 use crate::targets::template::Template;
-use crate::text::names;
 
 /// `grpc = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -100,25 +97,9 @@ impl fmt::Display for StatusCode {
 }
 
 impl GrpcApi {
-    /// A misspelled function would only go untested. This knows only the built-in workloads.
-    pub(super) fn check_functions(&self) -> Result<(), String> {
-        let calls = WORKLOADS.iter().flat_map(|it| {
-            let it = (it.build)();
-            [it.setup(), it.examples(), it.final_reads(1)].concat()
-        });
-        let known: BTreeSet<&str> = calls.map(|it| it.f()).chain([REQUESTS]).collect();
-        let mut used = self
-            .by_workload
-            .values()
-            .chain([&self.ops])
-            .flat_map(BTreeMap::keys);
-        match used.find(|it| !known.contains(it.as_str())) {
-            Some(f) => Err(format!(
-                "[client.grpc]: {}",
-                names::missing("function", f, known)
-            )),
-            None => Ok(()),
-        }
+    pub(super) fn functions(&self) -> Vec<&String> {
+        let ops = self.by_workload.values().chain([&self.ops]);
+        ops.flat_map(BTreeMap::keys).collect()
     }
 
     pub(super) fn templates(&self) -> impl Iterator<Item = &Template> {

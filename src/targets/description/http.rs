@@ -9,8 +9,9 @@ use crate::targets::template::Template;
 /// The entry of `ops` whose status codes apply to the requests of a grammar.
 pub const REQUESTS: &str = "requests";
 /// The placeholders that are filled in for each call.
-pub const CALL_PLACEHOLDERS: [&str; 8] =
-    ["key", "value", "old", "new", "from", "to", "ttl", "ttl-ms"];
+pub const CALL_PLACEHOLDERS: [&str; 11] = [
+    "key", "value", "old", "new", "from", "to", "ttl", "ttl-ms", "length", "client", "seq",
+];
 
 /// `http = "URL"`, or a table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]

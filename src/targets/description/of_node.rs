@@ -126,7 +126,7 @@ impl Description {
         match self.client {
             ClientKind::Embedded => !self.leaderless,
             ClientKind::BuiltIn(_) if !self.leaderless => true,
-            _ => !self.leader.is_empty(),
+            _ => !self.leader.is_empty() || self.learns_leader(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The commands and programs that a target file names.
 
-use super::{Argv, ClientKind, Description, Probe};
+use super::{Argv, Description, Probe};
 use crate::targets::template::Template;
 
 impl Description {
@@ -22,10 +22,7 @@ impl Description {
 
     /// Every program that the target runs on this machine, with its package if known.
     pub fn programs(&self) -> impl Iterator<Item = (&Template, Option<&str>)> {
-        let client = match &self.client {
-            ClientKind::Command(argv) => argv.first(),
-            _ => None,
-        };
+        let client = self.client.program().and_then(|argv| argv.first());
         // Assume that helper programs are in the server's package.
         let package = self
             .process

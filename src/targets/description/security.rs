@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::{ClientKind, Description};
+use super::Description;
 use crate::targets::template::Template;
 
 /// All paths refer to PEM files and are relative to the target file.
@@ -41,7 +41,7 @@ impl Description {
         {
             return Err("`tls` needs both `cert` and `key`, or neither".to_owned());
         }
-        let is_program = matches!(self.client, ClientKind::Command(_));
+        let is_program = self.client.program().is_some();
         if is_program && (self.tls.is_some() || self.login.is_some()) {
             return Err(
                 "`tls` and `login` apply only to built-in clients; a client program \

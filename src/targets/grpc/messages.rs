@@ -10,7 +10,6 @@ use prost_reflect::{
 };
 use serde_json::Value as Json;
 
-use crate::targets::json_calls;
 use crate::targets::responses::{NoResponse, bytes_of, text};
 use crate::text::names;
 
@@ -131,24 +130,23 @@ pub fn check_fields(method: &MethodDescriptor, body: &str) -> Result<(), String>
     Type::of_request(method).each_scalar(&mut parsed(body)?, |_, _| {})
 }
 
-/// Like [`json_calls::error_in`], but it also knows the values of an enum that mean success.
-pub fn error_in(method: &MethodDescriptor, response: &Json, pointer: &str) -> Option<String> {
-    let is_success = match (
-        Type::of_response(method).at(pointer),
-        response.pointer(pointer)?,
-    ) {
-        (Ok(Type::Scalar(Kind::Enum(all))), Json::String(name)) => {
-            let says_so = |name: &str| {
-                ["_OK", "_SUCCESS"]
-                    .iter()
-                    .any(|it| format!("_{}", name.to_uppercase()).ends_with(it))
-            };
-            let success = all.values().find(|it| says_so(it.name()));
-            success.unwrap_or_else(|| all.default_value()).name() == name
-        }
-        _ => false,
+/// If the pointer leads to an enum, returns its member that means success.
+pub fn success_at(method: &MethodDescriptor, pointer: &str) -> Option<String> {
+    let Ok(Type::Scalar(Kind::Enum(all))) = Type::of_response(method).at(pointer) else {
+        return None;
     };
-    json_calls::error_in(response, pointer).filter(|_| !is_success)
+    let says_so = |name: &str| {
+        ["_OK", "_SUCCESS"]
+            .iter()
+            .any(|it| format!("_{}", name.to_uppercase()).ends_with(it))
+    };
+    let success = all.values().find(|it| says_so(it.name()));
+    Some(
+        success
+            .unwrap_or_else(|| all.default_value())
+            .name()
+            .to_owned(),
+    )
 }
 
 /// If the client streams, the body is a list of messages.

@@ -7,8 +7,10 @@ use super::channel::{Channel, Status};
 use super::messages;
 use super::schema::{Schema, full_name};
 use crate::targets::description::grpc::{GrpcOp, StatusCode};
+use crate::targets::json_calls::is_set;
+use crate::targets::reading::GRPC_REJECTED;
+use crate::targets::reading::response::Response;
 use crate::targets::responses::{NoResponse, document, first_word, record};
-use crate::text::shell::excerpt;
 
 /// Stores also give these for a conflict, or if the node does not lead.
 const TEMPORARY: [StatusCode; 2] = [StatusCode::FailedPrecondition, StatusCode::Aborted];
@@ -18,10 +20,11 @@ pub async fn ask(
     schema: &Schema,
     rules: &GrpcOp,
     requests: &[&str],
+    mut check_leader: impl FnMut(Response) -> Result<(), NoResponse>,
 ) -> Result<Vec<Value>, NoResponse> {
     let mut responses = Vec::new();
     for request in requests {
-        let response = response(channel, schema, rules, request).await;
+        let response = response(channel, schema, rules, request, &mut check_leader).await;
         responses.push(response.map_err(|it| it.after(&responses))?);
     }
     Ok(responses)
@@ -32,6 +35,7 @@ async fn response(
     schema: &Schema,
     rules: &GrpcOp,
     request: &str,
+    check_leader: &mut impl FnMut(Response) -> Result<(), NoResponse>,
 ) -> Result<Value, NoResponse> {
     let invalid = |problem: String| NoResponse::invalid(request, &problem);
     let (method, body) = first_word(request);
@@ -39,17 +43,22 @@ async fn response(
     let sent = messages::encode(&method, body).map_err(invalid)?;
     let body = match channel.call(&full_name(&method), &sent).await? {
         Ok(received) => messages::decode(&method, received)?,
-        Err(status) => return refused(rules, &status),
+        Err(status) => {
+            return check_leader((&status).into()).and_then(|()| refused(rules, &status));
+        }
     };
-    match rules
-        .error
-        .as_ref()
-        .and_then(|it| messages::error_in(&method, &body, it))
-    {
-        Some(error) => Err(NoResponse::InDoubt(excerpt(&error))),
-        // By itself, a message whose only field is `error` would look like a refusal.
-        None => Ok(record([("body", document(&body))])),
+    let response = Response::of_message(body.clone());
+    let is_error = |pointer: &String| {
+        let success = messages::success_at(&method, pointer).map(Into::into);
+        let field = body.pointer(pointer);
+        field.is_some_and(is_set) && field != success.as_ref()
+    };
+    check_leader(response.clone())?;
+    if rules.error.as_ref().is_some_and(is_error) {
+        return Err(NoResponse::InDoubt(response.to_string()));
     }
+    // By itself, a message whose only field is `error` would look like a refusal.
+    Ok(record([("body", document(&body))]))
 }
 
 fn refused(rules: &GrpcOp, status: &Status) -> Result<Value, NoResponse> {
@@ -63,7 +72,7 @@ fn refused(rules: &GrpcOp, status: &Status) -> Result<Value, NoResponse> {
         .contains(code)
     {
         Err(NoResponse::NoEffect(why))
-    } else if super::route::REJECTED.contains(code) && !TEMPORARY.contains(code) {
+    } else if GRPC_REJECTED.contains(code) && !TEMPORARY.contains(code) {
         Ok(refusal(&why))
     } else {
         Err(NoResponse::InDoubt(why))

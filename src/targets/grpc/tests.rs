@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::*;
 use crate::targets::mock_server;
+use crate::targets::reading::Rules;
 use crate::targets::responses::text;
 
 const PROTO: &str = r#"syntax = "proto3";
@@ -62,7 +63,11 @@ async fn made(op: &str, end: &str, call: &Call) -> Outcome {
     let api =
         format!("url = '127.0.0.1:1'\nmetadata.end = '{end}'\n[ops.{f}]\nmethod = 'Echo'\n{op}");
     let (api, schema) = (toml::from_str(&api).unwrap(), Arc::new(schema().into()));
-    let mut client = GrpcClient::new(location, &api, schema, |it| it.render(|_| None)).unwrap();
+    let rules = Rules::of_client(&ClientKind::Grpc(GrpcApi::clone(&api)));
+    let (session, render) = (Session::new(rules.into(), 1), |text: &Template| {
+        text.render(|_| None)
+    });
+    let mut client = GrpcClient::new(location, &api, schema, session, render).unwrap();
     client.call(call).await
 }
 

@@ -6,7 +6,8 @@ use hyper::{Method, StatusCode};
 
 use crate::targets::description::http::HttpOp;
 use crate::targets::http::{Answer, Http, HttpError, parse_request};
-use crate::targets::json_calls::error_in;
+use crate::targets::json_calls::is_set;
+use crate::targets::reading::response::Response;
 use crate::targets::responses::{NoResponse, body, record, text};
 
 /// The 4xx codes that depend on timing: timeouts, locks and quotas.
@@ -18,6 +19,7 @@ pub async fn ask(
     http: &mut Http,
     rules: &HttpOp,
     requests: &[&str],
+    mut check_leader: impl FnMut(Response) -> Result<(), NoResponse>,
 ) -> Result<Vec<Value>, NoResponse> {
     let mut responses = Vec::new();
     for request in requests {
@@ -27,7 +29,7 @@ pub async fn ask(
         let response = match http.ask(method, path, body.into()).await {
             Ok(mut answer) => {
                 answer.is_whole |= is_head || answer.status == StatusCode::NO_CONTENT;
-                response(rules, &answer)
+                check_leader(Response::of_http(&answer)).and_then(|()| response(rules, &answer))
             }
             Err(HttpError::NotSent(why)) => Err(NoResponse::NoEffect(why)),
             Err(HttpError::InDoubt(why)) => Err(NoResponse::InDoubt(why)),
@@ -39,29 +41,29 @@ pub async fn ask(
 
 fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
     let (status, code) = (answer.status, answer.status.as_u16());
-    let is_json = || serde_json::from_slice::<serde_json::Value>(&answer.body).is_ok();
+    let document = || serde_json::from_slice::<serde_json::Value>(&answer.body).ok();
+    let has_error = |pointer: &String| {
+        document().is_some_and(|document| document.pointer(pointer).is_some_and(is_set))
+    };
+    let described = || Response::of_http(answer).to_string();
     if rules
         .unavailable
         .as_deref()
         .unwrap_or(&REDIRECTS)
         .contains(&code)
     {
-        Err(NoResponse::NoEffect(status.to_string()))
+        Err(NoResponse::NoEffect(described()))
     } else if rules.declined.contains(&code)
         || status.is_client_error() && !IN_DOUBT.contains(&code)
     {
         Ok(refusal(
             format!("{status} {}", text(&answer.body)).trim_end(),
         ))
-    } else if !status.is_success() && !status.is_redirection() {
-        Err(NoResponse::InDoubt(status.to_string()))
-    } else if let Some(error) = rules
-        .error
-        .as_ref()
-        .and_then(|it| error_in(&serde_json::from_slice(&answer.body).ok()?, it))
+    } else if !status.is_success() && !status.is_redirection()
+        || rules.error.as_ref().is_some_and(has_error)
     {
-        Err(NoResponse::InDoubt(crate::text::shell::excerpt(&error)))
-    } else if !answer.is_whole && !is_json() {
+        Err(NoResponse::InDoubt(described()))
+    } else if !answer.is_whole && document().is_none() {
         let why = "the response may be cut off, because it has no length and is not JSON";
         Err(NoResponse::InDoubt(why.to_owned()))
     } else {
@@ -82,7 +84,7 @@ mod tests {
     async fn asked(requests: &[&str], statuses: &[&str]) -> Result<Vec<Value>, NoResponse> {
         let location = location(vec![statuses.iter().map(|it| http(it, "[1]")).collect()]).await;
         let mut client = Http::new(location.clone(), location.server());
-        ask(&mut client, &HttpOp::default(), requests).await
+        ask(&mut client, &HttpOp::default(), requests, |_| Ok(())).await
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! A client for any store that speaks the Redis protocol. It talks only to its own node.
+//! A client for any store that speaks the Redis protocol. It talks to one node.
 
 use std::net::SocketAddr;
 
@@ -10,6 +10,7 @@ use super::wire::Wire;
 use crate::runner::client::Client;
 use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{declined, unavailable};
+use crate::targets::session::NodeClient;
 use crate::topology::node::NodeId;
 
 /// Parses the URL of a `redis` client. The error omits the URL, which may contain a password.
@@ -61,6 +62,8 @@ impl RespClient {
         }
     }
 }
+
+impl NodeClient for RespClient {}
 
 impl Client for RespClient {
     fn contacted(&self) -> Option<NodeId> {

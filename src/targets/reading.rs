@@ -1,0 +1,255 @@
+//! The one set of rules that reads the responses of the HTTP, gRPC and text clients.
+//!
+//! A response that no rule explains never counts as a success, and never as a missing key.
+
+pub(crate) mod matching;
+pub(crate) mod response;
+mod short_forms;
+
+use std::collections::BTreeMap;
+
+use faultbench_checkers::Value;
+use faultbench_workloads::{Call, Outcome};
+use serde_json::Value as Json;
+
+use super::description::grpc::StatusCode;
+use super::description::http::REQUESTS;
+use super::description::responses::{Responses, Rule, Selector};
+use super::json_calls::{self, Rows};
+use super::outcomes::{declined, in_doubt, unavailable};
+use matching::NotFound;
+use response::{Ending, Response};
+
+/// The 4xx codes that servers and proxies also send after applying a write: a timeout, a conflict
+/// between replicas, a full quota, and nginx's code for a closed connection.
+const HTTP_IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
+
+/// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A
+/// library or a proxy can give any other code to a call that took effect.
+pub(super) const GRPC_REJECTED: [StatusCode; 9] = [
+    StatusCode::InvalidArgument,
+    StatusCode::NotFound,
+    StatusCode::AlreadyExists,
+    StatusCode::PermissionDenied,
+    StatusCode::FailedPrecondition,
+    StatusCode::Aborted,
+    StatusCode::OutOfRange,
+    StatusCode::Unimplemented,
+    StatusCode::Unauthenticated,
+];
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Rules {
+    /// `[responses]`, after the rules that the fields of `ops` are short for.
+    pub given: Responses,
+    /// The fields that are unset in a successful response if there is no such key.
+    found: Vec<Rule>,
+    rows: BTreeMap<String, Rows>,
+}
+
+/// A response and the call that it answers.
+#[derive(Clone, Copy)]
+struct Exchange<'a> {
+    call: &'a Call,
+    response: &'a Response,
+}
+
+/// The function as the target file names it.
+pub(super) fn function_of(call: &Call) -> &'static str {
+    if matches!(call, Call::Grammar { .. }) { REQUESTS } else { call.f() }
+}
+
+impl Exchange<'_> {
+    /// `None` if none of the rules applies to the call's function.
+    fn judged<'r>(self, rules: impl IntoIterator<Item = &'r Rule>) -> Option<bool> {
+        let f = function_of(self.call);
+        let rules = rules.into_iter().filter(|rule| rule.applies_to(f));
+        rules
+            .map(|rule| rule.matches(self.call, self.response))
+            .max()
+    }
+
+    fn matches<'r>(self, rules: impl IntoIterator<Item = &'r Rule>) -> bool {
+        self.judged(rules) == Some(true)
+    }
+
+    /// Like [`Self::judged`], for rules that give a result. An error must not pass for one, so a
+    /// rule has to name its status.
+    fn judged_strictly<'r>(self, rules: impl Iterator<Item = &'r Rule> + Clone) -> Option<bool> {
+        let is_good = self.response.has_good_status();
+        let trusted = rules
+            .clone()
+            .filter(|rule| is_good || rule.status.is_some());
+        self.judged(rules).map(|_| self.matches(trusted))
+    }
+}
+
+impl Rules {
+    pub fn has_leader(&self) -> bool {
+        !self.given.not_leader.is_empty()
+    }
+
+    /// Whether a rule says that the node does not lead.
+    pub fn says_not_leader(&self, call: &Call, response: &Response) -> bool {
+        Exchange { call, response }.matches(&self.given.not_leader)
+    }
+
+    /// Whether a rule says that the call had no effect.
+    pub fn says_unavailable(&self, call: &Call, response: &Response) -> bool {
+        Exchange { call, response }.matches(&self.given.unavailable)
+    }
+
+    pub fn outcome(&self, call: &Call, response: &Response) -> Outcome {
+        let (exchange, given) = (Exchange { call, response }, &self.given);
+        let had_no_effect = exchange.judged(&given.unavailable);
+        if self.says_not_leader(call, response) {
+            // Libraries also give this refusal for a write that they go on to commit.
+            return match had_no_effect {
+                Some(true) => unavailable(response),
+                _ => in_doubt(call, response),
+            };
+        }
+        if exchange.matches(&given.declined) {
+            return declined(response);
+        }
+        if self.says_missing(exchange) {
+            return missing(call, response);
+        }
+        if had_no_effect == Some(true) {
+            return unavailable(response);
+        }
+        if self.says_ok(exchange) {
+            return self.result(exchange);
+        }
+        // A rule for all functions is about reads. Only now can it not be an update's success.
+        let needs_key = json_calls::may_be_missing(call) || matches!(call, Call::Cas { .. });
+        if needs_key && exchange.judged_strictly(given.missing.iter()) == Some(true) {
+            return declined("there is no such key");
+        }
+        if had_no_effect.is_none() && is_rejected(response.ending) {
+            return unavailable(response);
+        }
+        in_doubt(call, response)
+    }
+
+    fn says_missing(&self, exchange: Exchange<'_>) -> bool {
+        let may_be_missing = json_calls::may_be_missing(exchange.call);
+        let reads_key = may_be_missing && exchange.call.is_read();
+        let rules = self.given.missing.iter();
+        let judged = exchange.judged_strictly(rules.filter(|rule| reads_key || rule.f.is_some()));
+        let is_not_found = match exchange.response.ending {
+            Ending::Http(status) => status == hyper::StatusCode::NOT_FOUND,
+            ending => ending == Ending::Grpc(Some(StatusCode::NotFound)),
+        };
+        judged.unwrap_or(may_be_missing && is_not_found)
+    }
+
+    fn says_ok(&self, exchange: Exchange<'_>) -> bool {
+        let Exchange { call, response } = exchange;
+        let by_default = match response.ending {
+            Ending::Line if self.selector(call).is_none() && !has_result(call) => {
+                let word = response.text.trim_start_matches('+');
+                word.eq_ignore_ascii_case("ok")
+            }
+            _ => response.has_good_status(),
+        };
+        let judged = exchange.judged_strictly(self.given.ok.iter());
+        judged.unwrap_or(by_default) && !exchange.matches(&self.given.error)
+    }
+
+    pub fn selector(&self, call: &Call) -> Option<&Selector> {
+        let mut selectors = self.given.value.iter();
+        selectors.find(|selector| selector.applies_to(call.f()))
+    }
+
+    /// The outcome of a successful response.
+    fn result(&self, exchange: Exchange<'_>) -> Outcome {
+        let Exchange { call, response } = exchange;
+        let is_found = exchange.judged(&self.found);
+        if is_found == Some(false) {
+            return missing(call, response);
+        }
+        let selector = self.selector(call);
+        if selector.is_none() && !has_result(call) {
+            return Outcome::Ok(None);
+        }
+        let selected = match selector
+            .unwrap_or(&Selector::default())
+            .select(call, response)
+        {
+            Ok(selected) => Some(selected),
+            Err(NotFound::Field) => None,
+            Err(NotFound::Pattern) => return in_doubt(call, response),
+        };
+        let is_message = response.ending == Ending::Grpc(None);
+        if is_message && call.contrary().is_some() && selected.as_deref() == Some(&Json::from(0)) {
+            return declined("the store answered 0");
+        }
+        let rows = self.rows.get(call.f()).cloned().unwrap_or_default();
+        // Without a status, only its form tells a value from an error.
+        let may_be_error = matches!(response.ending, Ending::Line | Ending::Exit(_))
+            && selector.is_none_or(|selector| selector.text.is_none())
+            && exchange.judged(&self.given.ok).is_none();
+        let may_be_cut = !response.is_whole && response.document.is_none();
+        let is_suspect = may_be_error || may_be_cut;
+        match json_calls::outcome(call, &rows, selected.as_deref()) {
+            // In `key-value`, a string describes a value that nobody wrote.
+            Ok(Outcome::Ok(Some(Value::Str(_)))) if is_suspect && call.as_key_value().is_some() => {
+                in_doubt(call, response)
+            }
+            Ok(outcome) => outcome,
+            // An unset string is empty, and no number is.
+            Err(_) if is_message && is_found.is_none() && is_empty(selected.as_deref()) => {
+                missing(call, response)
+            }
+            Err(_) if may_be_error => in_doubt(call, response),
+            Err(lack) if !response.is_whole && is_unfinished(&response.text) => {
+                in_doubt(call, lack.problem(&response.text))
+            }
+            Err(lack) => Outcome::Malformed(lack.problem(&response.text)),
+        }
+    }
+
+    /// Tells the rules about a field of a gRPC response which member of its enum is no error.
+    pub(super) fn set_unset_members(
+        &mut self,
+        f: &str,
+        member_at: impl Fn(&str) -> Option<String>,
+    ) {
+        let own = |rule: &&mut Rule| rule.applies_to(f) && rule.is.is_none();
+        for rule in self.given.error.iter_mut().filter(own) {
+            rule.unset_member = rule.field.as_deref().and_then(&member_at);
+        }
+    }
+}
+
+fn has_result(call: &Call) -> bool {
+    call.returned(None).is_err()
+}
+
+fn is_empty(result: Option<&Json>) -> bool {
+    result.is_some_and(|result| result == "")
+}
+
+fn is_unfinished(text: &str) -> bool {
+    serde_json::from_str::<Json>(text).is_err_and(|error| error.is_eof())
+}
+
+fn missing(call: &Call, response: &Response) -> Outcome {
+    let outcome = json_calls::missing(call);
+    outcome.unwrap_or_else(|lack| Outcome::Malformed(lack.problem(&response.to_string())))
+}
+
+/// Whether the protocol says that the call had no effect.
+fn is_rejected(ending: Ending) -> bool {
+    match ending {
+        Ending::Http(status) => {
+            status.is_client_error() && !HTTP_IN_DOUBT.contains(&status.as_u16())
+        }
+        Ending::Grpc(Some(code)) => GRPC_REJECTED.contains(&code),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,217 @@
+//! Writes and reads through every node of a fresh cluster, and keeps the responses as they came.
+//! `series::probe::learning` works out from them what they mean.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use faultbench_workloads::key_value::Payload;
+use faultbench_workloads::{Call, Failure, Outcome};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Target;
+use super::json_calls::{argument, plain};
+use super::location::ClientLocation;
+use super::reading::response::Response;
+use super::routing::response_of;
+use crate::runner::client::spare_keys::SpareKeys;
+use crate::topology::node::NodeId;
+
+const ELECTION_POLL: Duration = Duration::from_millis(200);
+/// A write has this long to reach all nodes, once one node shows it.
+const SPREAD_PAUSE: Duration = Duration::from_millis(300);
+/// Some stores apply a write only with their next heartbeat.
+const SHOWN_WITHIN: Duration = Duration::from_secs(5);
+/// A program may have to start first.
+const CALL_TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// Each node writes this many keys, so that one odd response is outnumbered.
+const KEYS_PER_NODE: usize = 2;
+/// A response has such a number only if it was written.
+const FIRST_VALUE: i64 = 73_400_001;
+
+/// One call and what came of it.
+#[derive(Debug, Clone)]
+pub(crate) struct Sample {
+    pub node: NodeId,
+    pub call: Call,
+    /// The outcome under the rules that the target file has now.
+    pub outcome: Outcome,
+    pub response: Option<Response>,
+    /// False until some node has shown a write.
+    pub is_after_election: bool,
+}
+
+impl Sample {
+    pub fn key(&self) -> String {
+        self.argument("key")
+    }
+
+    /// The text of the value that a write has sent.
+    pub fn value(&self) -> String {
+        self.argument("value")
+    }
+
+    fn argument(&self, name: &str) -> String {
+        plain(&argument(&self.call, name).unwrap_or_default()).into_owned()
+    }
+
+    /// Whether this is a read whose response has the write's value.
+    pub fn shows(&self, write: &Sample) -> bool {
+        if !self.call.is_read() || write.call.is_read() || self.call.key() != write.call.key() {
+            return false;
+        }
+        match &self.response {
+            Some(response) => {
+                let spellings = [write.value(), BASE64_STANDARD.encode(write.value())];
+                spellings.iter().any(|value| response.text.contains(value))
+            }
+            None => self.outcome == Outcome::Ok(Some(write.call.value())),
+        }
+    }
+}
+
+pub(crate) struct Survey<'a> {
+    target: &'a Target,
+    /// One for each node that serves clients.
+    locations: Vec<ClientLocation>,
+    keys: SpareKeys,
+    op_timeout: Duration,
+    samples: Mutex<Vec<Sample>>,
+    last_value: Mutex<i64>,
+    is_after_election: bool,
+}
+
+impl<'a> Survey<'a> {
+    pub fn new(
+        target: &'a Target,
+        locations: Vec<ClientLocation>,
+        keys: SpareKeys,
+        op_timeout: Duration,
+    ) -> Survey<'a> {
+        Survey {
+            target,
+            locations,
+            keys,
+            op_timeout: op_timeout.max(CALL_TIMEOUT_MIN),
+            samples: Mutex::default(),
+            last_value: Mutex::new(FIRST_VALUE),
+            is_after_election: false,
+        }
+    }
+
+    /// Each node's samples are in the order of its calls.
+    pub async fn take(mut self) -> Vec<Sample> {
+        let (nodes, deadline) = (
+            self.locations.len(),
+            Instant::now() + self.target.recovery_deadline,
+        );
+        let mut rounds = 0;
+        while !self.is_after_election {
+            if Instant::now() >= deadline || rounds > 0 && self.is_hopeless() {
+                return self.samples.into_inner();
+            }
+            self.write_each(0, 1).await;
+            sleep(ELECTION_POLL).await;
+            self.read_each(0..nodes).await;
+            self.is_after_election = self.is_any_shown_since(0);
+            rounds += 1;
+        }
+        let (written, unwritten) = (
+            nodes..nodes * (1 + KEYS_PER_NODE),
+            nodes * (1 + KEYS_PER_NODE),
+        );
+        // The second pass overwrites the keys, which a store may acknowledge in other words.
+        for pass in 0..2 {
+            let (first, deadline) = (self.samples.lock().len(), Instant::now() + SHOWN_WITHIN);
+            self.write_each(written.start, KEYS_PER_NODE).await;
+            while !self.is_any_shown_since(first) && Instant::now() < deadline {
+                sleep(SPREAD_PAUSE).await;
+                self.read_each(written.clone()).await;
+            }
+            self.read_each(unwritten + pass..unwritten + pass + 1).await;
+            self.read_each(written.clone()).await;
+        }
+        self.samples.into_inner()
+    }
+
+    /// Whether the client itself cannot write, so that no wait can help.
+    fn is_hopeless(&self) -> bool {
+        let samples = self.samples.lock();
+        let mut writes = samples.iter().filter(|sample| !sample.call.is_read());
+        writes.all(|write| {
+            matches!(
+                write.outcome,
+                Outcome::ClientBroken(_)
+                    | Outcome::ClientEnded(_)
+                    | Outcome::Fail(Failure::Unsupported(_))
+            )
+        })
+    }
+
+    fn is_any_shown_since(&self, first: usize) -> bool {
+        let samples = &self.samples.lock()[first..];
+        let is_shown = |write| samples.iter().rev().any(|read| read.shows(write));
+        samples.iter().any(is_shown)
+    }
+
+    /// Gives each node so many keys of its own.
+    async fn write_each(&self, first_key: usize, count: usize) {
+        let writes = |node: NodeId| {
+            let first = first_key + node.0 * count;
+            let write = |key| self.keys.write(key, self.next_value());
+            (first..first + count).map(write).collect()
+        };
+        self.on_each_node(writes).await;
+    }
+
+    async fn read_each(&self, keys: std::ops::Range<usize>) {
+        let reads = |_| keys.clone().map(|key| self.keys.read(key)).collect();
+        self.on_each_node(reads).await;
+    }
+
+    /// A number decides how long its text is. A short one suits an error message.
+    fn next_value(&self) -> i64 {
+        let last = &mut *self.last_value.lock();
+        *last += 1;
+        while self.keys == SpareKeys::Strings && !(12..40).contains(&Payload(*last).text().len()) {
+            *last += 1;
+        }
+        *last
+    }
+
+    async fn on_each_node(&self, calls: impl Fn(NodeId) -> Vec<Call>) {
+        let locations = self.locations.iter();
+        join_all(locations.map(|location| self.make(location, calls(location.node)))).await;
+    }
+
+    /// Gives up on a node that does not answer, because each further call would take as long.
+    async fn make(&self, location: &ClientLocation, calls: Vec<Call>) {
+        let mut client = match self.target.node_client(location.clone()) {
+            Ok(client) => client,
+            Err(problem) => {
+                let broken = Outcome::ClientBroken(problem);
+                return self.keep(location.node, calls[0].clone(), broken, None);
+            }
+        };
+        for call in calls {
+            let Ok(outcome) = timeout(self.op_timeout, client.call(&call)).await else {
+                let late = Outcome::Info(format!("no answer within {:?}", self.op_timeout));
+                return self.keep(location.node, call, late, None);
+            };
+            let response = response_of(&mut *client, &outcome);
+            self.keep(location.node, call, outcome, response);
+        }
+    }
+
+    fn keep(&self, node: NodeId, call: Call, outcome: Outcome, response: Option<Response>) {
+        self.samples.lock().push(Sample {
+            node,
+            call,
+            outcome,
+            response,
+            is_after_election: self.is_after_election,
+        });
+    }
+}

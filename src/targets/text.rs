@@ -1,0 +1,145 @@
+//! A client for stores that speak text: over TCP, or through their own command-line program.
+
+mod program;
+mod tcp;
+
+use std::collections::BTreeMap;
+
+use faultbench_workloads::{Call, Outcome};
+use futures_util::future::BoxFuture;
+
+use super::description::text::TextApi;
+use super::json_calls::plain;
+use super::location::ClientLocation;
+use super::outcomes::unsupported;
+use super::place::Place;
+use super::reading::response::Response;
+use super::responses::NoResponse;
+use super::session::{NodeClient, Session};
+use super::template::Template;
+use super::{NodeCommand, Target};
+use crate::runner::client::Client;
+use crate::topology::node::NodeId;
+use tcp::{Received, Server};
+
+/// How the error for a response without an end begins.
+pub(crate) const UNFINISHED: &str = "the response has no end";
+
+pub(super) struct TextClient {
+    location: ClientLocation,
+    transport: Transport,
+    /// In these, only the placeholders of a call remain.
+    requests: BTreeMap<String, String>,
+    session: Session,
+}
+
+enum Transport {
+    Tcp(Server),
+    Program(NodeCommand),
+}
+
+impl TextClient {
+    pub fn new(
+        location: ClientLocation,
+        api: &TextApi,
+        session: Session,
+        (target, place): (&Target, &Place<'_>),
+    ) -> Result<TextClient, String> {
+        let render = |text: &Template| target.render(text, place);
+        let address = match api.tcp.as_ref().map(render) {
+            None => location.server(),
+            Some(address) => address.parse().map_err(|_| {
+                format!("`tcp` in [client.text] is {address}; expected the form {{ip}}:PORT")
+            })?,
+        };
+        let transport = if api.command.is_empty() {
+            Transport::Tcp(Server {
+                address,
+                newline: api.newline.clone().unwrap_or_else(|| "\n".to_owned()),
+                end: api.end.clone(),
+            })
+        } else {
+            Transport::Program(target.command(&api.command, place)?)
+        };
+        let requests = api.ops.iter().map(|(f, text)| (f.clone(), render(text)));
+        Ok(TextClient {
+            requests: requests.collect(),
+            location,
+            transport,
+            session,
+        })
+    }
+
+    /// In a request that is JSON, placeholders expand to JSON, and otherwise to plain text.
+    fn expand(&self, text: &str, call: &Call) -> String {
+        let argument = |name: &str| self.session.argument(call, name);
+        if text.starts_with("{\"") || text.starts_with("{ ") || text.starts_with("[\"") {
+            return Template::of(text).render_json(argument);
+        }
+        Template::of(text).render(|name| Some(plain(&argument(name)?).into_owned()))
+    }
+
+    async fn make(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
+        self.session.begin_call();
+        let f = call.f();
+        let request = match (self.requests.get(f), call) {
+            (Some(request), _) => request,
+            (None, Call::Custom { .. }) => {
+                let problem = format!("the target file has no `ops.{f}` in [client.text]");
+                return Err(NoResponse::Invalid(problem));
+            }
+            (None, _) => return Ok(unsupported(call)),
+        };
+        let received = match &self.transport {
+            Transport::Tcp(server) => {
+                let line = self.expand(request, call);
+                server.ask(&self.location, &line).await?
+            }
+            Transport::Program(command) => {
+                let words = Vec::from_iter(request.split_whitespace());
+                let words = Vec::from_iter(words.iter().map(|word| self.expand(word, call)));
+                Received::Complete(program::run(&self.location, command, words.into_iter()).await?)
+            }
+        };
+        match received {
+            Received::Complete(response) => Ok(self.session.outcome(call, response)),
+            Received::Unfinished(response) => {
+                let response = self.session.response.insert(response);
+                Err(NoResponse::InDoubt(format!(
+                    "{UNFINISHED}: {response}. If that is all, set `end` in [client.text]"
+                )))
+            }
+        }
+    }
+}
+
+impl Client for TextClient {
+    fn contacted(&self) -> Option<NodeId> {
+        match &self.transport {
+            Transport::Tcp(server) => self.location.node_of(server.address),
+            Transport::Program(_) => None,
+        }
+    }
+
+    fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
+        Box::pin(async {
+            let made = self.make(call).await;
+            made.unwrap_or_else(|problem| problem.outcome(call))
+        })
+    }
+
+    /// A program starts for every call.
+    fn is_started(&self) -> bool {
+        matches!(self.transport, Transport::Tcp(_))
+    }
+}
+
+impl NodeClient for TextClient {
+    fn take_response(&mut self) -> Option<Response> {
+        self.session.response.take()
+    }
+
+    fn keeps_responses(&self) -> bool {
+        true
+    }
+}
