@@ -43,6 +43,7 @@ use crate::targets;
 use crate::text::log::RunLog;
 use crate::verdict::analysis::Limits;
 use lifecycle::{Recorded, Running};
+pub(crate) use local::survey;
 
 /// A plan runs on the first backend that [takes](Backend::takes) it.
 pub const BACKENDS: &[&dyn Backend] = &[

@@ -1,5 +1,7 @@
 //! The local backend: real processes on this machine, each node in its own network namespace.
 
+pub(crate) mod survey;
+
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 

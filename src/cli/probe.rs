@@ -1,5 +1,8 @@
 //! `faultbench probe`: a smoke test for a target.
 
+mod survey;
+mod update;
+
 use std::ops::ControlFlow;
 
 use clap::Args;
@@ -21,25 +24,31 @@ const WORKLOAD_HELP: &str = "Probe only this workload [default: all that the tar
 
 /// Send one operation of each kind, without faults, and show the responses
 ///
-/// Each workload that the target supports gets a fresh cluster, and a single client sends the
-/// operations in order. Run this first when you write your own target file. If the store lacks an
-/// operation, the output says what to change in that file. Each rule of the file's grammar is tried
-/// too, and those that never succeed are listed with their errors.
+/// Run this first when you write your own target file. It waits for the first election, writes and
+/// reads through every node, and prints the lines that the file lacks: where the value is, and how
+/// a missing key and a follower's refusal look. Then each workload that the target supports gets a
+/// fresh cluster, and a single client sends its operations in order. Each rule of the file's
+/// grammar is tried too, and those that never succeed are listed with their errors.
 #[derive(Args)]
 #[command(mut_arg("workload", |arg| arg.help(WORKLOAD_HELP)))]
 #[command(after_help = "\
 Examples:
   faultbench probe ./mystore.toml
+  faultbench probe ./mystore.toml --update
   faultbench probe ./mystore.toml --workload register --op-timeout 5s
   faultbench probe compose.yaml
   faultbench probe etcd --json
 
 Exit codes: 0 all responses were correct, 1 responses contradict each other, 2 a deadline was
-missed on a busy machine, 3 the store did not serve, 4 an operation never succeeded, 254 usage
-error, 255 the client does not work.")]
+missed on a busy machine, 3 the store did not serve, 4 an operation never succeeded or the target
+file lacks lines, 254 usage error, 255 the client does not work.")]
 pub struct ProbeArgs {
     #[command(flatten)]
     run: RunOptions<ProbeArgs>,
+
+    /// Add the lines that the target file lacks, keeping its comments
+    #[arg(long)]
+    update: bool,
 
     #[command(flatten)]
     output: OutputOptions,
@@ -77,8 +86,16 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     if !output.json {
         out!("{}", report::probe::roles(&description));
     }
-    let plans = plans(&spec, spec.description()?.workloads)?;
-    let mut series = output.start(&plans, options)?;
+    if args.update {
+        update::check_editable(spec.target()).map_err(Failure::usage)?;
+    }
+    let mut series = survey::start_series(output, &plans(&args.run)?, options)?;
+    let mut learned = match survey::until_complete(args, &series)? {
+        ControlFlow::Continue(learned) => learned,
+        ControlFlow::Break(exit) => return Ok(exit),
+    };
+    // The file may have changed.
+    let plans = plans(&args.run)?;
     if let Some(plan) = plans
         .first()
         .filter(|plan| targets::has_hosts(&plan.setting))
@@ -93,7 +110,8 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     let mut all = Vec::new();
     let ending = series.each(plans.into_iter().map(Job::from), Keep::All, |judged| {
         let results = &judged.results;
-        let probed = probe::read(results).map_err(RunError::Harness)?;
+        let mut probed = probe::read(results).map_err(RunError::Harness)?;
+        probed.target_file = learned.remove(&probed.workload);
         if !output.json {
             out!("{}", report::probe::text(&probed, &results.verdict));
         }
@@ -111,10 +129,11 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
     Ok(ending.exit(worst))
 }
 
-fn plans(given: &RunSpec, supported: Vec<String>) -> Result<Vec<Plan>, Failure> {
+fn plans(options: &RunOptions<ProbeArgs>) -> Result<Vec<Plan>, Failure> {
+    let given = options.spec()?;
     let workloads = match &given.workload {
         Some(workload) => vec![workload.clone()],
-        None => supported,
+        None => given.description()?.workloads,
     };
     let plan = |workload: String| {
         let spec = RunSpec {

@@ -130,6 +130,12 @@ impl SeriesOptions {
         Ok(publishing(Series::start(like, options, self.jobs)?))
     }
 
+    /// The runs take turns in this process, which can therefore start clusters itself.
+    pub(super) fn start_here(like: &[Plan], options: Options) -> Result<Series, Failure> {
+        warn_of_compose_files(like);
+        Ok(publishing(Series::start(like, options, None)?))
+    }
+
     /// Each run gets a worker even if they take turns, so that a deadline can end it.
     pub(super) fn start_workers(
         like: &Plan,

@@ -11,6 +11,7 @@ use super::layout::{Text, field, fields, fitted};
 use super::style::{DIM, DOUBT};
 use super::text::{problems, word};
 use crate::series::probe::Probed;
+use crate::series::probe::learning::{Learned, Line};
 use crate::targets::description::Description;
 use crate::targets::description::layout::NodeKind;
 use crate::targets::description::restart::Restart;
@@ -42,7 +43,10 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
     let mut rest = Text::default();
     if exit == Exit::Safety {
         let _ = writeln!(rest, "  {DOUBT}contradiction{DOUBT:#}: {}", probed.sentence);
-        field(&mut rest, "look at", MORE_LIKELY_THE_CLIENT);
+        match &probed.weaker_promise {
+            Some(advice) => field(&mut rest, "what to do", advice),
+            None => field(&mut rest, "look at", MORE_LIKELY_THE_CLIENT),
+        }
     } else if probed.is_explained {
         let _ = writeln!(rest, "  {DOUBT}not supported{DOUBT:#}: {}", probed.sentence);
         let is_told = |problem: &str| probed.missing.iter().any(|it| it.explains(problem));
@@ -67,6 +71,28 @@ pub fn text(probed: &Probed, verdict: &Verdict) -> String {
         (exit != Exit::Valid).then(|| typed_path(&probed.dir)),
     );
     out + &fitted(&rest)
+}
+
+/// What the responses of all nodes have shown about the target file.
+pub(crate) fn learned(learned: &Learned, file: &str) -> String {
+    let file = typed_path(file);
+    let mut out = lines(&format!("Added to {file}:"), &learned.added);
+    let mut facts = Text::default();
+    fields(&mut facts, "nodes", &learned.nodes);
+    fields(&mut facts, "note", &learned.notes);
+    out += &fitted(&facts);
+    let advice = format!("Put these lines at the top of {file}, or use --update:");
+    out += &lines(&advice, &learned.lines);
+    if out.is_empty() { out } else { format!("target file\n{out}") }
+}
+
+fn lines(heading: &str, lines: &[Line]) -> String {
+    let mut out = if lines.is_empty() { String::new() } else { format!("  {heading}\n") };
+    for Line { key, value, reason } in lines {
+        let reason = clipped(reason, ANSWER_CHARS_MAX);
+        let _ = writeln!(out, "    {DIM}# {reason}{DIM:#}\n    {key} = {value}");
+    }
+    out
 }
 
 fn failed_rules(all: &[FailedRule]) -> String {

@@ -1,5 +1,6 @@
 //! Probes a target: runs a workload's example calls and reads the responses from the history.
 
+pub(crate) mod learning;
 mod missing;
 
 use std::path::Path;
@@ -13,7 +14,8 @@ use crate::plan::{Plan, PlanError, Setting};
 use crate::targets::{self, json};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
-use crate::verdict::{Cause, Exit, Verdict};
+use crate::verdict::{Cause, Exit, Verdict, weaker};
+use learning::Learned;
 use missing::{Missing, Subject};
 
 #[derive(Debug, Serialize)]
@@ -32,9 +34,35 @@ pub struct Probed {
     pub(crate) failed_rules: Option<Vec<FailedRule>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) warning: Option<String>,
+    /// What the responses of all nodes have shown about the target file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) target_file: Option<Learned>,
+    /// The line that would accept the probe's violation, with its condition.
+    #[serde(skip)]
+    pub(crate) weaker_promise: Option<String>,
     /// The sentence names what is missing, in place of a deadline or a busy machine.
     #[serde(skip)]
     pub(crate) is_explained: bool,
+}
+
+impl Probed {
+    /// The result of a workload that was not tried, because the target file lacks lines.
+    pub(crate) fn untried(workload: &str, learned: Learned) -> Probed {
+        Probed {
+            workload: workload.to_owned(),
+            exit_code: Exit::Coverage.code(),
+            sentence: "the target file lacks lines that the store needs".to_owned(),
+            problems: Vec::new(),
+            calls: Vec::new(),
+            dir: String::new(),
+            missing: Vec::new(),
+            failed_rules: None,
+            warning: None,
+            target_file: Some(learned),
+            weaker_promise: None,
+            is_explained: false,
+        }
+    }
 }
 
 /// A request and its response, in the format of the client protocol.
@@ -112,6 +140,8 @@ pub fn read(results: &Results) -> Result<Probed, String> {
         missing,
         failed_rules,
         is_explained,
+        target_file: None,
+        weaker_promise: weaker::advice(results),
         warning: results.steps.as_ref().and_then(|it| it.stop_warning()),
     })
 }

@@ -123,6 +123,11 @@ impl Series {
         }
     }
 
+    /// Requested by an interrupt.
+    pub(crate) fn interrupts(&self) -> &Stop {
+        &self.interrupts
+    }
+
     /// Writes each run to `journal`. A run in `earlier` is repeated only if the harness had failed.
     pub fn journal(&mut self, journal: Journal, earlier: Records) {
         self.journal = Some((journal, earlier));

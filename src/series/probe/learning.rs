@@ -1,0 +1,406 @@
+//! Works out from a survey's responses which rules a target file lacks.
+//!
+//! No learned rule may excuse a lost write. So nothing is ever learned to have had no effect, a
+//! rule for refusals matches no acknowledgement and no missing key, and a rule for a missing key
+//! matches only the very response that a key without writes has got.
+
+mod evidence;
+mod forms;
+mod notes;
+mod refusals;
+mod words;
+
+use faultbench_checkers::Value;
+use faultbench_workloads::Outcome;
+use serde::Serialize;
+
+use crate::targets::description::responses::{Responses, Rule, Selector, Status};
+use crate::targets::description::{ClientKind, Description};
+use crate::targets::reading::Rules;
+use crate::targets::reading::response::Ending;
+use crate::targets::survey::Sample;
+use crate::targets::text::UNFINISHED;
+use crate::text::secret::echoes::masked;
+use crate::topology::Topology;
+use evidence::{Evidence, Refusal, is_shown};
+use forms::{Heard, pattern};
+use refusals::{Clarity, Mark};
+
+const LIKE_A_NODE_THAT_IS_DOWN: &str = "the program may exit with the same code if a node is down \
+    or hangs, so a follower that never recovers can go unnoticed. If the program's text tells the \
+    two apart, add a `text` to `responses.not-leader`";
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Learned {
+    /// Which node leads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<String>,
+    /// The lines that the file lacks.
+    pub lines: Vec<Line>,
+    /// The lines that `--update` has added.
+    pub added: Vec<Line>,
+    pub notes: Vec<String>,
+    /// Without the lines, a run would misread responses.
+    #[serde(skip)]
+    pub is_incomplete: bool,
+}
+
+/// A line of a target file. It replaces any with the same key.
+#[derive(Debug, Serialize)]
+pub(crate) struct Line {
+    pub key: String,
+    /// In TOML.
+    pub value: String,
+    pub reason: String,
+}
+
+impl Line {
+    pub fn new(key: &str, value: &impl Serialize, reason: String) -> Line {
+        let value = value.serialize(toml_edit::ser::ValueSerializer::new());
+        Line {
+            key: key.to_owned(),
+            value: masked(&value.expect("a rule has no null").to_string()).into_owned(),
+            reason,
+        }
+    }
+}
+
+struct Learner<'a> {
+    target: &'a Description,
+    rules: Rules,
+    evidence: Evidence<'a>,
+    learned: Learned,
+}
+
+/// The target's client must have chosen the survey's workload.
+pub(crate) fn learn(target: &Description, nodes: &Topology, samples: &[Sample]) -> Learned {
+    let mut learner = Learner {
+        rules: Rules::of(target),
+        evidence: Evidence::of(samples),
+        learned: Learned::default(),
+        target,
+    };
+    learner.learn_end(samples);
+    if samples.iter().any(|write| is_shown(write, samples)) {
+        let selector = learner.learn_value();
+        learner.learn_missing(selector.as_ref());
+        learner.learn_refusals();
+        learner.learn_success(selector.as_ref());
+        let (evidence, learned) = (&learner.evidence, &mut learner.learned);
+        learned.nodes = notes::roles(evidence, samples, nodes);
+        learned
+            .notes
+            .extend(notes::losses(evidence, samples, nodes));
+    } else if !samples.is_empty() {
+        learner.learned.notes = notes::nothing_shown(target, samples, nodes);
+    }
+    learner.learned
+}
+
+impl<'a> Learner<'a> {
+    /// Adds the new items to a list of the file. Returns false if there are none.
+    fn add<T: Serialize + Clone + PartialEq>(
+        &mut self,
+        (name, list): (&str, fn(&Responses) -> &Vec<T>),
+        new: Vec<T>,
+        (what, example): (&str, Heard<'_>),
+    ) -> bool {
+        let mut all = list(&self.target.responses).clone();
+        let known = all.len();
+        for item in new {
+            if !all.contains(&item) {
+                all.push(item);
+            }
+        }
+        if all.len() == known {
+            return false;
+        }
+        let key = format!("responses.{name}");
+        let reason = format!("{what}: {}", example.response.quoted());
+        self.learned.lines.push(match &all[..] {
+            [one] => Line::new(&key, one, reason),
+            _ => Line::new(&key, &all, reason),
+        });
+        true
+    }
+
+    /// Notes that the file's rules misread this response.
+    fn note_misread(&mut self, (what, heard): (&str, Heard<'_>), has_remedy: bool) {
+        self.learned.is_incomplete = true;
+        if !has_remedy {
+            self.learned.notes.push(format!(
+                "the target file misreads {what} ({}); correct its `responses` and the fields of \
+                 `ops.{}`",
+                heard.response,
+                heard.sample.call.f()
+            ));
+        }
+    }
+
+    /// A server may end its responses with nothing, and keep the connection open.
+    fn learn_end(&mut self, samples: &[Sample]) {
+        let is_unfinished = |sample: &Sample| match &sample.outcome {
+            Outcome::Info(why) => why.starts_with(UNFINISHED),
+            _ => false,
+        };
+        if matches!(&self.target.client, ClientKind::Text(api) if api.end.is_none())
+            && samples.iter().any(is_unfinished)
+        {
+            let reason = "The responses have no newline, so the first bytes are all.".to_owned();
+            self.learned
+                .lines
+                .push(Line::new("client.text.end", &".", reason));
+            self.learned.is_incomplete = true;
+        }
+    }
+
+    /// Whether the response was given up before the rules could read it.
+    fn lacks_end(&self) -> bool {
+        self.learned
+            .lines
+            .iter()
+            .any(|line| line.key == "client.text.end")
+    }
+
+    fn outcome(&self, heard: Heard<'_>) -> Outcome {
+        if self.lacks_end() {
+            return self.rules.outcome(&heard.sample.call, heard.response);
+        }
+        heard.sample.outcome.clone()
+    }
+
+    /// Returns where the value is.
+    fn learn_value(&mut self) -> Option<Selector> {
+        let &(read, write) = self.evidence.values.last()?;
+        let selector = read.selector(&write.value())?;
+        let is_misread = |(read, write): &&(Heard<'_>, &Sample)| {
+            self.outcome(*read) != Outcome::Ok(Some(write.call.value()))
+        };
+        let Some(&(misread, _)) = self.evidence.values.iter().find(is_misread) else {
+            return Some(selector);
+        };
+        let example = ("a value", misread);
+        let has_remedy = self.rules.selector(&read.sample.call).is_none()
+            && self.add(("value", |all| &all.value), vec![selector.clone()], example);
+        if has_remedy
+            && selector.text.is_none()
+            && !selector.base64
+            && self.target.responses.value.is_empty()
+        {
+            let line = self.learned.lines.pop()?;
+            self.learned
+                .lines
+                .push(Line::new(&line.key, &selector.field, line.reason));
+        }
+        self.note_misread(example, has_remedy);
+        Some(selector)
+    }
+
+    fn learn_missing(&mut self, selector: Option<&Selector>) {
+        let missing = &self.evidence.missing;
+        let is_misread = |read: &&Heard<'_>| self.outcome(**read) != Outcome::Ok(Some(Value::Nil));
+        // A null or a 404 may be right by default, and still be what a refusal has too.
+        let is_shared = |read: &&Heard<'_>| {
+            let has_same_status =
+                |refusal: &Refusal<'_>| refusal.heard.response.ending == read.response.ending;
+            self.rules.given.missing.is_empty() && self.all_refusals().any(has_same_status)
+        };
+        let misread = missing.iter().find(is_misread).copied();
+        let Some(example) = misread.or(missing.iter().find(is_shared).copied()) else {
+            return;
+        };
+        let pointer = selector.and_then(|selector| selector.field.as_deref());
+        let is_safe = |read: &&Heard<'_>| {
+            let rule = read.exact_rule(pointer);
+            let mut values = self.evidence.values.iter();
+            names_absence(**read) && !values.any(|(value, _)| value.matches(&rule))
+        };
+        let rules = missing
+            .iter()
+            .filter(is_safe)
+            .map(|read| read.exact_rule(pointer));
+        let example = ("a missing key", example);
+        let has_remedy = self.add(("missing", |all| &all.missing), rules.collect(), example);
+        if misread.is_some() {
+            self.note_misread(example, has_remedy);
+        }
+    }
+
+    fn all_refusals(&self) -> impl Iterator<Item = &Refusal<'a>> {
+        self.evidence
+            .refusals
+            .iter()
+            .chain(&self.evidence.early_refusals)
+    }
+
+    fn learn_refusals(&mut self) {
+        let Some(example) = self.evidence.refusals.first().map(|refusal| refusal.heard) else {
+            return;
+        };
+        let mut rules: Vec<Rule> = Vec::new();
+        let mut misread = None;
+        for (nth, refusal) in self.all_refusals().enumerate() {
+            let heard = refusal.heard;
+            if self
+                .rules
+                .says_not_leader(&heard.sample.call, heard.response)
+            {
+                continue;
+            }
+            let is_steady = nth < self.evidence.refusals.len();
+            let is_needed = heard.is_read() || heard.response.has_good_status();
+            if is_steady && is_needed && heard.response.redirect.is_none() {
+                misread = misread.or(Some(heard));
+            }
+            if !rules.iter().any(|rule| heard.matches(rule)) {
+                let least = if is_steady { Clarity::Different } else { Clarity::SaysNotLeader };
+                let best = self.best_mark(refusal).filter(|mark| mark.clarity >= least);
+                rules.extend(best.map(|mark| mark.rule.clone()));
+            }
+        }
+        let has_only_exit_code = |rule: &Rule| rule.text.is_none() && rule.field.is_none();
+        if matches!(example.response.ending, Ending::Exit(_))
+            && rules.iter().any(has_only_exit_code)
+        {
+            self.learned.notes.push(LIKE_A_NODE_THAT_IS_DOWN.to_owned());
+        }
+        let example = ("a refusal", misread.unwrap_or(example));
+        let has_remedy = self.add(("not-leader", |all| &all.not_leader), rules, example);
+        if misread.is_some() {
+            self.note_misread(example, has_remedy);
+        }
+    }
+
+    fn best_mark<'r>(&self, refusal: &'r Refusal<'_>) -> Option<&'r Mark> {
+        let given = &self.rules.given;
+        let taken = given.declined.iter().chain(&given.missing);
+        let taken: Vec<Status> = taken
+            .flat_map(|rule| rule.status.clone())
+            .flatten()
+            .collect();
+        let is_free = |mark: &&Mark| {
+            let mut statuses = mark.rule.status.iter().flatten();
+            mark.clarity == Clarity::Different || !statuses.any(|status| taken.contains(status))
+        };
+        let rank = |mark: &&Mark| {
+            let matched = self
+                .all_refusals()
+                .filter(|other| other.heard.matches(&mark.rule));
+            (mark.clarity, matched.count())
+        };
+        // Of equal marks, the outermost field wins.
+        refusal.marks.iter().rev().filter(is_free).max_by_key(rank)
+    }
+
+    /// A store that reports one error with a good status will report others so, under faults.
+    fn learn_success(&mut self, selector: Option<&Selector>) {
+        let acknowledged = &self.evidence.acknowledged;
+        let Some(&write) = acknowledged.first() else {
+            return;
+        };
+        let misread = acknowledged
+            .iter()
+            .find(|write| self.outcome(**write) != Outcome::Ok(None))
+            .copied();
+        let hides_errors = self
+            .all_refusals()
+            .any(|refusal| refusal.heard.response.has_good_status());
+        let has_flag = write.record().is_some() && !write.success_marks().is_empty();
+        let is_exact_by_default = write.response.ending == Ending::Line && misread.is_none();
+        let given = &self.rules.given;
+        let is_unguarded = |f: &str| {
+            (hides_errors || has_flag)
+                && !given
+                    .ok
+                    .iter()
+                    .chain(&given.error)
+                    .any(|rule| rule.applies_to(f))
+        };
+        let mut rules = Vec::new();
+        if misread.is_some() || is_unguarded("write") && !is_exact_by_default {
+            rules.extend(success_rules("write", acknowledged));
+        }
+        let reads = Vec::from_iter(self.evidence.values.iter().map(|(read, _)| *read));
+        if let Some(read) = reads.first()
+            && is_unguarded("read")
+        {
+            if read.record().is_some() {
+                rules.extend(
+                    success_rules("read", &reads)
+                        .into_iter()
+                        .map(|rule| for_any_value(rule, selector)),
+                );
+            } else if matches!(read.response.ending, Ending::Http(_)) && is_bare(selector) {
+                rules.push(Rule {
+                    f: Some("read".to_owned()),
+                    text: pattern(r#"^"?(-?\d|"?$)"#),
+                    ..Rule::default()
+                });
+            }
+        }
+        if let [write, read] = &mut rules[..]
+            && *write
+                == (Rule {
+                    f: write.f.clone(),
+                    ..read.clone()
+                })
+            && !self.target.client.has_more_ops()
+        {
+            rules.truncate(1);
+            rules[0].f = None;
+        }
+        let example = ("a finished write", misread.unwrap_or(write));
+        let has_remedy = self.add(("ok", |all| &all.ok), rules, example);
+        if misread.is_some() {
+            self.note_misread(example, has_remedy);
+        }
+    }
+}
+
+/// A bare server error may stand for a missing key, but stands for any other error too.
+fn names_absence(read: Heard<'_>) -> bool {
+    let text = &read.response.text;
+    let is_specific = match read.response.ending {
+        Ending::Http(status) => !status.is_server_error(),
+        Ending::Grpc(Some(_)) => false,
+        _ => true,
+    };
+    is_specific || words::ABSENCE.are_in(text) || text.contains(&read.sample.key())
+}
+
+/// Whether the whole response is the value, with or without quotes.
+fn is_bare(selector: Option<&Selector>) -> bool {
+    let pattern = selector.and_then(|selector| selector.text.as_ref());
+    pattern.is_some_and(|pattern| ["^(.*)$", "^\"(.*)\"$"].contains(&pattern.0.as_str()))
+}
+
+/// One mark of success that all have, or else a rule for each of their forms.
+fn success_rules(f: &str, all: &[Heard<'_>]) -> Vec<Rule> {
+    let marks = all.iter().take(1).flat_map(|first| first.success_marks());
+    let common = marks
+        .into_iter()
+        .find(|mark| all.iter().all(|heard| heard.matches(mark)));
+    let mut rules = Vec::from_iter(common);
+    for heard in all {
+        if !rules.iter().any(|rule| heard.matches(rule)) {
+            rules.push(heard.exact_rule(None));
+        }
+    }
+    let f = Some(f.to_owned());
+    Vec::from_iter(rules.into_iter().map(|rule| Rule {
+        f: f.clone(),
+        ..rule
+    }))
+}
+
+/// A mark must not be the value itself, which may be 0 or empty.
+fn for_any_value(mut rule: Rule, selector: Option<&Selector>) -> Rule {
+    let pointer = selector.and_then(|selector| selector.field.as_ref());
+    if rule.field.is_some() && rule.field.as_ref() == pointer {
+        rule.text = pattern("");
+    }
+    rule
+}
+
+#[cfg(test)]
+mod tests;
