@@ -96,8 +96,7 @@ fn every_page_with_examples_is_tested() {
 fn listings_match_their_files() {
     for (page, file) in [
         ("README.md", "kv/kv.toml"),
-        ("docs/start/your-store.md", "kv/kv.toml"),
-        ("docs/start/your-store.md", "mystore/client.py"),
+        ("docs/start/your-store.md", "raft/raft.toml"),
         ("docs/guide/own-tests.md", "on_demand/test_redis.py"),
     ] {
         let listing = read(&format!("fixtures/{file}"));
