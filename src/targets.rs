@@ -240,17 +240,7 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     let options = choose(&description, &setting.options)?;
     let faultbench = std::env::current_exe()
         .map_err(|error| format!("cannot find the faultbench executable: {error}"))?;
-    let driver = match kind.and_then(|kind| kind.driver) {
-        Some(make) => {
-            let nodes = setting.topology().servers().count();
-            let servers = Setting {
-                nodes,
-                ..setting.clone()
-            };
-            Some(make(&servers, &options)?)
-        }
-        None => None,
-    };
+    let driver = driver_of(kind, setting, &options)?;
     description.check_offered(driver.as_ref().map_or(&[], |driver| driver.offers()))?;
     // Use a fixed run id in virtual time, where runs must repeat exactly. The id cannot collide
     // with an earlier run's keys, because the guest's disks start empty.
@@ -283,6 +273,21 @@ pub fn build(setting: &Setting) -> Result<Target, String> {
     target.check_upgrades()?;
     target.check_references(setting)?;
     Ok(target)
+}
+
+fn driver_of(
+    kind: Option<&TargetKind>,
+    setting: &Setting,
+    options: &Options,
+) -> Result<Option<Box<dyn Driver>>, String> {
+    let Some(make) = kind.and_then(|kind| kind.driver) else {
+        return Ok(None);
+    };
+    let servers = Setting {
+        nodes: setting.topology().servers().count(),
+        ..setting.clone()
+    };
+    make(&servers, options).map(Some)
 }
 
 fn check_nodes(description: &Description, setting: &Setting) -> Result<(), String> {
