@@ -39,7 +39,7 @@ ready.tcp = "{ip}:{port}"
 
 fn a_campaign_skips_a_broken_setting_and_resumes() -> Outcome {
     let lab = lab(&["redis-server", "python3"])?;
-    assert_eq!(faultbench(&lab, "new client").code, Some(0));
+    assert_eq!(faultbench(&lab, "new client --full").code, Some(0));
     assert_eq!(
         faultbench(&lab, "new client").code,
         Some(254),

@@ -227,7 +227,8 @@ fn the_http_client_speaks_to_etcd() -> Outcome {
 fn a_function_that_never_succeeds_is_not_covered() -> Outcome {
     let lab = lab(&["redis-server", "python3"])?;
     assert_eq!(
-        lab.faultbench(&["new", "client", "--lang=python"]).code,
+        lab.faultbench(&["new", "client", "--lang=python", "--full"])
+            .code,
         Some(0)
     );
     let file = "nodes = 1\nport = 6379

@@ -46,7 +46,7 @@ fn keeps_its_promise(target: &str, program: &str) -> Outcome {
 
 fn the_skeleton_has_every_function() -> Outcome {
     let lab = lab(&["redis-server", "python3"])?;
-    assert_eq!(lab.faultbench(&["new", "client"]).code, Some(0));
+    assert_eq!(lab.faultbench(&["new", "client", "--full"]).code, Some(0));
     let file = "nodes = 1\nport = 6379\nworkloads = ['key-value']
         client.command = ['python3', '{dir}/client.py', '{ip}', '{port}']
         [[process]]

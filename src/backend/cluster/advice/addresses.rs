@@ -70,15 +70,17 @@ impl Cluster {
     /// Whether the node has opened its client port, but where the target file does not say.
     pub(in super::super) fn listens_elsewhere(&self, node: NodeId, process: usize) -> bool {
         let description = &self.target.description;
-        // Any other probe may be waiting for something else.
+        // Any other probe may be waiting for something else. The script of a [[process]] may
+        // prepare its data with a server that listens elsewhere.
         let probe = &description.processes(node)[process].ready;
-        if !self.takes_advice() || !matches!(probe, Some(Probe::Tcp(_) | Probe::Http(_))) {
+        let waits_for_port = matches!(probe, Some(Probe::Tcp(_) | Probe::Http(_)));
+        if !self.takes_advice() || !waits_for_port || description.commands.is_empty() {
             return false;
         }
         self.listening().get(node.0).is_some_and(|own| {
             let is_named = own.expected == 0 || own.named.is_some_and(|port| own.has(port));
             own.is_only_local(own.expected) && !description.shares_localhost()
-                || own.has_other_port() && is_named && !description.commands.is_empty()
+                || own.has_other_port() && is_named
         })
     }
 

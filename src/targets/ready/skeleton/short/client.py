@@ -8,21 +8,21 @@ from faultbench_client import NotLeader, StoreError, serve_keys
 
 
 def get(store: HTTPConnection, key: str) -> str | None:
-    store.request("GET", f"/kv/{key}")
-    response = store.getresponse()
-    text = response.read().decode()
-    if response.status not in (200, 404):
-        raise StoreError(text)
-    return text if response.status == 200 else None
+    return send(store, "GET", key, None)
 
 
 def put(store: HTTPConnection, key: str, value: str) -> None:
-    store.request("PUT", f"/kv/{key}", value)
+    send(store, "PUT", key, value)
+
+
+def send(store: HTTPConnection, method: str, key: str, value: str | None) -> str | None:
+    store.request(method, f"/kv/{key}", value)
     response = store.getresponse()
     text = response.read().decode()
-    if response.status != 200:
-        # Either call may raise NotLeader, with the leader's address if the store names it.
-        raise NotLeader(text) if response.status == 421 else StoreError(text)
+    if response.status == 200 or response.status == 404 and method == "GET":
+        return text if response.status == 200 else None
+    # NotLeader takes the leader's address, if the store names it.
+    raise NotLeader(text) if response.status == 421 else StoreError(text)
 
 
 serve_keys(HTTPConnection, get, put, errors=[HTTPException])
