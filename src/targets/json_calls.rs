@@ -35,7 +35,9 @@ pub struct NoResult {
 impl NoResult {
     pub fn problem(&self, response: &str) -> String {
         let (response, expected) = (excerpt(response), self.expected);
-        format!("the response was {response}; expected `pointer` to lead to {expected}")
+        format!(
+            "the response was {response}; expected `responses.value` or `pointer` to lead to {expected}"
+        )
     }
 }
 

@@ -194,7 +194,7 @@ impl<'a> Heard<'a> {
         let is_whole_field = field.is_some() && before.is_empty() && after.is_empty();
         let key = self.sample.key();
         // An empty value takes the white space before it away with it.
-        let gap = if before.ends_with(' ') { " *" } else { "" };
+        let gap = if before.ends_with(' ') { "(?: |$)" } else { "" };
         let [before, after] =
             [before.trim_end_matches(' '), after].map(|text| with_any_numbers(text, &key));
         Some(Selector {
