@@ -49,6 +49,12 @@ pub trait Client: Send {
         false
     }
 
+    /// Whether the last call ended with a follower's refusal. Its outcome may be unknown, but the
+    /// client is intact and need not be replaced.
+    fn was_refused(&self) -> bool {
+        false
+    }
+
     /// Resolves when the client learns that it has lost its lock. From then on, the lock counts as
     /// released. Never resolves if the client cannot detect the loss.
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {

@@ -19,6 +19,7 @@ use crate::topology::node::NodeId;
 const WAITS_MAX: usize = 3;
 const MAY_BE_FOLLOWER: &str = ". It never served in this run. If it is a follower, `faultbench \
     probe FILE --update` teaches the clients to find the leader";
+const NOT_COMPARED: &str = "it sent reads on to the leader, so its own data was not compared";
 pub(super) const IN_TIME: &str = "within --recovery-deadline after the load ended";
 
 /// Brings back the nodes that are no members. One that fails to join stays out, so no later wait
@@ -84,10 +85,15 @@ pub(super) async fn wait(context: &Arc<RunContext>, not_joined: Option<String>) 
         let meter = CpuMeter::start(&*context.system, &context.topology);
         let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
         let poll = || all_waits.poll(&*context.system);
-        let ((recovery, settled), stalled) = overload::with_longest_stall(waits, poll).await;
+        let (((recovery, passed_over), settled), stalled) =
+            overload::with_longest_stall(waits, poll).await;
         last.nodes = recovery;
         last.unsettled = not_joined.clone().or(settled.err());
         excuse_followers(context, &mut last);
+        if context.plan.setting.eventual().is_some() {
+            let why = || Unserved::Unavailable(NOT_COMPARED.to_owned());
+            (last.followers_refusing).extend(passed_over.into_iter().map(|node| (node, why())));
+        }
         // Nodes that converge do not say when they are done, so any delay can make them look wrong.
         let is_in_doubt = !last.is_complete() || context.workload.converges();
         let waited = Waited {
@@ -134,11 +140,12 @@ impl Waited<'_> {
     }
 }
 
-/// Probes each node until the node serves requests again. Times are counted from `start`.
+/// Probes each node until the node serves requests again. Times are counted from `start`. Also
+/// returns the nodes that have only refused, so that another one served.
 async fn probe(
     context: &Arc<RunContext>,
     start: Instant,
-) -> Vec<(NodeId, Result<Duration, Unserved>)> {
+) -> (Vec<(NodeId, Result<Duration, Unserved>)>, Vec<NodeId>) {
     let deadline = Instant::now() + context.plan.setting.recovery_deadline();
     let mut probes = JoinSet::new();
     for node in context.servers() {
@@ -149,12 +156,19 @@ async fn probe(
             let declined = |unserved: &Unserved| matches!(unserved, Unserved::Declined(_));
             let probe = context.workload.probe();
             let served = prober.call_until(&probe, deadline, declined).await;
-            (node, served.map(|()| start.elapsed()))
+            (
+                node,
+                served.map(|()| start.elapsed()),
+                prober.has_left_own_node(),
+            )
         });
     }
-    let mut recovery = probes.join_all().await;
-    sort_few(&mut recovery, |(node, _)| *node);
-    recovery
+    let mut all = probes.join_all().await;
+    sort_few(&mut all, |(node, ..)| *node);
+    let passed_over = all.iter().filter(|(_, _, has_left)| *has_left);
+    let passed_over = passed_over.map(|(node, ..)| *node).collect();
+    let recovery = all.into_iter().map(|(node, served, _)| (node, served));
+    (recovery.collect(), passed_over)
 }
 
 /// If one node serves, the others may be followers that refuse all requests.

@@ -159,8 +159,10 @@ impl Worker {
         self.context.recorder.complete(caller, call, outcome);
         if retire {
             self.caller.process = self.context.new_process();
-            self.client = self.context.connect(self.caller.node);
-            self.holds = None;
+            // A lock belongs to the connection.
+            if self.holds.take().is_some() || late || !self.client.was_refused() {
+                self.client = self.context.connect(self.caller.node);
+            }
         }
         if refused {
             tokio::time::sleep(REFUSED_PAUSE).await;
@@ -192,6 +194,11 @@ impl Worker {
         self.result = Some(Value::Nil);
         let served = self.call_until_ok(call, deadline).await;
         served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
+    }
+
+    /// Whether a refusal has sent its last call to another node.
+    pub(super) fn has_left_own_node(&self) -> bool {
+        self.client.has_left_own_node()
     }
 
     pub fn holds_a_lock(&self) -> bool {

@@ -46,12 +46,12 @@ pub struct Probed {
 }
 
 impl Probed {
-    /// The result of a workload that was not tried, because the target file lacks lines.
+    /// The result of a workload that was not tried, because the target file must change.
     pub(crate) fn untried(workload: &str, learned: Learned) -> Probed {
         Probed {
             workload: workload.to_owned(),
             exit_code: Exit::Coverage.code(),
-            sentence: "the target file lacks lines that the store needs".to_owned(),
+            sentence: "the target file does not fit the store yet".to_owned(),
             problems: Vec::new(),
             calls: Vec::new(),
             dir: String::new(),

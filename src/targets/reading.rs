@@ -26,7 +26,7 @@ const HTTP_IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
 
 /// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A
 /// library or a proxy can give any other code to a call that took effect.
-pub(super) const GRPC_REJECTED: [StatusCode; 9] = [
+pub(crate) const GRPC_REJECTED: [StatusCode; 9] = [
     StatusCode::InvalidArgument,
     StatusCode::NotFound,
     StatusCode::AlreadyExists,
@@ -187,9 +187,9 @@ impl Rules {
         }
         let rows = self.rows.get(call.f()).cloned().unwrap_or_default();
         // Without a status, only its form tells a value from an error.
-        let may_be_error = matches!(response.ending, Ending::Line | Ending::Exit(_))
-            && selector.is_none_or(|selector| selector.text.is_none())
+        let is_unconfirmed = matches!(response.ending, Ending::Line | Ending::Exit(_))
             && exchange.judged(&self.given.ok).is_none();
+        let may_be_error = is_unconfirmed && selector.is_none_or(|own| own.text.is_none());
         let may_be_cut = !response.is_whole && response.document.is_none();
         let is_suspect = may_be_error || may_be_cut;
         match json_calls::outcome(call, &rows, selected.as_deref()) {
@@ -202,7 +202,7 @@ impl Rules {
             Err(_) if is_message && is_found.is_none() && is_empty(selected.as_deref()) => {
                 missing(call, response)
             }
-            Err(_) if may_be_error => in_doubt(call, response),
+            Err(_) if is_unconfirmed => in_doubt(call, response),
             Err(lack) if !response.is_whole && is_unfinished(&response.text) => {
                 in_doubt(call, lack.problem(&response.text))
             }

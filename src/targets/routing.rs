@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use super::NodeCommand;
 use super::location::{ClientLocation, Network, Pipes};
-use super::outcomes::unavailable;
+use super::outcomes::{in_doubt, unavailable};
 use super::reading::Rules;
 use super::reading::response::{Ending, Response};
 use super::session::NodeClient;
@@ -135,6 +135,7 @@ pub(super) struct Routed {
     last_node: NodeId,
     /// The node whose connection holds any lock.
     last_updated: NodeId,
+    was_refused: bool,
     unanswered: Option<Sent>,
 }
 
@@ -152,11 +153,13 @@ impl Routed {
             rules,
             last_node: own,
             last_updated: own,
+            was_refused: false,
             unanswered: None,
         }
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
+        self.was_refused = false;
         if matches!(call, Call::Grammar { call } if call.is_local()) {
             self.last_node = self.own;
             return self.clients[self.own.0].call(call).await;
@@ -204,6 +207,7 @@ impl Routed {
             (outcome, None) => (outcome, Reply::Failed),
         };
         self.routes.note(self.own, sent, reply);
+        self.was_refused = matches!(reply, Reply::Refused(_));
         // A follower may decline an update by what it has itself.
         if !is_read && !matches!(outcome, Outcome::Fail(Failure::Declined(_))) {
             self.routes.note_update(node, reply);
@@ -213,14 +217,17 @@ impl Routed {
 
     /// Corrects the outcome of a client that has not applied the rules itself.
     fn refused(&self, call: &Call, outcome: Outcome, refusal: &Response) -> Outcome {
-        match outcome {
-            Outcome::Fail(Failure::Declined(why)) if refusal.ending == Ending::Error => {
-                unavailable(why)
+        let why = match outcome {
+            Outcome::Fail(failure) if refusal.ending == Ending::Error => {
+                failure.reason().to_owned()
             }
-            Outcome::Info(why) if call.is_read() || self.rules.says_unavailable(call, refusal) => {
-                unavailable(why)
-            }
-            outcome => outcome,
+            Outcome::Info(why) if refusal.ending == Ending::Error => why,
+            outcome => return outcome,
+        };
+        if self.rules.says_unavailable(call, refusal) {
+            unavailable(why)
+        } else {
+            in_doubt(call, why)
         }
     }
 }
@@ -262,6 +269,10 @@ impl Client for Routed {
 
     fn has_left_own_node(&self) -> bool {
         self.last_node != self.own
+    }
+
+    fn was_refused(&self) -> bool {
+        self.was_refused
     }
 
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {

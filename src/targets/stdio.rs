@@ -2,7 +2,8 @@
 //! to stdout as JSON lines. `docs/reference/clients.md` describes the protocol.
 //!
 //! A program runs one operation at a time. In a history, a process must stop after an operation
-//! with an unknown outcome. The program is therefore killed and replaced after such an operation.
+//! with an unknown outcome. The program is therefore killed and replaced after such an operation,
+//! unless its node has refused it.
 
 use futures_util::future::BoxFuture;
 use std::io;
@@ -137,7 +138,7 @@ impl Program {
             redirect: Some(leader),
             ..Response::new(Ending::Error, NOT_LEADER)
         });
-        if !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_)) {
+        if !matches!(outcome, Outcome::Ok(_) | Outcome::Fail(_)) && self.refusal.is_none() {
             self.running = None;
         }
         outcome

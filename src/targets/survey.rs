@@ -43,14 +43,29 @@ pub(crate) struct Sample {
     pub is_after_election: bool,
 }
 
+/// An update other than a plain write, on a node that took writes before and after it.
+#[derive(Debug, Clone)]
+pub(crate) struct Try {
+    pub sample: Sample,
+    /// Its condition was false.
+    pub must_fail: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Samples {
+    /// The plain writes and reads. Those of each node are in the order of its calls.
+    pub samples: Vec<Sample>,
+    pub tries: Vec<Try>,
+}
+
 impl Sample {
     pub fn key(&self) -> String {
         self.argument("key")
     }
 
-    /// The text of the value that a write has sent.
+    /// The text of the value that an update has sent.
     pub fn value(&self) -> String {
-        self.argument("value")
+        self.argument(if self.call.f() == "cas" { "new" } else { "value" })
     }
 
     fn argument(&self, name: &str) -> String {
@@ -101,8 +116,7 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// Each node's samples are in the order of its calls.
-    pub async fn take(mut self) -> Vec<Sample> {
+    pub async fn take(mut self) -> Samples {
         let (nodes, deadline) = (
             self.locations.len(),
             Instant::now() + self.target.recovery_deadline,
@@ -110,7 +124,8 @@ impl<'a> Survey<'a> {
         let mut rounds = 0;
         while !self.is_after_election {
             if Instant::now() >= deadline || rounds > 0 && self.is_hopeless() {
-                return self.samples.into_inner();
+                let (samples, tries) = (self.samples.into_inner(), Vec::new());
+                return Samples { samples, tries };
             }
             self.write_each(0, 1).await;
             sleep(ELECTION_POLL).await;
@@ -133,7 +148,61 @@ impl<'a> Survey<'a> {
             self.read_each(unwritten + pass..unwritten + pass + 1).await;
             self.read_each(written.clone()).await;
         }
-        self.samples.into_inner()
+        let samples = self.samples.lock().clone();
+        let tries = self.try_other_updates(&samples, unwritten + 2).await;
+        Samples { samples, tries }
+    }
+
+    /// Uses keys from `key` on. Returns nothing unless one node takes writes throughout.
+    async fn try_other_updates(&self, samples: &[Sample], key: usize) -> Vec<Try> {
+        let values = [(); 3].map(|()| self.next_value());
+        let mut updates = self.keys.other_updates(key, values);
+        let description = &self.target.description;
+        updates.retain(|(call, _)| description.client.has_ops() && description.supports(call));
+        let is_shown = |write: &&Sample| samples.iter().any(|read| read.shows(write));
+        let Some(leader) = samples.iter().rfind(is_shown) else {
+            return Vec::new();
+        };
+        let location = &self.locations[leader.node.0];
+        if updates.is_empty() || !self.write_until_shown(location, key, values[1]).await {
+            return Vec::new();
+        }
+        let (calls, must_fail): (Vec<Call>, Vec<bool>) = updates.into_iter().unzip();
+        let first = self.samples.lock().len();
+        self.make(location, calls).await;
+        let made = self.samples.lock().split_off(first).into_iter();
+        if !self
+            .write_until_shown(location, key + 3, self.next_value())
+            .await
+        {
+            return Vec::new();
+        }
+        let tries = made
+            .zip(must_fail)
+            .map(|(sample, must_fail)| Try { sample, must_fail });
+        // A request that is itself wrong says nothing about the words of a success.
+        let is_telling = |own: &Try| {
+            own.must_fail
+                || own
+                    .sample
+                    .response
+                    .as_ref()
+                    .is_some_and(Response::has_good_status)
+        };
+        tries.filter(is_telling).collect()
+    }
+
+    async fn write_until_shown(&self, location: &ClientLocation, key: usize, value: i64) -> bool {
+        let (first, deadline) = (self.samples.lock().len(), Instant::now() + SHOWN_WITHIN);
+        self.make(location, vec![self.keys.write(key, value)]).await;
+        loop {
+            self.make(location, vec![self.keys.read(key)]).await;
+            let is_shown = self.is_any_shown_since(first);
+            if is_shown || Instant::now() >= deadline {
+                return is_shown;
+            }
+            sleep(ELECTION_POLL).await;
+        }
     }
 
     /// Whether the client itself cannot write, so that no wait can help.

@@ -5,8 +5,10 @@ mod tcp;
 
 use std::collections::BTreeMap;
 
+use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
+use serde_json::Value as Json;
 
 use super::description::text::TextApi;
 use super::json_calls::plain;
@@ -24,6 +26,12 @@ use tcp::{Received, Server};
 
 /// How the error for a response without an end begins.
 pub(crate) const UNFINISHED: &str = "the response has no end";
+
+/// A placeholder must stay one word. `key-value` reads this as the empty value.
+const EMPTY: &str = "\"\"";
+/// The characters of keys that would end a word or a line, and others that no key has. They keep
+/// the keys in their order.
+const STAND_INS: [(char, char); 4] = [('\0', '!'), ('\r', '+'), ('\n', '~'), (' ', '_')];
 
 pub(super) struct TextClient {
     location: ClientLocation,
@@ -76,7 +84,14 @@ impl TextClient {
         if text.starts_with("{\"") || text.starts_with("{ ") || text.starts_with("[\"") {
             return Template::of(text).render_json(argument);
         }
-        Template::of(text).render(|name| Some(plain(&argument(name)?).into_owned()))
+        Template::of(text).render(|name| {
+            Some(match argument(name)? {
+                other if call.as_key_value().is_none() => plain(&other).into_owned(),
+                Json::String(text) if text.is_empty() => EMPTY.to_owned(),
+                Json::String(text) => replaced(&text, STAND_INS),
+                other => plain(&other).into_owned(),
+            })
+        })
     }
 
     async fn make(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
@@ -102,7 +117,9 @@ impl TextClient {
             }
         };
         match received {
-            Received::Complete(response) => Ok(self.session.outcome(call, response)),
+            Received::Complete(response) => {
+                Ok(with_own_keys(call, self.session.outcome(call, response)))
+            }
             Received::Unfinished(response) => {
                 let response = self.session.response.insert(response);
                 Err(NoResponse::InDoubt(format!(
@@ -111,6 +128,30 @@ impl TextClient {
             }
         }
     }
+}
+
+fn replaced(text: &str, pairs: [(char, char); 4]) -> String {
+    let other = |letter| {
+        pairs
+            .iter()
+            .find(|pair| pair.0 == letter)
+            .map_or(letter, |pair| pair.1)
+    };
+    text.chars().map(other).collect()
+}
+
+/// Gives the keys of a scan their own characters back.
+fn with_own_keys(call: &Call, mut outcome: Outcome) -> Outcome {
+    if let (Some(_), Outcome::Ok(Some(Value::List(rows)))) = (call.as_key_value(), &mut outcome) {
+        for row in rows {
+            if let Value::List(row) = row
+                && let Some(key) = row[0].as_name()
+            {
+                row[0] = Value::str(&replaced(key, STAND_INS.map(|(own, sent)| (sent, own))));
+            }
+        }
+    }
+    outcome
 }
 
 impl Client for TextClient {

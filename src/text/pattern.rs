@@ -10,7 +10,7 @@ const DATE_WORDS: [&str; 21] = [
 ];
 
 /// Whether the pattern covers all of `text`.
-fn covers(pattern: &str, text: &str) -> bool {
+pub(crate) fn covers(pattern: &str, text: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == text;
     };

@@ -14,12 +14,12 @@ use crate::plan::{Plan, Setting};
 use crate::runner::client::spare_keys::SpareKeys;
 use crate::runner::stop::Stop;
 use crate::targets;
-use crate::targets::survey::Sample;
+use crate::targets::survey::Samples;
 use crate::verdict::run_dir::{RunDir, cannot_write};
 
 pub(crate) struct Surveyed {
     /// Empty if the cluster has not started. A run then says why.
-    pub samples: Vec<Sample>,
+    pub samples: Samples,
     pub advice: Vec<Advice>,
 }
 

@@ -37,9 +37,16 @@ impl Command {
         self.words.iter().map(|word| word.text.clone()).collect()
     }
 
-    /// Its program and arguments, without the variables that are set before them.
+    /// Its last program and that one's arguments, as in `sleep 1 && ID=2 kv`.
     fn argv(&self) -> impl Iterator<Item = &Word> {
-        self.words.iter().skip_while(|word| word.is_assignment())
+        let ends_command = |word: &Word| word.typed == "&&" || word.typed.ends_with(';');
+        let last = self
+            .words
+            .rsplit(ends_command)
+            .find(|words| !words.is_empty());
+        last.unwrap_or_default()
+            .iter()
+            .skip_while(|word| word.is_assignment())
     }
 
     fn program(&self) -> &str {
@@ -286,7 +293,8 @@ mod tests {
 
     #[test]
     fn a_procfile_gives_host_names() {
-        let text = "a: kv --port 7000 --peers kv2:8000\nb: kv --port 7000 --peers kv1:8000";
+        let text =
+            "a: kv --port 7000 --peers kv2:8000\nb: sleep 1 && kv --port 7000 --peers kv1:8000";
         let Draft { text, .. } = drafted(text);
         assert!(
             text.contains("port = 7000\nhost-names = [\"kv1\", \"kv2\"]\n"),

@@ -67,11 +67,19 @@ pub(super) fn until_complete(args: &ProbeArgs, series: &Series) -> Result<Outcom
                 break;
             };
             let mut learned = learn(plan, keys, series)?;
-            if series.interrupts().is_requested() {
-                return Ok(ControlFlow::Break(Ending::Interrupted.exit(Exit::Valid)));
-            }
             let (file, workload) = (&plan.setting.target, &plan.setting.workload);
             let is_json = args.output.series.json;
+            if series.interrupts().is_requested() {
+                let so_far = Learned {
+                    added,
+                    ..Learned::default()
+                };
+                errln!(
+                    "{}The probe was interrupted.",
+                    report::probe::learned(&so_far, file)
+                );
+                return Ok(ControlFlow::Break(Ending::Interrupted.exit(Exit::Valid)));
+            }
             if args.update && !learned.lines.is_empty() && round < ROUNDS_MAX {
                 update::add(Path::new(file), &learned.lines).map_err(Failure::usage)?;
                 added.append(&mut learned.lines);
@@ -83,7 +91,7 @@ pub(super) fn until_complete(args: &ProbeArgs, series: &Series) -> Result<Outcom
             if !is_json {
                 out!("{}", report::probe::learned(&learned, file));
             }
-            if learned.is_incomplete && !learned.lines.is_empty() {
+            if learned.is_unfit || learned.is_incomplete && !learned.lines.is_empty() {
                 if is_json {
                     print_json(&[Probed::untried(workload, learned)]);
                 }
@@ -102,7 +110,7 @@ fn learn(plan: &Plan, keys: SpareKeys, series: &Series) -> Result<Learned, Failu
     let mut target = targets::describe(&plan.setting.target).map_err(Failure::usage)?;
     target.client.choose(&plan.setting.workload);
     let mut learned = learning::learn(&target, &plan.setting.topology(), &surveyed.samples);
-    learned.is_incomplete |= surveyed.samples.is_empty();
+    learned.is_incomplete |= surveyed.samples.samples.is_empty();
     for advice in surveyed.advice {
         let line = Line::new(&advice.key, &advice.value, advice.reason);
         learned.lines.push(line);

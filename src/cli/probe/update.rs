@@ -37,8 +37,24 @@ fn with_lines(text: &str, lines: &[Line]) -> Result<String, String> {
     for line in lines {
         let value: Value = line.value.parse().map_err(|error| format!("{error}"))?;
         let path = Vec::from_iter(line.key.split('.'));
-        set(document.as_table_mut(), &path, value)
-            .ok_or_else(|| format!("`{}` has no place in it", line.key))?;
+        let before = document.to_string();
+        let no_place = || format!("`{}` has no place in it", line.key);
+        set(document.as_table_mut(), &path, value).ok_or_else(no_place)?;
+        let lost = lost_comments(&before, &document.to_string());
+        if let Some((name, tables)) = path.split_last()
+            && !lost.is_empty()
+        {
+            let table = tables
+                .iter()
+                .fold(document.as_item_mut(), |item, name| &mut item[name]);
+            let key = table
+                .as_table_like_mut()
+                .and_then(|table| table.key_mut(name));
+            let mut key = key.ok_or_else(no_place)?;
+            let above = key.leaf_decor().prefix().and_then(|text| text.as_str());
+            let above = [above.unwrap_or_default(), &lost].concat();
+            key.leaf_decor_mut().set_prefix(above);
+        }
     }
     let mut edited = document.to_string();
     if text.contains("\r\n") {
@@ -48,6 +64,15 @@ fn with_lines(text: &str, lines: &[Line]) -> Result<String, String> {
         edited.insert_str(0, BYTE_ORDER_MARK);
     }
     Ok(edited)
+}
+
+/// The comments within a value that has been replaced, one on each line.
+fn lost_comments(before: &str, after: &str) -> String {
+    let comments = before
+        .lines()
+        .filter_map(|line| Some(&line[line.find('#')?..]));
+    let lost = comments.filter(|comment| !after.contains(comment));
+    String::from_iter(lost.map(|comment| format!("{comment}\n")))
 }
 
 fn set(table: &mut dyn TableLike, path: &[&str], mut value: Value) -> Option<()> {
@@ -91,6 +116,10 @@ mod tests {
             (
                 "# Why.\nresponses.value = '/w' # Hm.\n",
                 "# Why.\nresponses.value = \"/v\" # Hm.\n",
+            ),
+            (
+                "[responses]\n[[responses.value]] # Old.\n# Why.\nfield = '/w'\n",
+                "[responses]\n# Old.\n# Why.\nvalue = \"/v\"\n",
             ),
             (
                 "\u{feff}port = 1\r\n",

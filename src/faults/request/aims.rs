@@ -83,7 +83,10 @@ impl Request {
         // include a choice that needs no leader.
         choices.retain(|choice| !(members.leaderless && choice.needs_leader()));
         if choices.is_empty() {
-            return Err(format!("{self} needs a target that reports its leader"));
+            return Err(format!(
+                "{self} needs a target that reports its leader; give its file a `leader` command, \
+                 or `responses.not-leader`, which `faultbench probe FILE --update` adds"
+            ));
         }
         if !topology.roles().is_empty() {
             return self.aims_at_roles(topology, &choices, role.as_deref());

@@ -8,6 +8,7 @@ mod evidence;
 mod forms;
 mod notes;
 mod refusals;
+mod success;
 mod words;
 
 use faultbench_checkers::Value;
@@ -17,18 +18,21 @@ use serde::Serialize;
 use crate::targets::description::responses::{Responses, Rule, Selector, Status};
 use crate::targets::description::{ClientKind, Description};
 use crate::targets::reading::Rules;
-use crate::targets::reading::response::Ending;
-use crate::targets::survey::Sample;
+use crate::targets::reading::response::{Ending, Response};
+use crate::targets::survey::{Sample, Samples};
 use crate::targets::text::UNFINISHED;
 use crate::text::secret::echoes::masked;
 use crate::topology::Topology;
 use evidence::{Evidence, Refusal, is_shown};
-use forms::{Heard, pattern};
+use forms::Heard;
 use refusals::{Clarity, Mark};
 
 const LIKE_A_NODE_THAT_IS_DOWN: &str = "the program may exit with the same code if a node is down \
     or hangs, so a follower that never recovers can go unnoticed. If the program's text tells the \
     two apart, add a `text` to `responses.not-leader`";
+
+const EMPTY_IS_MISSING: &str = "the store answers alike for an empty value and a missing key, but \
+    `key-value` writes empty values. Remove it from `workloads`, and use `register`";
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Learned {
@@ -43,6 +47,9 @@ pub(crate) struct Learned {
     /// Without the lines, a run would misread responses.
     #[serde(skip)]
     pub is_incomplete: bool,
+    /// With or without them, the workload would accuse a correct store.
+    #[serde(skip)]
+    pub is_unfit: bool,
 }
 
 /// A line of a target file. It replaces any with the same key.
@@ -73,10 +80,11 @@ struct Learner<'a> {
 }
 
 /// The target's client must have chosen the survey's workload.
-pub(crate) fn learn(target: &Description, nodes: &Topology, samples: &[Sample]) -> Learned {
+pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) -> Learned {
+    let (samples, tries) = (&surveyed.samples[..], &surveyed.tries[..]);
     let mut learner = Learner {
         rules: Rules::of(target),
-        evidence: Evidence::of(samples),
+        evidence: Evidence::of(samples, tries),
         learned: Learned::default(),
         target,
     };
@@ -84,7 +92,9 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, samples: &[Sample]) 
     if samples.iter().any(|write| is_shown(write, samples)) {
         let selector = learner.learn_value();
         learner.learn_missing(selector.as_ref());
+        learner.check_empty_value();
         learner.learn_refusals();
+        learner.learn_declined();
         learner.learn_success(selector.as_ref());
         let (evidence, learned) = (&learner.evidence, &mut learner.learned);
         learned.nodes = notes::roles(evidence, samples, nodes);
@@ -226,6 +236,35 @@ impl<'a> Learner<'a> {
         }
     }
 
+    /// `key-value` writes empty strings, which must not look like missing keys.
+    fn check_empty_value(&mut self) {
+        let Some(&(read, write)) = self.evidence.values.last() else {
+            return;
+        };
+        let text = read.response.text.replace(&write.value(), "");
+        let empty = Response::new(read.response.ending, &text);
+        let pointer = read
+            .selector(&write.value())
+            .and_then(|selector| selector.field);
+        let is_alike = |missing: &Heard<'_>| {
+            let is_same_status = missing.response.ending == empty.ending;
+            is_same_status
+                && missing
+                    .exact_rule(pointer.as_deref())
+                    .matches(&read.sample.call, &empty)
+        };
+        // The text client sends an empty value as a pair of quotes.
+        let sends_it =
+            !self.target.stale_reads && !matches!(self.target.client, ClientKind::Text(_));
+        if sends_it
+            && write.call.as_key_value().is_some()
+            && self.evidence.missing.iter().any(is_alike)
+        {
+            self.learned.is_unfit = true;
+            self.learned.notes.push(EMPTY_IS_MISSING.to_owned());
+        }
+    }
+
     fn all_refusals(&self) -> impl Iterator<Item = &Refusal<'a>> {
         self.evidence
             .refusals
@@ -258,6 +297,7 @@ impl<'a> Learner<'a> {
                 rules.extend(best.map(|mark| mark.rule.clone()));
             }
         }
+        let rules = self.sparing_reads(rules);
         let has_only_exit_code = |rule: &Rule| rule.text.is_none() && rule.field.is_none();
         if matches!(example.response.ending, Ending::Exit(_))
             && rules.iter().any(has_only_exit_code)
@@ -269,6 +309,29 @@ impl<'a> Learner<'a> {
         if misread.is_some() {
             self.note_misread(example, has_remedy);
         }
+    }
+
+    /// If followers answer reads, one that refuses a read is broken, and must not be passed over.
+    fn sparing_reads(&self, rules: Vec<Rule>) -> Vec<Rule> {
+        let mut updates = self.target.client.functions();
+        updates.retain(|f| !["read", "scan"].contains(f));
+        if updates.is_empty()
+            || self
+                .evidence
+                .refusals
+                .iter()
+                .any(|refusal| refusal.heard.is_read())
+        {
+            return rules;
+        }
+        let for_updates = |rule: Rule| {
+            let own = updates.iter().filter(|f| rule.applies_to(f));
+            Vec::from_iter(own.map(|f| Rule {
+                f: Some((*f).to_owned()),
+                ..rule.clone()
+            }))
+        };
+        rules.into_iter().flat_map(for_updates).collect()
     }
 
     fn best_mark<'r>(&self, refusal: &'r Refusal<'_>) -> Option<&'r Mark> {
@@ -286,74 +349,11 @@ impl<'a> Learner<'a> {
             let matched = self
                 .all_refusals()
                 .filter(|other| other.heard.matches(&mark.rule));
-            (mark.clarity, matched.count())
+            let suits_all = mark.rule.f.is_none() && mark.clarity >= Clarity::Negative;
+            (suits_all, mark.clarity, matched.count())
         };
         // Of equal marks, the outermost field wins.
         refusal.marks.iter().rev().filter(is_free).max_by_key(rank)
-    }
-
-    /// A store that reports one error with a good status will report others so, under faults.
-    fn learn_success(&mut self, selector: Option<&Selector>) {
-        let acknowledged = &self.evidence.acknowledged;
-        let Some(&write) = acknowledged.first() else {
-            return;
-        };
-        let misread = acknowledged
-            .iter()
-            .find(|write| self.outcome(**write) != Outcome::Ok(None))
-            .copied();
-        let hides_errors = self
-            .all_refusals()
-            .any(|refusal| refusal.heard.response.has_good_status());
-        let has_flag = write.record().is_some() && !write.success_marks().is_empty();
-        let is_exact_by_default = write.response.ending == Ending::Line && misread.is_none();
-        let given = &self.rules.given;
-        let is_unguarded = |f: &str| {
-            (hides_errors || has_flag)
-                && !given
-                    .ok
-                    .iter()
-                    .chain(&given.error)
-                    .any(|rule| rule.applies_to(f))
-        };
-        let mut rules = Vec::new();
-        if misread.is_some() || is_unguarded("write") && !is_exact_by_default {
-            rules.extend(success_rules("write", acknowledged));
-        }
-        let reads = Vec::from_iter(self.evidence.values.iter().map(|(read, _)| *read));
-        if let Some(read) = reads.first()
-            && is_unguarded("read")
-        {
-            if read.record().is_some() {
-                rules.extend(
-                    success_rules("read", &reads)
-                        .into_iter()
-                        .map(|rule| for_any_value(rule, selector)),
-                );
-            } else if matches!(read.response.ending, Ending::Http(_)) && is_bare(selector) {
-                rules.push(Rule {
-                    f: Some("read".to_owned()),
-                    text: pattern(r#"^"?(-?\d|"?$)"#),
-                    ..Rule::default()
-                });
-            }
-        }
-        if let [write, read] = &mut rules[..]
-            && *write
-                == (Rule {
-                    f: write.f.clone(),
-                    ..read.clone()
-                })
-            && !self.target.client.has_more_ops()
-        {
-            rules.truncate(1);
-            rules[0].f = None;
-        }
-        let example = ("a finished write", misread.unwrap_or(write));
-        let has_remedy = self.add(("ok", |all| &all.ok), rules, example);
-        if misread.is_some() {
-            self.note_misread(example, has_remedy);
-        }
     }
 }
 
@@ -366,40 +366,6 @@ fn names_absence(read: Heard<'_>) -> bool {
         _ => true,
     };
     is_specific || words::ABSENCE.are_in(text) || text.contains(&read.sample.key())
-}
-
-/// Whether the whole response is the value, with or without quotes.
-fn is_bare(selector: Option<&Selector>) -> bool {
-    let pattern = selector.and_then(|selector| selector.text.as_ref());
-    pattern.is_some_and(|pattern| ["^(.*)$", "^\"(.*)\"$"].contains(&pattern.0.as_str()))
-}
-
-/// One mark of success that all have, or else a rule for each of their forms.
-fn success_rules(f: &str, all: &[Heard<'_>]) -> Vec<Rule> {
-    let marks = all.iter().take(1).flat_map(|first| first.success_marks());
-    let common = marks
-        .into_iter()
-        .find(|mark| all.iter().all(|heard| heard.matches(mark)));
-    let mut rules = Vec::from_iter(common);
-    for heard in all {
-        if !rules.iter().any(|rule| heard.matches(rule)) {
-            rules.push(heard.exact_rule(None));
-        }
-    }
-    let f = Some(f.to_owned());
-    Vec::from_iter(rules.into_iter().map(|rule| Rule {
-        f: f.clone(),
-        ..rule
-    }))
-}
-
-/// A mark must not be the value itself, which may be 0 or empty.
-fn for_any_value(mut rule: Rule, selector: Option<&Selector>) -> Rule {
-    let pointer = selector.and_then(|selector| selector.field.as_ref());
-    if rule.field.is_some() && rule.field.as_ref() == pointer {
-        rule.text = pattern("");
-    }
-    rule
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The client settings of a target file.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -302,17 +302,24 @@ impl ClientKind {
         )
     }
 
-    /// Whether the target file gives a request for more than `read` and `write`.
-    pub(crate) fn has_more_ops(&self) -> bool {
-        let functions = match self {
-            ClientKind::Http(api) if api.by_workload.is_empty() => Vec::from_iter(api.ops.keys()),
+    /// The functions for which the target file gives a request, in any workload.
+    pub(crate) fn functions(&self) -> Vec<&str> {
+        let names: Vec<&String> = match self {
+            ClientKind::Http(api) => {
+                let all = api.by_workload.values().chain([&api.ops]);
+                let mut names = Vec::from_iter(all.flat_map(BTreeMap::keys).map(String::as_str));
+                names.extend(
+                    ["read", "write"]
+                        .into_iter()
+                        .filter(|f| !api.ops.contains_key(*f)),
+                );
+                return names;
+            }
             ClientKind::Grpc(api) => api.functions(),
-            ClientKind::Text(api) => Vec::from_iter(api.ops.keys()),
-            _ => return true,
+            ClientKind::Text(api) => api.ops.keys().collect(),
+            _ => Vec::new(),
         };
-        functions
-            .iter()
-            .any(|f| !["read", "write"].contains(&f.as_str()))
+        names.into_iter().map(String::as_str).collect()
     }
 
     /// Whether it calls the node that faultbench chooses. The others know their store's leader.

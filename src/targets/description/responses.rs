@@ -66,7 +66,7 @@ pub(crate) struct Rule {
     /// A regular expression that is found in the field, or else in the whole response.
     #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub text: Option<Pattern>,
-    /// The whole response, in which "*" stands for any value.
+    /// The whole response, in which "*" stands for any value or any part of a string.
     #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub json: Option<Shape>,
     /// The member of a Protobuf enum that counts as unset.

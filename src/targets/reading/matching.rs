@@ -10,10 +10,11 @@ use serde_json::Value as Json;
 use super::response::{Ending, Response};
 use crate::targets::description::responses::{Rule, Selector};
 use crate::targets::json_calls::{argument, is_set, plain};
+use crate::text::pattern;
 
 /// In a pointer or a shape, this stands for the operation's key.
 pub(crate) const KEY: &str = "{key}";
-/// In a shape, this stands for any value.
+/// In a shape, this stands for any value, or for any part of a string.
 pub(crate) const ANY: &str = "*";
 
 /// Why a selector has found no result.
@@ -46,7 +47,7 @@ pub(crate) fn pointer_segment(name: &str) -> String {
 fn has_shape(found: &Json, shape: &Json, call: &Call) -> bool {
     match (found, shape) {
         (_, Json::String(text)) if text == ANY => true,
-        (Json::String(found), Json::String(text)) => *found == with_key(text, call),
+        (Json::String(found), Json::String(text)) => pattern::covers(&with_key(text, call), found),
         (Json::Object(found), Json::Object(fields)) => {
             let fits = |(name, shape): (&String, &Json)| {
                 let field = found.get(&*with_key(name, call));

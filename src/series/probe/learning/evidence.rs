@@ -2,7 +2,8 @@
 
 use super::forms::Heard;
 use super::refusals::{Clarity, Mark, marks};
-use crate::targets::survey::Sample;
+use super::words::PASSED_ON;
+use crate::targets::survey::{Sample, Try};
 
 #[derive(Default)]
 pub(super) struct Evidence<'a> {
@@ -12,6 +13,10 @@ pub(super) struct Evidence<'a> {
     pub missing: Vec<Heard<'a>>,
     /// Writes whose response is a success, even if they were never shown.
     pub acknowledged: Vec<Heard<'a>>,
+    /// One success of each further function, such as `cas`.
+    pub other_updates: Vec<Heard<'a>>,
+    /// The responses of a serving node to operations whose conditions were false.
+    pub declined: Vec<Heard<'a>>,
     /// Refusals while another node was serving.
     pub refusals: Vec<Refusal<'a>>,
     /// Refusals before the first election.
@@ -28,9 +33,14 @@ pub(super) fn is_shown(write: &Sample, samples: &[Sample]) -> bool {
 }
 
 impl<'a> Evidence<'a> {
-    pub fn of(samples: &'a [Sample]) -> Evidence<'a> {
+    pub fn of(samples: &'a [Sample], tries: &'a [Try]) -> Evidence<'a> {
         let written = |read: &Sample| samples.iter().find(|write| read.shows(write));
         let mut evidence = Evidence::default();
+        for Try { sample, must_fail } in tries {
+            let list =
+                if *must_fail { &mut evidence.declined } else { &mut evidence.other_updates };
+            list.extend(Heard::of(sample));
+        }
         let mut unexplained = Vec::new();
         let mut effective = Vec::new();
         for (at, sample) in samples.iter().enumerate() {
@@ -63,6 +73,8 @@ impl<'a> Evidence<'a> {
             values
                 .chain(&self.missing)
                 .chain(&self.acknowledged)
+                .chain(&self.other_updates)
+                .chain(&self.declined)
                 .copied(),
         )
     }
@@ -120,7 +132,8 @@ impl<'a> Evidence<'a> {
     }
 }
 
-/// Unknown words are a refusal only if the node gives them to reads and writes alike.
+/// Unknown words are a refusal only if the node gives them to reads and writes alike. So are words
+/// by which it may say that it has passed a write on.
 fn is_refusal(heard: Heard<'_>, marks: &[Mark], doubtful: &[Heard<'_>]) -> bool {
     let is_given_to_both = |mark: &Mark| {
         doubtful.iter().any(|other| {
@@ -129,7 +142,18 @@ fn is_refusal(heard: Heard<'_>, marks: &[Mark], doubtful: &[Heard<'_>]) -> bool 
                 && other.matches(&mark.rule)
         })
     };
+    let may_acknowledge = !heard.is_read() && heard.response.has_good_status();
+    let has_unknown_word =
+        |mark: &Mark| mark.clarity == Clarity::Different && mark.rule.is.is_some();
+    let least = if may_acknowledge && PASSED_ON.are_in(&heard.response.text) {
+        None
+    } else if may_acknowledge && marks.iter().any(has_unknown_word) {
+        Some(Clarity::Negative)
+    } else {
+        Some(Clarity::NamesLeader)
+    };
+    let is_clear = |mark: &Mark| least.is_some_and(|least| mark.clarity >= least);
     marks
         .iter()
-        .any(|mark| mark.clarity > Clarity::Different || is_given_to_both(mark))
+        .any(|mark| is_clear(mark) || is_given_to_both(mark))
 }

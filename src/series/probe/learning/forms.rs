@@ -1,11 +1,13 @@
 //! Takes a response apart into what stays the same from call to call, and what does not.
 
+use std::sync::LazyLock;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use regex_lite::{Regex, escape};
 use serde_json::Value as Json;
 
-use super::words::{CODE, REFUSAL, SUCCESS, VARYING};
+use super::words::{CODE, ERROR, REFUSAL, SUCCESS, VARYING};
 use crate::targets::description::responses::{Pattern, Rule, Selector, Shape};
 use crate::targets::json_calls::{is_set, plain};
 use crate::targets::reading::matching::{ANY, KEY, pointer_segment};
@@ -35,18 +37,26 @@ pub(super) fn has_digit(text: &str) -> bool {
     text.contains(|letter: char| letter.is_ascii_digit())
 }
 
-/// A regular expression for the text, with any key and any numbers in the place of its own.
-fn with_any_numbers(text: &str, key: &str) -> String {
-    let part = |part: &str| {
-        let runs = part
-            .as_bytes()
-            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit());
-        let runs = runs.map(|run| String::from_utf8_lossy(run));
-        String::from_iter(
-            runs.map(|run| if has_digit(&run) { r"\d+".into() } else { literal(&run) }),
-        )
-    };
-    Vec::from_iter(text.split(key).map(part)).join(r"\S+?")
+/// Splits a text into the words that have a digit, such as ids and times, and what is between them.
+fn pieces(text: &str) -> impl Iterator<Item = &str> {
+    static WORD: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"[\w-]*\d[\w-]*|[\w-]+|[^\w-]+").expect("the pattern is valid")
+    });
+    WORD.find_iter(text).map(|piece| piece.as_str())
+}
+
+/// A regular expression for the text, with any key, value and numbers in the place of its own. A
+/// status code at its start stays.
+fn with_any_numbers(text: &str, sample: &Sample) -> String {
+    let code = pieces(text).next().filter(|first| first.len() <= 3);
+    let rest = &text[code.map_or(0, str::len)..];
+    let piece = |piece: &str| if has_digit(piece) { r"[\w-]+".into() } else { literal(piece) };
+    let part = |part: &str| String::from_iter(pieces(part).map(piece));
+    let (key, value) = (sample.key(), sample.value());
+    let with_any_key = |text: &str| Vec::from_iter(text.split(&key).map(part)).join(r"\S+?");
+    let parts = if value.is_empty() { vec![rest] } else { rest.split(&value).collect() };
+    literal(code.unwrap_or_default())
+        + &Vec::from_iter(parts.into_iter().map(with_any_key)).join(r"\S*")
 }
 
 pub(super) fn literal(text: &str) -> String {
@@ -116,7 +126,7 @@ impl<'a> Heard<'a> {
         }
         match self.record() {
             Some(record) => {
-                let mut shape = shape_of(record, "", &key);
+                let mut shape = shape_of(record, "", self.sample);
                 let pointer = value.map(|pointer| pointer.replace(KEY, &pointer_segment(&key)));
                 if let Some(own) = pointer.and_then(|pointer| record.pointer(&pointer))
                     && let Some(place) = value.and_then(|pointer| shape.pointer_mut(pointer))
@@ -127,8 +137,10 @@ impl<'a> Heard<'a> {
                 rule.json = Some(Shape(shape));
             }
             // A bare number may be the mark itself, such as -1.
-            None if self.response.text.contains(char::is_alphabetic) => {
-                let text = with_any_numbers(&self.response.text, &key);
+            None if self.response.text.contains(char::is_alphabetic)
+                || self.response.text.len() > 3 =>
+            {
+                let text = with_any_numbers(&self.response.text, self.sample);
                 rule.text = pattern(&format!("^{text}$"));
             }
             None => rule.text = pattern(&format!("^{}$", literal(&self.response.text))),
@@ -157,7 +169,23 @@ impl<'a> Heard<'a> {
         if self.record().is_some() {
             return self.fields().into_iter().filter_map(mark).collect();
         }
+        let first_word = self.response.text.split_whitespace().next();
+        if !first_word.is_some_and(|word| SUCCESS.are_in(word)) {
+            return Vec::new();
+        }
         Vec::from_iter(self.first_word_rule())
+    }
+
+    /// Rules for its fields that would hold an error, if there were one.
+    pub fn unset_errors(self) -> Vec<Rule> {
+        let fields = self.fields().into_iter();
+        let unset = fields.filter(|field| ERROR.are_in(field.name) && !is_set(field.value));
+        let rule = |field: Field<'_>| Rule {
+            field: Some(field.pointer),
+            is: Some(false.into()),
+            ..Rule::default()
+        };
+        unset.map(rule).collect()
     }
 
     pub fn first_word_rule(self) -> Option<Rule> {
@@ -192,11 +220,10 @@ impl<'a> Heard<'a> {
         let (field, (before, after), base64) =
             found.min_by_key(|(_, (before, after), _)| before.len() + after.len())?;
         let is_whole_field = field.is_some() && before.is_empty() && after.is_empty();
-        let key = self.sample.key();
         // An empty value takes the white space before it away with it.
         let gap = if before.ends_with(' ') { "(?: |$)" } else { "" };
         let [before, after] =
-            [before.trim_end_matches(' '), after].map(|text| with_any_numbers(text, &key));
+            [before.trim_end_matches(' '), after].map(|text| with_any_numbers(text, self.sample));
         Some(Selector {
             f: None,
             field: field.clone(),
@@ -215,19 +242,29 @@ fn is_code(number: &Json) -> bool {
     number.as_i64().is_some_and(|number| number.abs() < 100_000)
 }
 
-fn shape_of(value: &Json, name: &str, key: &str) -> Json {
+fn shape_of(value: &Json, name: &str, sample: &Sample) -> Json {
+    let (key, written) = (&sample.key(), sample.value());
+    let tells_outcome = REFUSAL.are_in(name) || ERROR.are_in(name);
     match value {
-        _ if VARYING.are_in(name) && !REFUSAL.are_in(name) => ANY.into(),
+        _ if VARYING.are_in(name) && !tells_outcome => ANY.into(),
         Json::Object(fields) => {
             let field = |(name, value): (&String, &Json)| {
-                (name.replace(key, KEY), shape_of(value, name, key))
+                (name.replace(key, KEY), shape_of(value, name, sample))
             };
             Json::Object(fields.iter().map(field).collect())
         }
-        Json::Array(items) => items.iter().map(|item| shape_of(item, name, key)).collect(),
-        Json::String(text) if !has_digit(&text.replace(key, KEY)) => text.replace(key, KEY).into(),
+        Json::Array(items) => items
+            .iter()
+            .map(|item| shape_of(item, name, sample))
+            .collect(),
+        Json::String(text) => {
+            let text = if written.is_empty() { text } else { &text.replace(&written, ANY) };
+            let text = text.replace(key, KEY);
+            let pieces = pieces(&text).map(|piece| if has_digit(piece) { ANY } else { piece });
+            String::from_iter(pieces).into()
+        }
         Json::Number(_) if CODE.are_in(name) && is_code(value) => value.clone(),
-        Json::String(_) | Json::Number(_) => ANY.into(),
+        Json::Number(_) => ANY.into(),
         Json::Bool(_) | Json::Null => value.clone(),
     }
 }

@@ -6,10 +6,11 @@
 use serde_json::Value as Json;
 
 use super::forms::{Field, Heard, has_digit, literal, pattern};
-use super::words::{ABSENCE, CODE, ERROR, LEADER, REFUSAL, SUCCESS, VARYING};
+use super::words::{ABSENCE, CODE, ERROR, LEADER, POINTING, REFUSAL, SUCCESS, VARYING};
 use crate::targets::description::grpc::StatusCode;
 use crate::targets::description::responses::{Rule, Status};
 use crate::targets::json_calls::is_set;
+use crate::targets::reading::GRPC_REJECTED;
 use crate::targets::reading::response::Ending;
 
 /// How clearly a part of a response marks a refusal, from the least to the most.
@@ -22,7 +23,7 @@ pub(super) enum Clarity {
     /// A status that a server gives for any error.
     GeneralStatus,
     SaysNotLeader,
-    /// It holds for all wordings of the body.
+    /// A redirect, or a status that would otherwise say that a write had no effect.
     OwnStatus,
 }
 
@@ -73,10 +74,9 @@ fn of_status(heard: Heard<'_>) -> Option<Mark> {
     let clarity = match heard.response.ending {
         _ if heard.response.has_good_status() => return None,
         _ if NOT_FOUND.contains(&status) => Clarity::Different,
-        Ending::Exit(_) | Ending::Grpc(Some(StatusCode::Unknown | StatusCode::Internal)) => {
-            Clarity::GeneralStatus
-        }
-        _ if status == Status::Number(500) => Clarity::GeneralStatus,
+        Ending::Exit(_) => Clarity::GeneralStatus,
+        Ending::Grpc(Some(code)) if !GRPC_REJECTED.contains(&code) => Clarity::GeneralStatus,
+        Ending::Http(status) if status.is_server_error() => Clarity::GeneralStatus,
         _ => Clarity::OwnStatus,
     };
     let rule = Rule {
@@ -141,7 +141,9 @@ fn of_text(heard: Heard<'_>) -> Vec<Mark> {
     let has_address = text
         .split_whitespace()
         .any(|word| word.contains([':', '.']) && has_digit(word));
-    let clarity = if ERROR.are_in(first_word) {
+    let clarity = if POINTING.are_in(first_word) {
+        Clarity::SaysNotLeader
+    } else if ERROR.are_in(first_word) {
         Clarity::Negative
     } else if has_address {
         Clarity::NamesLeader
@@ -149,9 +151,19 @@ fn of_text(heard: Heard<'_>) -> Vec<Mark> {
         Clarity::Different
     };
     let mut marks = Vec::from_iter(of_phrase);
-    if heard.response.ending != Ending::Error {
+    // A RESP error begins with its code. The errors of a connection do not.
+    let is_code = first_word.chars().all(|letter| letter.is_ascii_uppercase());
+    if heard.response.ending != Ending::Error || is_code {
         marks.extend(heard.first_word_rule().map(|rule| Mark { rule, clarity }));
     }
+    let mut words = text.split(|letter: char| !letter.is_alphabetic());
+    marks.extend(words.find(|word| ERROR.are_in(word)).map(|word| Mark {
+        rule: Rule {
+            text: pattern(&as_words(word)),
+            ..Rule::default()
+        },
+        clarity: Clarity::Negative,
+    }));
     marks
 }
 

@@ -6,12 +6,55 @@ use faultbench_workloads::{Call, Failure};
 
 use super::*;
 use crate::runner::client::spare_keys::SpareKeys;
-use crate::targets::reading::response::Response;
+use crate::targets::survey::Try;
 use crate::topology::node::NodeId;
 
 /// A value, a missing key, a finished write, a refusal, and an error that no survey sees. Each
 /// begins with an HTTP status, or with `-` for text over TCP.
-const WORDINGS: [[&str; 5]; 16] = [
+const WORDINGS: [[&str; 5]; 23] = [
+    [r#"200 {"v":$V}"#, "404 ", "200 true", "503 ", "200 false"],
+    [
+        r#"200 {"value":"$V","error":""}"#,
+        r#"200 {"value":"","error":""}"#,
+        r#"200 {"error":""}"#,
+        "503 ",
+        r#"200 {"value":"","error":"timeout"}"#,
+    ],
+    [
+        "- 200 $V",
+        "- 404 missing",
+        "- 200 stored",
+        "- 301 $L",
+        "- 500 17",
+    ],
+    [
+        "- $V",
+        "- none",
+        "- Write succeeded",
+        "- Write failed: follower",
+        "- Write failed: timeout",
+    ],
+    [
+        "- $V",
+        "- none",
+        "- SET $K $V OK",
+        "- SET $K FAILED",
+        "- SET $K TIMEOUT",
+    ],
+    [
+        "- Hello\n> $V",
+        "- Hello\n> nil",
+        "- Hello\n> OK",
+        "- Hello\n> not leader",
+        "- Hello\n> busy",
+    ],
+    [
+        r#"200 {"value":"$V"}"#,
+        r#"500 {"error":"key $K not found at $L"}"#,
+        "200 ",
+        r#"500 {"error":"not leader"}"#,
+        r#"500 {"error":"read index timed out"}"#,
+    ],
     ["200 $V", "404 ", "204 ", "503 try $L", "500 "],
     [
         "200 $V",
@@ -95,6 +138,11 @@ const WORDINGS: [[&str; 5]; 16] = [
         "- -ERR no quorum",
     ],
 ];
+const CAS: Call = Call::Cas {
+    key: 900_000_000,
+    old: 1,
+    new: 73_400_099,
+};
 const VALUE: usize = 0;
 const MISSING: usize = 1;
 const WRITTEN: usize = 2;
@@ -138,6 +186,16 @@ fn target(lines: &[Line]) -> Description {
 
 /// A survey in which n1 leads.
 fn learned(wording: [&str; 5], follower: Follower, file: &Description) -> Learned {
+    learned_with(wording, follower, file, &[])
+}
+
+/// `swaps` has responses to `cas`, each with whether its condition was false.
+fn learned_with(
+    wording: [&str; 5],
+    follower: Follower,
+    file: &Description,
+    swaps: &[(&str, bool)],
+) -> Learned {
     let (rules, mut samples, mut stored) = (Rules::of(file), Vec::new(), BTreeMap::new());
     let mut note = |node, call: Call, response: Response| {
         samples.push(Sample {
@@ -169,7 +227,19 @@ fn learned(wording: [&str; 5], follower: Follower, file: &Description) -> Learne
             note(node, SpareKeys::Numbers.read(key), response);
         }
     }
-    learn(file, &Topology::of(2), &samples)
+    let tried = |(said, must_fail): &(&str, bool)| {
+        let (call, response) = (CAS, response(said, 0, 0, ""));
+        let sample = Sample {
+            outcome: rules.outcome(&call, &response),
+            response: Some(response),
+            call,
+            ..samples[0].clone()
+        };
+        let must_fail = *must_fail;
+        Try { sample, must_fail }
+    };
+    let tries = swaps.iter().map(tried).collect();
+    learn(file, &Topology::of(2), &Samples { samples, tries })
 }
 
 /// The outcome under the learned rules, with another key, value and leader than in the survey.
@@ -221,7 +291,7 @@ fn the_learned_rules_read_every_response_and_are_then_complete() {
             matches!(later(REFUSAL, &write), (Outcome::Info(_), true)),
             "{context}"
         );
-        assert!(follower.1 == VALUE || later(REFUSAL, &read).1, "{context}");
+        assert_eq!(later(REFUSAL, &read).1, follower.1 == REFUSAL, "{context}");
         assert!(
             matches!(later(ERROR, &write).0, Outcome::Info(_)),
             "{context}"
@@ -275,6 +345,14 @@ fn a_follower_that_acknowledges_in_other_words_has_still_acknowledged() {
     for (own, forwarded) in [
         (r#"200 {"ok":true}"#, r#"200 {"ok":true,"leader":"$L"}"#),
         (r#"200 {"role":"leader"}"#, r#"200 {"role":"follower"}"#),
+        (
+            r#"200 {"status":"ok"}"#,
+            r#"200 {"status":"forwarded","leader":"$L"}"#,
+        ),
+        (
+            r#"200 {"status":"ok"}"#,
+            r#"200 {"status":"later","leader":"$L"}"#,
+        ),
         ("200 stored", "202 queued"),
         ("200 OK", "200 OK (forwarded to the leader)"),
     ] {
@@ -285,5 +363,42 @@ fn a_follower_that_acknowledges_in_other_words_has_still_acknowledged() {
             Outcome::Ok(None),
             "{lines:?}"
         );
+    }
+}
+
+#[test]
+fn a_false_condition_is_no_success_and_no_refusal_and_is_declined_only_if_it_says_so() {
+    for (written, refusal, failed, is_declined) in [
+        ("- 200 stored", "- 301 $L", "- 412 mismatch", true),
+        ("200 ", "400 not the leader", "400 compare failed", true),
+        (
+            r#"200 {"ok":true}"#,
+            "503 ",
+            r#"200 {"ok":false,"error":"ErrVersion"}"#,
+            true,
+        ),
+        (r#"200 {"ok":true}"#, "503 ", r#"200 {"ok":false}"#, false),
+    ] {
+        let [value, missing] =
+            if written.starts_with('-') { ["- $V", "- nil"] } else { ["200 $V", "404 "] };
+        let (wording, swaps) = (
+            [value, missing, written, refusal, ""],
+            [(failed, true), (written, false)],
+        );
+        let lines = learned_with(wording, (REFUSAL, REFUSAL), &target(&[]), &swaps).lines;
+        assert_eq!(
+            later(&lines, written, &CAS),
+            (Outcome::Ok(None), false),
+            "{lines:?}"
+        );
+        assert!(
+            matches!(later(&lines, refusal, &CAS), (Outcome::Info(_), true)),
+            "{lines:?}"
+        );
+        match later(&lines, failed, &CAS) {
+            (Outcome::Fail(Failure::Declined(_)), false) if is_declined => {}
+            (Outcome::Info(_), false) if !is_declined => {}
+            other => panic!("{other:?} {lines:?}"),
+        }
     }
 }

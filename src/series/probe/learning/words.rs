@@ -16,16 +16,23 @@ macro_rules! words {
 
 /// A phrase that sends a client away. It includes the rest of its first and last words.
 pub(super) static REFUSAL: Words = words!(
-    r"[a-z_]*((not|no|non|wrong)[ _-]?((the|a|an|raft|current)[ _-]?)*(leader|primary|master|leading)|redirect|moved\b|read[ _-]?only|follower|forward[ _-]?to)[a-z_]*"
+    r"[a-z_]*((not|no|non|wrong)[ _-]?((the|a|an|raft|current)[ _-]?)*(leader|primary|master|leading)|redirect|moved\b|read[ _-]?only|follower|forward[ _-]?to|wrong[ _-]?(node|server))[a-z_]*"
 );
+/// The first word of a text that sends a client away.
+pub(super) static POINTING: Words = words!(r"^-?(leader|try|goto|use)$");
 /// Less certain, because a success may name the leader too.
 pub(super) static LEADER: Words = words!(r"[a-z_]*(leader|primary|master)[a-z_]*");
 pub(super) static ERROR: Words = words!(
-    r"err|fail|exception|refus|reject|denied|unavailable|retry|try[ _-]?again|^(no|false|nack)$"
+    r"err|fail|timeout|timed out|exception|refus|reject|denied|unavailable|retry|try[ _-]?again|^(no|false|nack)$"
+);
+pub(super) static PASSED_ON: Words = words!(r"forwarded|proxied|relayed|queued|accepted|submitted");
+/// The reason for declining an operation. It includes the names of statuses.
+pub(super) static CONFLICT: Words = words!(
+    r"mismatch|match|conflict|precondition|compare|expect|differ|version|exist|not[ _-]?found|no[ _-]?(such|key)|changed|stale|condition|cas[ _-]?fail"
 );
 /// As the name of a field or as its value.
 pub(super) static SUCCESS: Words =
-    words!(r"(^|_)(ok|success|successful|succeeded|committed|applied)$");
+    words!(r"(^\+?|_)(ok|success|successful|succeeded|committed|applied|stored|done)$");
 /// The name of a field whose number or flag says how the call went.
 pub(super) static CODE: Words = words!(r"(^|_)(code|status|result|ret|rc|err|errno)$|code$");
 pub(super) static ABSENCE: Words =
