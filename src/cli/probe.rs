@@ -112,6 +112,14 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         let results = &judged.results;
         let mut probed = probe::read(results).map_err(RunError::Harness)?;
         probed.target_file = learned.remove(&probed.workload);
+        // A misread response explains a contradiction better than a lagging replica does.
+        if probed
+            .target_file
+            .as_ref()
+            .is_some_and(|file| file.is_incomplete)
+        {
+            probed.weaker_promise = None;
+        }
         if !output.json {
             out!("{}", report::probe::text(&probed, &results.verdict));
         }

@@ -47,8 +47,16 @@ pub(crate) struct Sample {
 #[derive(Debug, Clone)]
 pub(crate) struct Try {
     pub sample: Sample,
+    pub effect: Effect,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Shown,
     /// Its condition was false.
-    pub must_fail: bool,
+    Impossible,
+    /// It should have had one, so its request is probably wrong.
+    Missing,
 }
 
 #[derive(Debug, Default)]
@@ -167,39 +175,52 @@ impl<'a> Survey<'a> {
         if updates.is_empty() || !self.write_until_shown(location, key, values[1]).await {
             return Vec::new();
         }
-        let (calls, must_fail): (Vec<Call>, Vec<bool>) = updates.into_iter().unzip();
-        let first = self.samples.lock().len();
-        self.make(location, calls).await;
-        let made = self.samples.lock().split_off(first).into_iter();
+        let mut tries = Vec::new();
+        for (call, must_fail) in updates {
+            let first = self.samples.lock().len();
+            self.make(location, vec![call]).await;
+            let sample = self.samples.lock()[first].clone();
+            let effect = if must_fail {
+                Effect::Impossible
+            } else if self.until_shown(location, &sample).await {
+                Effect::Shown
+            } else {
+                Effect::Missing
+            };
+            tries.push(Try { sample, effect });
+        }
         if !self
             .write_until_shown(location, key + 3, self.next_value())
             .await
         {
             return Vec::new();
         }
-        let tries = made
-            .zip(must_fail)
-            .map(|(sample, must_fail)| Try { sample, must_fail });
-        // A request that is itself wrong says nothing about the words of a success.
-        let is_telling = |own: &Try| {
-            own.must_fail
-                || own
-                    .sample
-                    .response
-                    .as_ref()
-                    .is_some_and(Response::has_good_status)
-        };
-        tries.filter(is_telling).collect()
+        tries
     }
 
     async fn write_until_shown(&self, location: &ClientLocation, key: usize, value: i64) -> bool {
-        let (first, deadline) = (self.samples.lock().len(), Instant::now() + SHOWN_WITHIN);
+        let first = self.samples.lock().len();
         self.make(location, vec![self.keys.write(key, value)]).await;
+        let write = self.samples.lock()[first].clone();
+        self.until_shown(location, &write).await
+    }
+
+    /// Reads the update's key until that shows its value, or after a delete none of its values.
+    async fn until_shown(&self, location: &ClientLocation, update: &Sample) -> bool {
+        let deadline = Instant::now() + SHOWN_WITHIN;
+        let is_shown = || {
+            let samples = self.samples.lock();
+            let read = &samples[samples.len() - 1];
+            if update.call.f() == "delete" {
+                let mut writes = samples.iter().filter(|write| write.call.f() != "delete");
+                return !writes.any(|write| read.shows(write));
+            }
+            read.shows(update)
+        };
         loop {
-            self.make(location, vec![self.keys.read(key)]).await;
-            let is_shown = self.is_any_shown_since(first);
-            if is_shown || Instant::now() >= deadline {
-                return is_shown;
+            self.make(location, update.call.reads_back()).await;
+            if is_shown() || Instant::now() >= deadline {
+                return is_shown();
             }
             sleep(ELECTION_POLL).await;
         }

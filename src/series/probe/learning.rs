@@ -97,6 +97,7 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) 
         learner.learn_declined();
         learner.learn_success(selector.as_ref());
         let (evidence, learned) = (&learner.evidence, &mut learner.learned);
+        learned.notes.extend(notes::wrong_requests(tries));
         learned.nodes = notes::roles(evidence, samples, nodes);
         learned
             .notes

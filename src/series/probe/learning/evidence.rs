@@ -3,7 +3,7 @@
 use super::forms::Heard;
 use super::refusals::{Clarity, Mark, marks};
 use super::words::PASSED_ON;
-use crate::targets::survey::{Sample, Try};
+use crate::targets::survey::{Effect, Sample, Try};
 
 #[derive(Default)]
 pub(super) struct Evidence<'a> {
@@ -36,10 +36,12 @@ impl<'a> Evidence<'a> {
     pub fn of(samples: &'a [Sample], tries: &'a [Try]) -> Evidence<'a> {
         let written = |read: &Sample| samples.iter().find(|write| read.shows(write));
         let mut evidence = Evidence::default();
-        for Try { sample, must_fail } in tries {
-            let list =
-                if *must_fail { &mut evidence.declined } else { &mut evidence.other_updates };
-            list.extend(Heard::of(sample));
+        for Try { sample, effect } in tries {
+            match effect {
+                Effect::Shown => evidence.other_updates.extend(Heard::of(sample)),
+                Effect::Impossible => evidence.declined.extend(Heard::of(sample)),
+                Effect::Missing => {}
+            }
         }
         let mut unexplained = Vec::new();
         let mut effective = Vec::new();

@@ -219,7 +219,11 @@ impl<'a> Heard<'a> {
         });
         let (field, (before, after), base64) =
             found.min_by_key(|(_, (before, after), _)| before.len() + after.len())?;
-        let is_whole_field = field.is_some() && before.is_empty() && after.is_empty();
+        // `key-value` itself removes the quotes that a store has kept from a JSON body.
+        let is_quoted =
+            self.sample.call.as_key_value().is_some() && (before, after) == ("\"", "\"");
+        let is_whole_field =
+            field.is_some() && (is_quoted || before.is_empty() && after.is_empty());
         // An empty value takes the white space before it away with it.
         let gap = if before.ends_with(' ') { "(?: |$)" } else { "" };
         let [before, after] =
@@ -261,7 +265,9 @@ fn shape_of(value: &Json, name: &str, sample: &Sample) -> Json {
             let text = if written.is_empty() { text } else { &text.replace(&written, ANY) };
             let text = text.replace(key, KEY);
             let pieces = pieces(&text).map(|piece| if has_digit(piece) { ANY } else { piece });
-            String::from_iter(pieces).into()
+            let text = String::from_iter(pieces);
+            let has_only_signs = text.contains(ANY) && !text.contains(char::is_alphabetic);
+            if has_only_signs { ANY.into() } else { text.into() }
         }
         Json::Number(_) if CODE.are_in(name) && is_code(value) => value.clone(),
         Json::Number(_) => ANY.into(),

@@ -7,7 +7,7 @@ use faultbench_workloads::Outcome;
 use super::evidence::{Evidence, is_shown};
 use super::forms::Heard;
 use crate::targets::description::{ClientKind, Description};
-use crate::targets::survey::Sample;
+use crate::targets::survey::{Effect, Sample, Try};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -75,6 +75,19 @@ pub(super) fn nothing_shown(
     );
     notes.insert(0, advice);
     notes
+}
+
+/// The updates other than writes that should have had an effect, and had none.
+pub(super) fn wrong_requests(tries: &[Try]) -> impl Iterator<Item = String> {
+    let wrong = tries.iter().filter(|own| own.effect == Effect::Missing);
+    wrong.map(|Try { sample, .. }| {
+        format!(
+            "a `{}` that should have succeeded had no effect ({}). Check its request. A body of just \
+             {{value}} is JSON, so the store may have kept the quotes of a string",
+            sample.call.f(),
+            said(sample)
+        )
+    })
 }
 
 fn said(sample: &Sample) -> String {

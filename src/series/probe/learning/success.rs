@@ -6,6 +6,7 @@ use super::Learner;
 use super::forms::{Heard, pattern};
 use super::words::CONFLICT;
 use crate::targets::description::responses::{Rule, Selector};
+use crate::targets::reading::matching::ANY;
 use crate::targets::reading::response::Ending;
 
 impl Learner<'_> {
@@ -159,11 +160,15 @@ fn success_rules(all: &[Heard<'_>], failures: &[Heard<'_>]) -> Vec<Rule> {
     rules
 }
 
-/// A mark must not be the value itself, which may be 0 or empty.
+/// A rule must not depend on the value itself, which may also be 0 or empty.
 fn for_any_value(mut rule: Rule, selector: Option<&Selector>) -> Rule {
     let pointer = selector.and_then(|selector| selector.field.as_ref());
     if rule.field.is_some() && rule.field.as_ref() == pointer {
         rule.text = pattern("");
+    }
+    let shape = rule.json.as_mut().zip(pointer);
+    if let Some(value) = shape.and_then(|(shape, pointer)| shape.0.pointer_mut(pointer)) {
+        *value = ANY.into();
     }
     rule
 }

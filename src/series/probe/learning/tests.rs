@@ -6,12 +6,13 @@ use faultbench_workloads::{Call, Failure};
 
 use super::*;
 use crate::runner::client::spare_keys::SpareKeys;
-use crate::targets::survey::Try;
+use crate::targets::survey::{Effect, Try};
 use crate::topology::node::NodeId;
 
 /// A value, a missing key, a finished write, a refusal, and an error that no survey sees. Each
 /// begins with an HTTP status, or with `-` for text over TCP.
-const WORDINGS: [[&str; 5]; 23] = [
+const WORDINGS: [[&str; 5]; 24] = [
+    [r#"200 [{"v":"$B"}]"#, "404 ", "200 true", "500 ", "502 "],
     [r#"200 {"v":$V}"#, "404 ", "200 true", "503 ", "200 false"],
     [
         r#"200 {"value":"$V","error":""}"#,
@@ -235,8 +236,8 @@ fn learned_with(
             call,
             ..samples[0].clone()
         };
-        let must_fail = *must_fail;
-        Try { sample, must_fail }
+        let effect = if *must_fail { Effect::Impossible } else { Effect::Shown };
+        Try { sample, effect }
     };
     let tries = swaps.iter().map(tried).collect();
     learn(file, &Topology::of(2), &Samples { samples, tries })
