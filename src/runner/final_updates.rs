@@ -16,9 +16,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::recovery::IN_TIME;
+use super::sequel::reads_back;
 use super::steps::StepOutcome;
 use super::worker::Worker;
-use super::{RunContext, RunFacts, Unserved, read_back};
+use super::{RunContext, RunFacts, Unserved, final_reads, read_back};
 use crate::text::names::{self, Name};
 use crate::topology::node::NodeId;
 
@@ -64,12 +65,28 @@ pub(super) async fn make(
     if !is_accepted || context.lacks_majority() {
         return accepted;
     }
+    // A replica that has stopped to follow may have missed no earlier write.
+    if context.plan.setting.eventual().is_some() {
+        let read = final_reads::make(context, &reads(context, facts), facts).await;
+        context.recorder.mark_calls_final(false);
+        if read != StepOutcome::Done {
+            return read;
+        }
+    }
     let repeated = super::unanswered::repeat(context).await;
     if repeated != StepOutcome::Done || !context.system.may_lose_writes() {
         return repeated;
     }
     let unused = facts.calls_planned + 1 + context.update_rounds.load(Ordering::Relaxed);
     read_back::make(context, issued, unused).await
+}
+
+/// The reads of all final updates so far.
+pub(super) fn reads(context: &RunContext, facts: &RunFacts) -> Vec<Call> {
+    let first = facts.calls_planned + 1;
+    let rounds = first..first + context.update_rounds.load(Ordering::Relaxed);
+    let updates = Vec::from_iter(rounds.flat_map(|n| context.workload.final_updates(n)));
+    reads_back(updates.iter(), &[])
 }
 
 /// Makes each kind of update. No two calls of this function use the same values.

@@ -126,7 +126,9 @@ impl Rules {
         if needs_key && exchange.judged_strictly(given.missing.iter()) == Some(true) {
             return declined("there is no such key");
         }
-        if had_no_effect.is_none() && is_rejected(response.ending) {
+        let with_status = given.error.iter().filter(|rule| rule.status.is_some());
+        if had_no_effect.is_none() && is_rejected(response.ending) && !exchange.matches(with_status)
+        {
             return unavailable(response);
         }
         in_doubt(call, response)
@@ -241,7 +243,7 @@ fn missing(call: &Call, response: &Response) -> Outcome {
 }
 
 /// Whether the protocol says that the call had no effect.
-fn is_rejected(ending: Ending) -> bool {
+pub(crate) fn is_rejected(ending: Ending) -> bool {
     match ending {
         Ending::Http(status) => {
             status.is_client_error() && !HTTP_IN_DOUBT.contains(&status.as_u16())

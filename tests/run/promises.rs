@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     a_lost_write_shows_despite_later_writes => is_caught("drops", "lost-write"),
     an_invented_value_shows => is_caught("invents", "garbage-read"),
     replicas_must_converge => is_caught("freezes", "nodes-disagree"),
+    replicas_must_still_follow_at_the_end => is_caught("stalls", "nodes-disagree"),
     a_node_that_stays_down_is_no_proof_of_a_loss,
     a_stale_read_without_a_fault_names_the_line_that_allows_it,
     the_writes_after_a_torn_record_are_read_back => is_read_back(""),

@@ -84,8 +84,8 @@ impl Request {
         choices.retain(|choice| !(members.leaderless && choice.needs_leader()));
         if choices.is_empty() {
             return Err(format!(
-                "{self} needs a target that reports its leader; give its file a `leader` command, \
-                 or `responses.not-leader`, which `faultbench probe FILE --update` adds"
+                "{self} needs a target that reports its leader; give its file a `leader` command. \
+                 If its followers refuse writes, `faultbench probe FILE --update` is enough"
             ));
         }
         if !topology.roles().is_empty() {

@@ -1,7 +1,6 @@
 //! The sequel in a run in which nodes have crashed or met an I/O error.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use faultbench_checkers::Value;
@@ -10,7 +9,7 @@ use faultbench_workloads::{Call, Workload};
 use tokio::time::{Instant, sleep};
 
 use super::maintenance::{Maintained, Maintenance};
-use super::{LAG_MAX, Sequel, Step, may_lag, reads_after, reads_back, suits};
+use super::{LAG_MAX, Sequel, Step, may_lag, reads_after, suits};
 use crate::faults::blocking;
 use crate::faults::testbed::Testbed;
 use crate::runner::overload::{CpuMeter, Part};
@@ -174,17 +173,6 @@ async fn compare_nodes(
     StepOutcome::of(read.problems().iter().cloned().chain(broken))
 }
 
-/// The reads of all final updates so far.
-fn final_updates_read_back(
-    context: &RunContext,
-    facts: &RunFacts,
-) -> impl Iterator<Item = Call> + use<> {
-    let first = facts.calls_planned + 1;
-    let rounds = first..first + context.update_rounds.load(Ordering::Relaxed);
-    let updates = Vec::from_iter(rounds.flat_map(|n| context.workload.final_updates(n)));
-    reads_back(updates.iter(), &[]).into_iter()
-}
-
 struct Live<'a> {
     context: &'a Arc<RunContext>,
     testbed: &'a dyn Testbed,
@@ -222,7 +210,11 @@ impl Live<'_> {
                 if !accepted.problems().is_empty() {
                     return accepted;
                 }
-                steps.extend(final_updates_read_back(context, facts).map(Step::ReadBack));
+                steps.extend(
+                    final_updates::reads(context, facts)
+                        .into_iter()
+                        .map(Step::ReadBack),
+                );
             }
             let outcome = match step {
                 Step::Recovered if is_cluster && at > 0 => {

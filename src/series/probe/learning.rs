@@ -12,13 +12,13 @@ mod success;
 mod words;
 
 use faultbench_checkers::Value;
-use faultbench_workloads::Outcome;
+use faultbench_workloads::{Failure, Outcome};
 use serde::Serialize;
 
 use crate::targets::description::responses::{Responses, Rule, Selector, Status};
 use crate::targets::description::{ClientKind, Description};
-use crate::targets::reading::Rules;
 use crate::targets::reading::response::{Ending, Response};
+use crate::targets::reading::{Rules, is_rejected};
 use crate::targets::survey::{Sample, Samples};
 use crate::targets::text::UNFINISHED;
 use crate::text::secret::echoes::masked;
@@ -76,6 +76,8 @@ struct Learner<'a> {
     target: &'a Description,
     rules: Rules,
     evidence: Evidence<'a>,
+    /// The new rules for refusals.
+    refusing: Vec<Rule>,
     learned: Learned,
 }
 
@@ -85,6 +87,7 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) 
     let mut learner = Learner {
         rules: Rules::of(target),
         evidence: Evidence::of(samples, tries),
+        refusing: Vec::new(),
         learned: Learned::default(),
         target,
     };
@@ -94,6 +97,7 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) 
         learner.learn_missing(selector.as_ref());
         learner.check_empty_value();
         learner.learn_refusals();
+        learner.learn_errors();
         learner.learn_declined();
         learner.learn_success(selector.as_ref());
         let (evidence, learned) = (&learner.evidence, &mut learner.learned);
@@ -299,6 +303,7 @@ impl<'a> Learner<'a> {
             }
         }
         let rules = self.sparing_reads(rules);
+        self.refusing.clone_from(&rules);
         let has_only_exit_code = |rule: &Rule| rule.text.is_none() && rule.field.is_none();
         if matches!(example.response.ending, Ending::Exit(_))
             && rules.iter().any(has_only_exit_code)
@@ -309,6 +314,33 @@ impl<'a> Learner<'a> {
         let has_remedy = self.add(("not-leader", |all| &all.not_leader), rules, example);
         if misread.is_some() {
             self.note_misread(example, has_remedy);
+        }
+    }
+
+    /// A status that would say "no effect" does not, if the store also refuses writes with it.
+    fn learn_errors(&mut self) {
+        let rules = &self.rules;
+        let is_open = |heard: &Heard<'_>| {
+            let bare = Response::new(heard.response.ending, "");
+            let outcome = rules.outcome(&heard.sample.call, &bare);
+            let has_status = |rule: &Rule| rule.matches(&heard.sample.call, &bare);
+            is_rejected(bare.ending)
+                && matches!(outcome, Outcome::Fail(Failure::Unavailable(_)))
+                && !rules
+                    .given
+                    .unavailable
+                    .iter()
+                    .chain(&self.refusing)
+                    .any(has_status)
+        };
+        let mut writes = self.evidence.refusals.iter().map(|refusal| refusal.heard);
+        if let Some(heard) = writes.find(|heard| !heard.is_read() && is_open(heard)) {
+            let rule = Rule {
+                status: heard.response.status().map(|status| vec![status]),
+                ..Rule::default()
+            };
+            let example = ("a status that may follow a write's effect", heard);
+            self.add(("error", |all| &all.error), vec![rule], example);
         }
     }
 

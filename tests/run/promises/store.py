@@ -7,6 +7,7 @@ forgets   keeps nothing on disk
 drops     acknowledges every 20th write without storing it
 invents   a replica answers its 10th read with a value that nobody wrote
 freezes   the replicas stop copying once they have 20 keys
+stalls    the replicas stop copying once the load is over
 hangs     does not start again once it has data
 torn      its recovery skips a torn last record, but does not remove it
 """
@@ -55,6 +56,9 @@ def ask_primary(method: str, path: str, body: str = "") -> tuple[int, str]:
 def follow() -> None:
     while flaw != "freezes" or len(values) < 20:
         status, copy = ask_primary("GET", "/all")
+        # Only the final updates have such long keys.
+        if flaw == "stalls" and "/kv/100000" in copy:
+            return
         if status == 200:
             values.update(json.loads(copy))
         time.sleep(0.2)

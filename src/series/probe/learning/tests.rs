@@ -11,7 +11,15 @@ use crate::topology::node::NodeId;
 
 /// A value, a missing key, a finished write, a refusal, and an error that no survey sees. Each
 /// begins with an HTTP status, or with `-` for text over TCP.
-const WORDINGS: [[&str; 5]; 24] = [
+const WORDINGS: [[&str; 5]; 26] = [
+    [
+        "200 $V",
+        "422 no such key",
+        "200 ",
+        "422 not the leader",
+        "422 lost while committing",
+    ],
+    ["- V $V", "- -1", "- 1", "- 0", "- ERR"],
     [r#"200 [{"v":"$B"}]"#, "404 ", "200 true", "500 ", "502 "],
     [r#"200 {"v":$V}"#, "404 ", "200 true", "503 ", "200 false"],
     [

@@ -23,7 +23,7 @@ pub(super) static POINTING: Words = words!(r"^-?(leader|try|goto|use)$");
 /// Less certain, because a success may name the leader too.
 pub(super) static LEADER: Words = words!(r"[a-z_]*(leader|primary|master)[a-z_]*");
 pub(super) static ERROR: Words = words!(
-    r"err|fail|timeout|timed out|exception|refus|reject|denied|unavailable|retry|try[ _-]?again|^(no|false|nack)$"
+    r"err|fail|timeout|timed out|exception|refus|reject|denied|unavailable|retry|try[ _-]?again|^(no|false|nack|0|-1)$"
 );
 pub(super) static PASSED_ON: Words = words!(r"forwarded|proxied|relayed|queued|accepted|submitted");
 /// The reason for declining an operation. It includes the names of statuses.
