@@ -116,7 +116,7 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         if probed
             .target_file
             .as_ref()
-            .is_some_and(|file| file.is_incomplete)
+            .is_some_and(|file| file.is_incomplete || !file.notes.is_empty())
         {
             probed.weaker_promise = None;
         }

@@ -186,6 +186,11 @@ impl Routed {
         let outcome = self.clients[node.0].call(call).await;
         self.unanswered = None;
         let response = response_of(&mut *self.clients[node.0], &outcome);
+        // An error for a conditional update may only say that its condition was false.
+        let may_be_declined = call.contrary().is_some()
+            && response
+                .as_ref()
+                .is_some_and(|own| own.ending != Ending::Error);
         let is_refusal = |response: &Response| {
             response.redirect.is_some() || self.rules.says_not_leader(call, response)
         };
@@ -204,6 +209,7 @@ impl Routed {
             (outcome @ Outcome::Fail(Failure::Unsupported(_)), None) => {
                 return (outcome, Reply::Failed);
             }
+            (outcome, None) if may_be_declined => return (outcome, Reply::Failed),
             (outcome, None) => (outcome, Reply::Failed),
         };
         self.routes.note(self.own, sent, reply);

@@ -31,6 +31,9 @@ const LIKE_A_NODE_THAT_IS_DOWN: &str = "the program may exit with the same code 
     or hangs, so a follower that never recovers can go unnoticed. If the program's text tells the \
     two apart, add a `text` to `responses.not-leader`";
 
+const ZERO_IS_MISSING: &str = "the store answers alike for the value 0 and a missing key, but \
+    workloads write 0. Put a digit before each value in the requests, as in 1{value}, remove \
+    `responses.value`, and probe again";
 const EMPTY_IS_MISSING: &str = "the store answers alike for an empty value and a missing key, but \
     `key-value` writes empty values. Remove it from `workloads`, and use `register`";
 
@@ -95,7 +98,7 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) 
     if samples.iter().any(|write| is_shown(write, samples)) {
         let selector = learner.learn_value();
         learner.learn_missing(selector.as_ref());
-        learner.check_empty_value();
+        learner.check_zero(selector.as_ref());
         learner.learn_refusals();
         learner.learn_errors();
         learner.learn_declined();
@@ -241,33 +244,52 @@ impl<'a> Learner<'a> {
         }
     }
 
-    /// `key-value` writes empty strings, which must not look like missing keys.
-    fn check_empty_value(&mut self) {
-        let Some(&(read, write)) = self.evidence.values.last() else {
+    /// A read, with the response that it would get if its key had this value.
+    fn read_of(&self, value: &str) -> Option<(&'a Sample, Response)> {
+        let &(read, write) = self.evidence.values.last()?;
+        let text = read.response.text.replace(&write.value(), value);
+        Some((read.sample, Response::new(read.response.ending, &text)))
+    }
+
+    /// Workloads write 0 or an empty string, which must not look like a missing key.
+    fn check_zero(&mut self, selector: Option<&Selector>) {
+        let Some((read, _)) = self.evidence.values.last() else {
             return;
         };
-        let text = read.response.text.replace(&write.value(), "");
-        let empty = Response::new(read.response.ending, &text);
-        let pointer = read
-            .selector(&write.value())
-            .and_then(|selector| selector.field);
-        let is_alike = |missing: &Heard<'_>| {
-            let is_same_status = missing.response.ending == empty.ending;
-            is_same_status
-                && missing
-                    .exact_rule(pointer.as_deref())
-                    .matches(&read.sample.call, &empty)
+        let (zero, note) = match (read.sample.call.as_key_value(), &self.target.client) {
+            _ if self.target.stale_reads => return,
+            (None, _) => ("0", ZERO_IS_MISSING),
+            // It sends an empty value as a pair of quotes.
+            (Some(_), ClientKind::Text(_)) => return,
+            (Some(_), _) => ("", EMPTY_IS_MISSING),
         };
-        // The text client sends an empty value as a pair of quotes.
-        let sends_it =
-            !self.target.stale_reads && !matches!(self.target.client, ClientKind::Text(_));
-        if sends_it
-            && write.call.as_key_value().is_some()
-            && self.evidence.missing.iter().any(is_alike)
-        {
+        let pointer = selector.and_then(|selector| selector.field.as_deref());
+        let is_missing = |(read, response): (&Sample, Response)| {
+            self.evidence.missing.iter().any(|missing| {
+                missing.response.ending == response.ending
+                    && missing.exact_rule(pointer).matches(&read.call, &response)
+            })
+        };
+        if self.read_of(zero).is_some_and(is_missing) {
             self.learned.is_unfit = true;
-            self.learned.notes.push(EMPTY_IS_MISSING.to_owned());
+            self.learned.notes.push(note.to_owned());
         }
+    }
+
+    /// A number that marks the refusal of a write may also be a read's value.
+    fn sparing_values(&self, rule: &Rule, refusal: Heard<'_>) -> Rule {
+        let numbers = refusal
+            .response
+            .text
+            .split(|letter: char| !letter.is_ascii_digit());
+        let mut reads = numbers
+            .filter(|number| !number.is_empty())
+            .filter_map(|number| self.read_of(number));
+        let mut rule = rule.clone();
+        if reads.any(|(read, response)| rule.matches(&read.call, &response)) {
+            rule.f = Some(refusal.sample.call.f().to_owned());
+        }
+        rule
     }
 
     fn all_refusals(&self) -> impl Iterator<Item = &Refusal<'a>> {
@@ -299,7 +321,7 @@ impl<'a> Learner<'a> {
             if !rules.iter().any(|rule| heard.matches(rule)) {
                 let least = if is_steady { Clarity::Different } else { Clarity::SaysNotLeader };
                 let best = self.best_mark(refusal).filter(|mark| mark.clarity >= least);
-                rules.extend(best.map(|mark| mark.rule.clone()));
+                rules.extend(best.map(|mark| self.sparing_values(&mark.rule, heard)));
             }
         }
         let rules = self.sparing_reads(rules);

@@ -26,11 +26,11 @@ pub(crate) struct Responses {
     #[cfg_attr(feature = "schemas", schemars(with = "OneOrList<Rule>"))]
     pub declined: Vec<Rule>,
     /// There is no such key.
-    #[serde(deserialize_with = "one_or_list")]
+    #[serde(deserialize_with = "instead_of_default")]
     #[cfg_attr(feature = "schemas", schemars(with = "OneOrList<Rule>"))]
     pub missing: Vec<Rule>,
     /// The operation certainly had no effect.
-    #[serde(deserialize_with = "one_or_list")]
+    #[serde(deserialize_with = "instead_of_default")]
     #[cfg_attr(feature = "schemas", schemars(with = "OneOrList<Rule>"))]
     pub unavailable: Vec<Rule>,
     /// A read has failed, and a write's outcome is unknown.
@@ -263,6 +263,18 @@ fn one_or_list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Rule>, D::Error
     let expected =
         "a rule such as { status = 503 } or { text = '^NOT_LEADER' }, or a list of rules";
     listed(from, None, expected)
+}
+
+/// An empty list becomes a rule that matches nothing, so that it too replaces the default.
+fn instead_of_default<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Rule>, D::Error> {
+    let mut rules = one_or_list(from)?;
+    if rules.is_empty() {
+        rules.push(Rule {
+            status: Some(Vec::new()),
+            ..Rule::default()
+        });
+    }
+    Ok(rules)
 }
 
 fn selectors<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Selector>, D::Error> {

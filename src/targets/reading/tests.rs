@@ -88,6 +88,21 @@ fn a_rule_for_missing_keys_takes_no_error_and_no_finished_delete() {
 }
 
 #[test]
+fn a_client_error_is_a_definite_failure_unless_a_rule_doubts_it() {
+    for (rules, expected) in [
+        ("", "fail"),
+        ("unavailable = []", "info"),
+        ("error.status = 400", "info"),
+    ] {
+        assert_eq!(
+            word(outcome(rules, &WRITE, http(400), "")),
+            expected,
+            "{rules}"
+        );
+    }
+}
+
+#[test]
 fn an_error_quotes_the_response() {
     let found = outcome("", &WRITE, http(422), "value must be a string");
     assert!(matches!(found, Outcome::Fail(why) if why.reason().contains("must be a string")));

@@ -193,8 +193,11 @@ impl<'a> Heard<'a> {
         if has_digit(word) && word.len() > 3 {
             return None;
         }
+        // By itself, such a number could be a value.
+        let is_code = has_digit(word) && word != self.response.text;
+        let end = if is_code { r"\s" } else { r"(\s|$)" };
         Some(Rule {
-            text: pattern(&format!(r"^{}(\s|$)", literal(word))),
+            text: pattern(&format!("^{}{end}", literal(word))),
             ..Rule::default()
         })
     }

@@ -100,6 +100,10 @@ fn of_field(field: &Field<'_>) -> Option<Mark> {
             if is_outcome { Clarity::Negative } else { Clarity::NamesLeader }
         }
         _ if LEADER.are_in(name) && is_set(value) => Clarity::NamesLeader,
+        Json::Number(_) if is_outcome => {
+            rule.is = Some(value.clone());
+            Clarity::Negative
+        }
         _ if VARYING.are_in(name) || !is_set(value) => return None,
         Json::String(text) => match phrase_in(text) {
             Some((phrase, clarity)) => {
@@ -118,10 +122,6 @@ fn of_field(field: &Field<'_>) -> Option<Mark> {
                 if is_negative { Clarity::Negative } else { Clarity::Different }
             }
         },
-        Json::Number(_) if is_outcome => {
-            rule.is = Some(value.clone());
-            Clarity::Negative
-        }
         _ if ERROR.are_in(name) => Clarity::Negative,
         _ => return None,
     };

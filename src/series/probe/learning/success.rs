@@ -13,7 +13,7 @@ impl Learner<'_> {
     /// A declined operation has certainly had no effect, so the response must say more than no.
     pub(super) fn learn_declined(&mut self) {
         let mut rules = Vec::new();
-        let mut example = None;
+        let (mut example, mut doubtful) = (None, None);
         for &heard in &self.evidence.declined {
             let rule = of_function(heard, heard.exact_rule(None));
             let mut others = self
@@ -23,11 +23,24 @@ impl Learner<'_> {
                 .chain(&self.evidence.other_updates);
             let is_specific = CONFLICT.are_in(&heard.response.quoted())
                 && !others.any(|other| other.matches(&rule));
-            if is_specific && !self.is_declined(heard) {
+            if self.is_declined(heard) {
+                continue;
+            }
+            if is_specific {
                 example = example.or(Some(heard));
                 rules.push(rule);
+            } else if !matches!(self.outcome(heard), Outcome::Fail(_)) {
+                doubtful = doubtful.or(Some(heard));
             }
         }
+        self.learned.notes.extend(doubtful.map(|heard| {
+            format!(
+                "a `{}` with a false condition has an unknown outcome ({}). If only a false \
+                 condition gives that response, describe it in `responses.declined`",
+                heard.sample.call.f(),
+                heard.response
+            )
+        }));
         if let Some(example) = example {
             let example = ("a false condition", example);
             self.add(("declined", |all| &all.declined), rules, example);

@@ -11,7 +11,14 @@ use crate::topology::node::NodeId;
 
 /// A value, a missing key, a finished write, a refusal, and an error that no survey sees. Each
 /// begins with an HTTP status, or with `-` for text over TCP.
-const WORDINGS: [[&str; 5]; 26] = [
+const WORDINGS: [[&str; 5]; 27] = [
+    [
+        r#"200 {"value":$V}"#,
+        "404 ",
+        r#"200 {"result":1}"#,
+        r#"200 {"result":0}"#,
+        "500 ",
+    ],
     [
         "200 $V",
         "422 no such key",
@@ -110,7 +117,7 @@ const WORDINGS: [[&str; 5]; 26] = [
         r#"200 {"success":false,"error":"timeout"}"#,
     ],
     [
-        r#"200 {"value":$V}"#,
+        r#"200 {"value":1$V}"#,
         r#"200 {"value":0}"#,
         "200 {}",
         r#"200 {"value":0,"wrongLeader":true}"#,
@@ -410,4 +417,22 @@ fn a_false_condition_is_no_success_and_no_refusal_and_is_declined_only_if_it_say
             other => panic!("{other:?} {lines:?}"),
         }
     }
+}
+
+#[test]
+fn no_rule_takes_the_value_zero_for_something_else() {
+    let [value, zero, one] = ["$V", "0", "1"].map(|n| format!(r#"200 {{"result":{n}}}"#));
+    let found = learned(
+        [&value, &zero, "200 ", "503 ", ""],
+        (REFUSAL, REFUSAL),
+        &target(&[]),
+    );
+    assert!(found.is_unfit, "{found:?}");
+    let found = learned(
+        [&value, "404 ", &one, &zero, "503 "],
+        (REFUSAL, ERROR),
+        &target(&[]),
+    );
+    let read = later(&found.lines, &zero, &calls()[0]);
+    assert_eq!(read, (Outcome::Ok(Some(0.into())), false));
 }
