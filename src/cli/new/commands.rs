@@ -88,6 +88,9 @@ fn commands_in(text: &str) -> Result<Vec<Command>, String> {
     let mut commands = Vec::new();
     for line in text
         .replace("\r\n", "\n")
+        .replace('\r', "\n")
+        // A web page may have spaces that do not break.
+        .replace('\u{a0}', " ")
         .replace("\\\n", " ")
         .lines()
         .map(str::trim)
@@ -293,8 +296,7 @@ mod tests {
 
     #[test]
     fn a_procfile_gives_host_names() {
-        let text =
-            "a: kv --port 7000 --peers kv2:8000\nb: sleep 1 && kv --port 7000 --peers kv1:8000";
+        let text = "a: kv --port\u{a0}7000 --peers kv2:8000\rb: sleep 1 && kv --port 7000 --peers kv1:8000";
         let Draft { text, .. } = drafted(text);
         assert!(
             text.contains("port = 7000\nhost-names = [\"kv1\", \"kv2\"]\n"),
