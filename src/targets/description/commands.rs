@@ -275,6 +275,16 @@ mod tests {
     }
 
     #[test]
+    fn lines_of_setup_run_in_order_on_the_first_node() {
+        let text = "commands = ['kv 1', 'kv 2']\nports = [1, 2]\nsetup = ['ctl init', 'ctl add 2']";
+        let target = parsed(text).unwrap();
+        let steps = &target.processes(NodeId(0))[0].setup;
+        let lines = Vec::from_iter(steps.iter().map(|step| shown(&step.command)));
+        assert_eq!(lines, ["ctl init", "ctl add 2"]);
+        assert!(steps.iter().all(|step| matches!(step.on, On::First)));
+    }
+
+    #[test]
     fn mistakes_are_named() {
         for (text, expected) in [
             (
