@@ -29,7 +29,7 @@ const READ: &[(&str, &str)] = &[
 
 const TESTS: &str = "test programs, and test commands outside containers";
 const TESTS_AND_EXEC: &str = "the same, and `exec`";
-const ALL: &str = "nodes, client programs and tests";
+const ALL: &str = "nodes, client programs and tests, except with an embedded store";
 
 /// The variables that faultbench sets, who gets them, and their values.
 #[rustfmt::skip]

@@ -435,7 +435,7 @@ pub(super) fn below(top: &Path, entries_max: usize) -> (Vec<PathBuf>, bool) {
 
 /// Resolves `.` and `..` by the text alone, so that the copies have the layout that the words
 /// expect.
-fn tidied(path: &Path) -> PathBuf {
+pub(in crate::backend) fn tidied(path: &Path) -> PathBuf {
     let mut tidy = PathBuf::new();
     for part in path.components() {
         match part {

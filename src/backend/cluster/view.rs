@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use super::Cluster;
+use crate::backend::build::named::tidied;
 use crate::host::claim::Claim;
 use crate::host::fabric::Fabric;
 use crate::host::view::{HostsFile, View};
@@ -60,18 +61,6 @@ pub(super) fn scratch(description: &Description) -> Result<Option<Claim>, String
         .map_err(|error| format!("cannot create a temporary directory: {error}"))
 }
 
-/// Removes `.` and `..`.
-fn normalized(path: &Path) -> PathBuf {
-    let mut plain = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::ParentDir => drop(plain.pop()),
-            part => plain.push(part),
-        }
-    }
-    plain
-}
-
 impl Cluster {
     /// The node's `data-paths`, without those that are in its data directory or in another one.
     pub(super) fn fixed_paths(&self, node: NodeId) -> Vec<PathBuf> {
@@ -79,8 +68,8 @@ impl Cluster {
         let absolute = |text| {
             let path = PathBuf::from(self.target.render(text, &place));
             match path.strip_prefix("~") {
-                Ok(rest) => normalized(&std::env::home_dir().unwrap_or_default().join(rest)),
-                Err(_) => normalized(&place.data.join(path)),
+                Ok(rest) => tidied(&std::env::home_dir().unwrap_or_default().join(rest)),
+                Err(_) => tidied(&place.data.join(path)),
             }
         };
         let all = BTreeSet::from_iter(self.target.description.data_paths.iter().map(absolute));
