@@ -115,8 +115,6 @@ pub mod root {
     }
 
     pub mod shrink {
-        #[cfg(can_run)]
-        pub use crate::compat::reruns;
         pub use crate::plan::edit as smaller;
         #[cfg(can_run)]
         pub use crate::report::{shrinking as progress, shrunk as report};

@@ -2,21 +2,18 @@
 //! Gates, campaigns and shrinking are sources.
 
 #[cfg(can_run)]
-pub(crate) mod again;
-#[cfg(can_run)]
 pub(crate) mod build;
 #[cfg(can_run)]
 pub mod campaign;
 #[cfg(can_run)]
 pub mod compare;
-#[cfg(can_run)]
-mod contrast;
 pub mod gate;
 pub mod journal;
 pub(crate) mod judge;
 pub mod known;
 pub mod probe;
 pub mod record;
+pub(crate) mod reruns;
 #[cfg(can_run)]
 mod run;
 pub mod service;

@@ -25,6 +25,8 @@ mod pages;
 #[cfg(target_os = "linux")]
 #[path = "tidy/reference.rs"]
 mod reference;
+#[path = "tidy/reruns.rs"]
+mod reruns;
 #[path = "tidy/schemas.rs"]
 mod schemas;
 #[path = "tidy/surface.rs"]

@@ -1,4 +1,4 @@
-//! Makes `Reruns` from the settings that it took before it ran its plans as a series.
+//! The ways to repeat a plan that earlier versions had.
 
 #![expect(deprecated)]
 
@@ -6,9 +6,14 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Instant;
 
-use crate::series::Series;
+use crate::backend::RunError;
+use crate::plan::Plan;
+use crate::series::gate::measured::runs_left;
+use crate::series::reruns::Rate;
+pub use crate::series::reruns::runner::*;
 use crate::series::shrink::label::Violation;
-pub use crate::series::shrink::reruns::*;
+use crate::series::shrink::{Trial, ahead, search};
+use crate::series::{Ending, Series};
 use crate::verdict::Symptom;
 
 renamed!(Ended => StopReason);
@@ -56,6 +61,54 @@ impl<'a> Reruns<'a> {
             runs: 0,
             failed: Vec::new(),
             ended: None,
+            is_flaky: false,
         })
+    }
+
+    /// Runs a plan `runs` times, or until `is_enough` returns true.
+    pub fn measure(
+        &mut self,
+        plan: &Plan,
+        runs: usize,
+        is_enough: impl Fn(&Reproduction) -> bool,
+    ) -> Reproduction {
+        let is_over = |rate: Rate| rate.runs > 0 && is_enough(&Reproduction::of(rate));
+        search::measure(self, plan, &|rate| {
+            if is_over(rate) { 0 } else { runs - rate.runs }
+        })
+        .1
+    }
+}
+
+impl Trial for Reruns<'_> {
+    fn still_fails(&mut self, plan: &Plan) -> Option<bool> {
+        ahead::ahead(self, 1, |trial| trial.still_fails(plan))
+    }
+}
+
+impl Rate {
+    /// Runs the plan with the seeds that a gate would use.
+    pub fn measure(
+        series: &mut Series,
+        plan: &Plan,
+        symptom: &Symptom,
+        until: Instant,
+    ) -> Result<Rate, RunError> {
+        let mut plans = (0..).map(|runs_before| Seeding::Any.seeded(plan, runs_before));
+        let mut rate = Rate::default();
+        let ending = run(
+            series,
+            until,
+            &mut plans,
+            Order::AsStarted,
+            &mut |_, ran| {
+                let mut results = ran.fresh().into_iter().map(|run| &run.results);
+                rate.note(
+                    results.any(|run| run.symptoms.iter().any(|it| run.repeats(it, symptom, None))),
+                );
+                runs_left(rate) > 0
+            },
+        )?;
+        Ok(if ending == Ending::Interrupted { Rate::default() } else { rate })
     }
 }

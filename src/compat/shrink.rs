@@ -1,10 +1,41 @@
-//! How shrinking compared failures before there were symptoms.
+//! The earlier modules of shrinking, and how it compared failures before there were symptoms.
 
 use std::fmt;
 
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 
 use crate::series::shrink::label::Violation;
+
+#[cfg(can_run)]
+pub use super::reruns;
+
+pub mod reliable {
+    pub use crate::series::reruns::reliable::Variation;
+}
+
+pub mod odds {
+    use crate::series::reruns::Rate;
+    pub use crate::series::reruns::rate::{ERROR, OFTEN, SELDOM};
+
+    /// The state of Wald's test for one plan.
+    #[derive(Debug, Clone, Copy, Default, PartialEq)]
+    pub struct Odds(Rate);
+
+    impl Odds {
+        pub fn note(&mut self, is_shown: bool) {
+            self.0.note(is_shown);
+        }
+
+        /// Whether to keep the plan, or `None` if more runs are needed.
+        pub fn answer(self) -> Option<bool> {
+            if self.0.runs_to_decide() == 0 { Some(self.0.is_reliable()) } else { None }
+        }
+
+        pub fn runs_left(self) -> usize {
+            self.0.failures_lacking()
+        }
+    }
+}
 
 pub mod violation {
     pub use crate::series::shrink::label::*;

@@ -9,7 +9,7 @@ use indicatif::ProgressBar;
 use crate::plan::{Plan, edit};
 use crate::report::layout::counted;
 use crate::report::reading::spinner;
-use crate::series::shrink::reruns::{Reproduction, Watch};
+use crate::series::reruns::runner::{Reproduction, Watch};
 
 /// The progress display, cleared on drop.
 pub struct Searching {

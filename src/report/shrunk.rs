@@ -11,10 +11,10 @@ use crate::report::html::words;
 use crate::report::layout::{Text, counted, field};
 use crate::report::markup::row;
 use crate::report::next_steps::gate_add;
+use crate::series::reruns::reliable::Variation;
+use crate::series::reruns::runner::Reproduction;
 use crate::series::shrink::example::CALLS_MAX;
 use crate::series::shrink::of_run::Shrunk;
-use crate::series::shrink::reliable::Variation;
-use crate::series::shrink::reruns::Reproduction;
 use crate::text::names::joined;
 use crate::text::shell::typed_path;
 

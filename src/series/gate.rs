@@ -15,8 +15,6 @@ pub mod class;
 pub mod conduct;
 pub mod engine;
 pub mod expect;
-#[cfg(can_run)]
-mod extension;
 pub mod file;
 pub mod findings;
 pub mod journal;
@@ -25,8 +23,6 @@ pub mod markdown;
 #[cfg(can_run)]
 pub(crate) mod measured;
 pub mod merge;
-#[cfg(can_run)]
-mod rate;
 pub mod records;
 #[cfg(can_run)]
 pub mod regression;

@@ -10,23 +10,17 @@
 //! gets the faster search in `groups`.
 
 #[cfg(can_run)]
-mod ahead;
+pub(crate) mod ahead;
 pub mod example;
 mod groups;
 pub mod label;
-pub mod odds;
 #[cfg(can_run)]
 pub(crate) mod of_grammar;
 #[cfg(can_run)]
 pub mod of_run;
 pub mod recorded;
-pub mod reliable;
-#[cfg(can_run)]
-pub mod reruns;
 #[cfg(can_run)]
 pub mod search;
-#[cfg(can_run)]
-pub(crate) mod trials;
 
 use std::collections::HashSet;
 

@@ -1,11 +1,10 @@
 //! Finds the moment at which a failure in virtual time became inevitable.
 //!
-//! A [`branch`] of the run has the same past until some time, and another future. The failure is
+//! A branch of the run has the same past until some time, and another future. The failure is
 //! inevitable at that time if every branch has it too. A [`bisection`] narrows the time down, and
 //! the [`evidence`] is what happened just before.
 
 mod bisection;
-mod branch;
 pub mod evidence;
 
 use std::fs;
@@ -17,9 +16,10 @@ use faultbench_checkers::history::events::{Phase, Timeline};
 use faultbench_checkers::history::op::OpType;
 use serde::Serialize;
 
-use super::journal::RunId;
 use super::record::Record;
-use super::{Deadline, Ending, Job, Keep, Next, Ran, Series, Source};
+use super::reruns::runner::{self, Order};
+use super::reruns::{self, Change, again};
+use super::{Ending, Keep, Series};
 use crate::backend::guest::forks::Forks;
 use crate::backend::lifecycle::Judged;
 use crate::backend::{Options, RunError};
@@ -32,7 +32,6 @@ use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit, Symptom};
 use bisection::{Bisection, Outcomes, Probe};
-use branch::{branch, until};
 use evidence::Evidence;
 
 /// The file in a run's directory that holds its [`Why`].
@@ -104,7 +103,7 @@ pub fn why(run: &RunDir, budget: Budget, watch: Watch<'_>) -> Result<Why, RunErr
     let mut search = Search {
         bisection: Bisection::new(plan.setting.time_limit_ms, ms(end_ns), precision_ms),
         plan: &plan,
-        shortened: until(&plan, ms(end_ns) + LOAD_AFTER_FINDING_MS),
+        shortened: again::until(&plan, ms(end_ns) + LOAD_AFTER_FINDING_MS),
         failure: &failure,
         ok_ops,
         runs: 1,
@@ -254,21 +253,40 @@ impl Search<'_> {
         while let Some(mut probe) = self.bisection.next().filter(|_| self.runs < budget.runs) {
             probe.runs = probe.runs.min((budget.runs - self.runs) as u32);
             watch(self.runs, probe.at_ms);
-            let first = self
-                .bisection
-                .outcomes
-                .get(&probe.at_ms)
-                .map_or(0, Outcomes::runs);
-            let mut branching = Branching {
-                numbers: first..first + probe.runs,
-                search: self,
-                probe,
-            };
-            if series.run(&mut branching)? != Ending::Finished {
+            if self.branch(&mut series, &probe)? != Ending::Finished {
                 break;
             }
         }
         Ok(traced)
+    }
+
+    fn branch(&mut self, series: &mut Series, probe: &Probe) -> Result<Ending, RunError> {
+        let (at_ms, outcomes) = (probe.at_ms, &mut self.bisection.outcomes);
+        let first = outcomes.get(&at_ms).map_or(0, Outcomes::runs);
+        let mut branches = (first..first + probe.runs).map(u64::from).map(|number| {
+            reruns::plan(
+                self.shortened.clone(),
+                &[],
+                Change::Branch { at_ms, number },
+            )
+        });
+        runner::run(
+            series,
+            self.until,
+            &mut branches,
+            Order::AsStarted,
+            &mut |_, ran| {
+                self.runs += 1;
+                let seen = outcomes.entry(at_ms).or_default();
+                let has_failure = ran.record.symptoms().contains(self.failure);
+                match ran.record.exit() {
+                    Exit::Safety | Exit::Liveness if has_failure => seen.failed += 1,
+                    _ if has_avoided(&ran.record, self.ok_ops) => seen.passed += 1,
+                    _ => seen.undecided += 1,
+                }
+                seen.passed == 0 || !probe.ends_at_a_pass
+            },
+        )
     }
 
     /// Fails unless the plan gives the run's history again.
@@ -290,54 +308,6 @@ impl Search<'_> {
                  replay {path} --twice`"
             ))
         })
-    }
-}
-
-/// The branches of one probe.
-struct Branching<'a, 'b> {
-    search: &'a mut Search<'b>,
-    probe: Probe,
-    numbers: std::ops::Range<u32>,
-}
-
-impl Source for Branching<'_, '_> {
-    fn next(&mut self) -> Option<Job> {
-        let plan = branch(
-            &self.search.shortened,
-            self.probe.at_ms,
-            self.numbers.next()?.into(),
-        );
-        Some(Job::drawn(RunId::default(), |_| Ok(plan)))
-    }
-
-    fn keeps(&mut self, _: &Record) -> bool {
-        false
-    }
-
-    fn take(&mut self, ran: Ran) -> Next {
-        if ran.is_interrupted() {
-            return Ok(ControlFlow::Continue(()));
-        }
-        let (search, record) = (&mut *self.search, &ran.record);
-        ran.judged.transpose()?;
-        search.runs += 1;
-        let seen = search
-            .bisection
-            .outcomes
-            .entry(self.probe.at_ms)
-            .or_default();
-        let has_it = record.symptoms().contains(search.failure);
-        match record.exit() {
-            Exit::Safety | Exit::Liveness if has_it => seen.failed += 1,
-            _ if has_avoided(record, search.ok_ops) => seen.passed += 1,
-            _ => seen.undecided += 1,
-        }
-        let is_over = seen.passed > 0 && self.probe.ends_at_a_pass;
-        Ok(if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-    }
-
-    fn deadline(&self) -> Deadline {
-        Deadline::ToEnd(self.search.until)
     }
 }
 

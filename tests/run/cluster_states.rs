@@ -153,7 +153,7 @@ fn a_loss_in_the_last_kill_of_a_recording_becomes_a_regression_case() -> Outcome
         1,
         "first bad read, nodes were stopped and started again",
     );
-    let added = lab.faultbench(&["gate", "add", "--time-limit=10s"]);
+    let added = lab.faultbench(&["gate", "add", "--time-limit=40s"]);
     expect(&added, 0, "Added the case");
     expect(&lab.faultbench(&["gate", "gate.toml"]), 1, "lost");
     // Shrinking removes the kill of one node, and the last kill is still the cause.

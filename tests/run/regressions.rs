@@ -95,8 +95,9 @@ fn is_guarded(bug: &Bug) -> Outcome {
         bug.code,
         bug.title,
     );
-    let added = faultbench(&lab, "gate add --to a/gate.toml --time-limit 10s");
+    let added = faultbench(&lab, "gate add --to a/gate.toml --time-limit 30s");
     expect(&added, 0, "It fails until the bug is fixed");
+    expect(&added, 0, "s in each gate");
     let gate = |dir: &str| faultbench(&lab, &format!("gate {dir}/gate.toml --jobs=3"));
     expect(&gate("a"), bug.code, "unexpected result");
     build(&lab, "a", bug.fixed);

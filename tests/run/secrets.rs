@@ -191,7 +191,7 @@ fn campaigns_and_regression_tests_keep_their_secrets() -> Outcome {
         &lab,
         "grep -q 'faultbench campaign [^<]*{secret:password}[^<]* -- ' store/gate/*/report.html",
     );
-    let added = searched(&lab, "", "gate add --jobs=2 --time-limit=8s", 0);
+    let added = searched(&lab, "", "gate add --jobs=2 --time-limit=25s", 0);
     assert!(
         added.stderr.contains("FAULTBENCH_SECRET_PASSWORD"),
         "{added}"

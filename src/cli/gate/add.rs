@@ -15,11 +15,10 @@ use crate::plan::manifest::COPIES;
 use crate::report::layout::{counted, field, fields};
 use crate::report::shrinking::Searching;
 use crate::report::{issue, shrunk};
-use crate::series::gate::measured::{Choosing, Measured};
-use crate::series::gate::regression::{Added, Addition, MISSED_MAX};
+use crate::series::gate::measured::{self, Measured};
+use crate::series::gate::regression::{Added, Addition, Cost, MISSED_MAX};
+use crate::series::reruns::runner::{Reruns, StopReason};
 use crate::series::shrink::of_run::{self, ShrinkError};
-use crate::series::shrink::reliable::Variation;
-use crate::series::shrink::reruns::Reruns;
 use crate::series::shrink::search::Goal;
 use crate::series::signals;
 use crate::text::secret::{self, stored};
@@ -27,6 +26,9 @@ use crate::text::shell::typed_path;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Exit, Symptom};
+
+/// The percentage of the time limit that is for shrinking.
+const SHRINKING_PERCENT: u32 = 40;
 
 /// Keep a failed run as a regression test of the store
 ///
@@ -41,7 +43,7 @@ Examples:
 
 Exit codes:
   0    the case was added
-  2    the run did not fail again, or you pressed Ctrl-C, so nothing was added
+  2    the run did not fail again in time, or you pressed Ctrl-C, so nothing was added
   254  the run does not exist or did not fail, or the gate file is invalid")]
 pub struct AddArgs {
     /// A run's directory. After a campaign, `latest` is its first finding
@@ -59,8 +61,8 @@ pub struct AddArgs {
     #[arg(long)]
     name: Option<String>,
 
-    /// Time limit for each search and each measurement
-    #[arg(long, default_value = "2m", value_name = "TIME", value_parser = crate::text::duration::parse)]
+    /// Time limit for the whole command
+    #[arg(long, default_value = "5m", value_name = "TIME", value_parser = crate::text::duration::parse)]
     time_limit: Duration,
 
     #[command(flatten)]
@@ -103,6 +105,10 @@ fn check_tests_own_files(run: &RunDir) -> Result<(), Failure> {
 }
 
 pub fn main(args: &AddArgs) -> CommandResult {
+    let limit = args
+        .time_limit
+        .min(Duration::from_millis(crate::plan::TIME_MS_MAX));
+    let until = Instant::now() + limit;
     let run = RunDir::named(&args.run, &args.store);
     let results = Results::read(&run.results()).map_err(Failure::usage)?;
     let position = args.symptom.position(&run)?;
@@ -119,12 +125,12 @@ pub fn main(args: &AddArgs) -> CommandResult {
     // The link `latest` may move meanwhile.
     let run = RunDir::open(&run.path().canonicalize().map_err(Failure::usage)?);
     check_tests_own_files(&run)?;
-    let (measured, variations) = args.choose(&run, &results, position)?;
+    let measured = args.choose(&run, &results, position, until)?;
     let given = measured.plan.setting.given_text();
     let addition = addition.after(&results, &measured);
     let added = addition.write(measured.plan, symptom.clone(), measured.rate);
     let added = Added {
-        variations,
+        variations: measured.variations,
         ..added.map_err(Failure::harness)?
     };
     stored::keep(&args.store, &added.plan, &given).map_err(Failure::harness)?;
@@ -158,14 +164,14 @@ fn not_shown(symptom: &Symptom, runs: usize) -> Failure {
 }
 
 impl AddArgs {
-    /// Shrinks the run if it has no smallest plan. Returns the plan for the case, with the
-    /// variations that have led to it.
+    /// Shrinks the run if it has no smallest plan. Returns the plan for the case.
     fn choose(
         &self,
         run: &RunDir,
         failed: &Results,
         position: usize,
-    ) -> Result<(Measured, Vec<Variation>), Failure> {
+        until: Instant,
+    ) -> Result<Measured, Failure> {
         let options = Options {
             fabric: self.fabric.map(FabricArg::choice),
             ..Options::default()
@@ -187,7 +193,8 @@ impl AddArgs {
         };
         let (file, mut variations) = (run.smallest_of(position), Vec::new());
         if !file.exists() {
-            match shrinking.find_for(Goal::RegressionCase, run.path(), self.time_limit) {
+            let within = until.saturating_duration_since(Instant::now()) * SHRINKING_PERCENT / 100;
+            match shrinking.find_for(Goal::RegressionCase, run.path(), within) {
                 _ if signals::interrupts().is_ok_and(|it| it.is_requested()) => {
                     return Err(interrupted());
                 }
@@ -206,23 +213,40 @@ impl AddArgs {
             errln!("measuring how often the case fails");
         }
         let (symptom, watch) = (&failed.symptoms[position], Searching::begin(self.quiet));
-        let mut choosing = Choosing {
-            failed,
-            symptom,
-            reruns: Reruns::of(symptom, Some(failed), series, &watch, Instant::now()),
-            within: self.time_limit,
-        };
-        let best = choosing.best(shrunk, &plan);
+        let mut reruns = Reruns::of(symptom, Some(failed), series, &watch, until);
+        let mut best = measured::choose(&mut reruns, (failed, symptom), shrunk, &plan);
         // The next search removes whatever is left.
         let _ = std::fs::remove_dir_all(run.scratch());
-        let best = best?.ok_or_else(interrupted)?;
-        if best.rate.shown == 0 {
-            return Err(not_shown(symptom, choosing.reruns.runs));
+        match reruns.ended {
+            Some(StopReason::Interrupted) => return Err(interrupted()),
+            Some(StopReason::Broken(problem)) => return Err(Failure::harness(problem)),
+            _ if best.rate.shown > 0 => {}
+            Some(StopReason::TimeIsUp) => {
+                let (symptom, runs) = (symptom.clone(), reruns.runs);
+                let problem = ShrinkError::TooSoon { symptom, runs };
+                return Err(not_added(format!("nothing was added: {problem}")));
+            }
+            None => return Err(not_shown(symptom, reruns.runs)),
         }
         variations.retain(|it| !best.variations.contains(it));
-        variations.extend(&best.variations);
-        Ok((best, variations))
+        best.variations.splice(..0, variations);
+        Ok(best)
     }
+}
+
+fn cost_in_words(cost: &Cost) -> String {
+    let seconds = |runs: usize| (runs as f64 * cost.run_seconds).ceil();
+    let mut text = format!(
+        "about {} s in each gate with one job, for {} of {:.1} s",
+        seconds(cost.runs),
+        counted(cost.runs, "run"),
+        cost.run_seconds
+    );
+    if cost.aimed_runs_max > 0 {
+        let more = seconds(cost.aimed_runs_max);
+        text += &format!(", and up to {more} s more to aim its trigger again");
+    }
+    text
 }
 
 fn text(added: &Added) -> String {
@@ -251,6 +275,7 @@ fn text(added: &Added) -> String {
         ),
     };
     field(&mut out, "repeats", &format!("{repeats}, {missed}"));
+    field(&mut out, "cost", &cost_in_words(&added.cost));
     let outside = added.absolute.iter().map(|it| {
         format!(
             "{} is outside the project, so other machines need it there",

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::backend;
-use crate::series::gate::regression::Rate;
+use crate::series::reruns::Rate;
 use crate::series::shrink::of_run::Shrunk;
 use crate::text::file::replace;
 use crate::text::names::counted;
@@ -21,16 +21,10 @@ const FILE: &str = "repeats.json";
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Repeats {
-    replays: Count,
+    replays: Rate,
     /// The runs of the regression case that was made of it.
-    case: Count,
+    case: Rate,
     pub smallest: Option<Smallest>,
-}
-
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-struct Count {
-    shown: usize,
-    runs: usize,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -43,7 +37,7 @@ pub(super) struct Smallest {
     /// What went wrong after those requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    count: Count,
+    count: Rate,
     file: Option<String>,
 }
 
@@ -116,8 +110,7 @@ pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
             if !is_shown && replay.times_ms.first_op.is_none() {
                 return;
             }
-            repeats.replays.runs += 1;
-            repeats.replays.shown += usize::from(is_shown);
+            repeats.replays.note(is_shown);
             if is_shown {
                 update(&RunDir::open(Path::new(&replay.dir)), |own, _| {
                     own.replays = repeats.replays
@@ -128,8 +121,7 @@ pub(crate) fn note_replay(original: &RunDir, replay: &Results) {
 }
 
 pub(crate) fn note_case(run: &RunDir, rate: Rate) {
-    let [shown, runs] = [rate.shown, rate.runs].map(|it| it as usize);
-    update(run, |repeats, _| repeats.case = Count { shown, runs });
+    update(run, |repeats, _| repeats.case = rate);
 }
 
 pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {
@@ -144,7 +136,7 @@ pub(crate) fn note_smallest(run: &RunDir, shrunk: &Shrunk) {
                 .then(|| shrunk.example.text.clone()),
             faults: shrunk.faults,
             operations: shrunk.example.operations.clone(),
-            count: Count {
+            count: Rate {
                 shown: shrunk.reproduction.shown,
                 runs: shrunk.reproduction.runs,
             },

@@ -31,7 +31,8 @@ use crate::seed::Seed;
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Need, Removal};
 use crate::series::record::{Record, record_of};
-use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source, again, contrast};
+use crate::series::reruns::{self, Change};
+use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use learning::Seen;
 use picking::Single;
 use pruning::Pruning;
@@ -395,7 +396,7 @@ impl Source for Search<'_> {
         let like = std::mem::take(&mut attempt.like);
         let job = Job::drawn(attempt.case.run_id(attempt.seed), move |seed| {
             let plan = plan.map_or_else(|| spec.plan(seed), Ok)?;
-            Ok(contrast::without(again::aimed_like(plan, &like), &without))
+            Ok(reruns::plan(plan, &like, Change::Without(&without)))
         });
         self.running.push(attempt);
         self.has_begun = true;

@@ -6,16 +6,16 @@ use faultbench_checkers::history::sorting::sort_few;
 use super::expect::Surroundings;
 use crate::faults::trigger::{Event, FileEvent, Operation, START_UP, Side, Trigger};
 use crate::plan::Plan;
-use crate::plan::edit::vary;
 use crate::plan::schedule::PlannedFault;
 use crate::series::record::record_of;
+use crate::series::reruns::rate::REPEATS_MIN;
+use crate::series::reruns::stronger::Stronger;
+use crate::series::reruns::{self, Aim, Change};
 use crate::text::pattern::matches_path;
 use crate::verdict::results::Results;
 
 /// The most events that are tried with one seed.
-const AIMS_MAX: usize = 10;
-/// The events are dealt out to this many seeds, which is the least that `gate add` writes.
-const HANDS: usize = 3;
+pub(super) const AIMS_MAX: usize = 10;
 /// A new build most likely has up to this many events in the place of one.
 const GROWTH_MAX: u32 = 3;
 
@@ -35,12 +35,6 @@ struct Recorded {
     is_alike: bool,
     /// The trigger's pattern names it.
     is_named: bool,
-}
-
-struct Aim {
-    rank: usize,
-    event: Event,
-    nth: u32,
 }
 
 impl Recorded {
@@ -84,15 +78,27 @@ impl Aiming {
 
     /// The plan with a trigger that never fires. `None` if the run was such a recording itself.
     pub fn recording(&self) -> Option<Plan> {
-        self.has_fired
-            .then(|| self.aimed_at(&self.trigger.event, u32::MAX))
+        if !self.has_fired {
+            return None;
+        }
+        Some(self.aimed_at(self.trigger.event.clone(), u32::MAX))
     }
 
     /// If the trigger has not fired, its event may only need more writes than it used to.
     pub fn with_more_load(&self) -> Option<Plan> {
-        let may_come = !self.has_fired && !self.trigger.at_start_up;
-        let longer = may_come.then(|| vary::stretched(&self.plan, GROWTH_MAX.into()))?;
-        vary::with_added_load(vary::busier(longer, GROWTH_MAX)?)
+        if self.has_fired || self.trigger.at_start_up {
+            return None;
+        }
+        let stronger = Stronger {
+            stretch: GROWTH_MAX.into(),
+            load: GROWTH_MAX,
+            before_ms: 0,
+        };
+        Some(reruns::plan(
+            self.plan.clone(),
+            &[],
+            Change::Stronger(stronger),
+        ))
     }
 
     /// The plans for this seed, if the case has that many `seeds`. The likeliest come first.
@@ -110,24 +116,22 @@ impl Aiming {
         let mut aims = Vec::new();
         for class in classes {
             for event in class.sides() {
-                let counts = self.counts(&class).into_iter().enumerate();
-                aims.extend(counts.map(|(rank, nth)| Aim {
-                    rank: rank + if class.is_alike { 0 } else { HANDS },
-                    event: event.clone(),
-                    nth,
-                }));
+                let first_rank = if class.is_alike { 0 } else { REPEATS_MIN };
+                let counts = (first_rank..).zip(self.counts(&class));
+                aims.extend(counts.map(|(rank, nth)| (rank, event.clone(), nth)));
             }
         }
-        aims.retain(|it| it.event != self.trigger.event || it.nth != self.trigger.nth);
-        sort_few(&mut aims, |it| it.rank);
+        aims.retain(|(_, event, nth)| *event != self.trigger.event || *nth != self.trigger.nth);
+        sort_few(&mut aims, |(rank, ..)| *rank);
         // Unless the trigger has fired, each seed needs an event that does come.
-        let is_dealt = seeds >= HANDS && (self.has_fired || aims.len() > AIMS_MAX);
-        let hands = if is_dealt { HANDS } else { 1 };
-        let own = aims.iter().take(HANDS * AIMS_MAX);
+        let is_dealt = seeds >= REPEATS_MIN && (self.has_fired || aims.len() > AIMS_MAX);
+        let hands = if is_dealt { REPEATS_MIN } else { 1 };
+        let own = aims.into_iter().take(REPEATS_MIN * AIMS_MAX);
         let own = own
             .skip((self.plan.setting.seed % hands as u64) as usize)
             .step_by(hands);
-        own.map(|it| self.aimed_at(&it.event, it.nth)).collect()
+        own.map(|(_, event, nth)| self.aimed_at(event, nth))
+            .collect()
     }
 
     /// Whether such events suggest that the run still gets to the code that the trigger was aimed
@@ -236,7 +240,7 @@ impl Aiming {
         let is_near = class.is_alike && (class.is_named || !self.has_fired);
         let reach = nth
             .saturating_mul(GROWTH_MAX)
-            .max((HANDS * AIMS_MAX) as u32);
+            .max((REPEATS_MIN * AIMS_MAX) as u32);
         let most = if is_near { reach.min(class.count) } else { 1 };
         let mut counts = Vec::from_iter(1..=most);
         counts.extend((class.count > most).then_some(class.count));
@@ -251,29 +255,13 @@ impl Aiming {
         counts
     }
 
-    /// The later triggers on a file that is gone follow it to its new name.
-    fn aimed_at(&self, event: &Event, nth: u32) -> Plan {
-        let mut plan = self.plan.clone();
-        plan.setting.asked.clear();
-        for planned in plan
-            .faults
-            .iter_mut()
-            .skip_while(|it| it.id != self.fault.id)
-        {
-            let Some(trigger) = &mut planned.when else {
-                continue;
-            };
-            if planned.id == self.fault.id {
-                trigger.event = event.clone();
-                trigger.nth = nth;
-            } else if let (Event::File(other), Event::File(old), Event::File(new)) =
-                (&mut trigger.event, &self.trigger.event, event)
-                && other.pattern == old.pattern
-            {
-                other.pattern.clone_from(&new.pattern);
-            }
-        }
-        plan
+    fn aimed_at(&self, event: Event, nth: u32) -> Plan {
+        let fault = self.fault.id;
+        reruns::plan(
+            self.plan.clone(),
+            &[],
+            Change::Aimed(&Aim { fault, event, nth }),
+        )
     }
 }
 

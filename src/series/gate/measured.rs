@@ -1,31 +1,22 @@
 //! Measures a plan as a gate would run it: how often it fails, and what happens in all its runs.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::aims::Aiming;
-use super::rate::{REPEATS_MIN, Rate};
-use crate::backend::{self, RunError};
-use crate::faults::crash_states::Flaw;
+use crate::backend;
 use crate::faults::trigger::{Event, FileEvent, Operation, Side};
 use crate::plan::Plan;
-use crate::plan::edit::vary;
 use crate::series::judge::Conditions;
-use crate::series::shrink::reliable::{Candidates, Variation};
-use crate::series::shrink::reruns::{Reproduction, Reruns, StopReason};
-use crate::series::shrink::trials::Seeding;
-use crate::series::{Ending, Job, Keep, Series, again};
+use crate::series::reruns::rate::{MEASURED_RUNS, REPEATS_MIN};
+use crate::series::reruns::reliable::{Candidates, Variation};
+use crate::series::reruns::runner::{Reproduction, Reruns, Seeding, StopReason};
+use crate::series::reruns::{self, Aim, Change, Rate, again};
 use crate::verdict::results::Results;
 use crate::verdict::{Exit, Symptom};
 
 /// A plan that fails in each of so many runs needs no more than the least number of seeds.
-const RUNS_MIN: u32 = 7;
-const RUNS: u32 = 20;
-/// For a plan whose rate is still too uncertain for any number of seeds.
-const RUNS_MAX: u32 = 60;
-/// If a plan passes more than once in so many runs, a more reliable one is looked for.
-const RUNS_PER_PASS: u32 = 4;
+const RUNS_MIN: usize = 7;
 /// The number of unfinished files at which a crash is aimed on trial.
 const INTERRUPTED_TRIED_MAX: usize = 2;
 
@@ -35,6 +26,8 @@ pub(crate) struct Measured {
     pub variations: Vec<Variation>,
     /// One run that has shown the symptom.
     pub example: Option<Results>,
+    /// The time of all its runs.
+    pub seconds: f64,
     conditions: Vec<Conditions>,
     /// The files that a crash has left unfinished in each failing run.
     interrupted: Vec<String>,
@@ -42,87 +35,101 @@ pub(crate) struct Measured {
     unobserved: BTreeSet<u32>,
 }
 
-impl Rate {
-    fn is_reliable(self) -> bool {
-        self.shown > 0 && (self.runs - self.shown) * RUNS_PER_PASS <= self.runs
-    }
-
-    /// The number of runs to have in all, after these.
-    fn runs_wanted(self) -> u32 {
-        match self.repeats() {
-            _ if self.runs < RUNS_MIN => RUNS_MIN,
-            Some(..=REPEATS_MIN) => self.runs,
-            None if self.shown > 0 && self.runs >= RUNS => RUNS_MAX,
-            _ => RUNS,
-        }
-    }
+/// The further runs that it takes to know how many seeds a case needs.
+pub(crate) fn runs_left(rate: Rate) -> usize {
+    let wanted = match rate.repeats() {
+        _ if rate.runs < RUNS_MIN => RUNS_MIN,
+        Some(..=REPEATS_MIN) => rate.runs,
+        // The rate is still too uncertain for any number of seeds.
+        None if rate.shown > 0 && rate.runs >= MEASURED_RUNS => 3 * MEASURED_RUNS,
+        _ => MEASURED_RUNS,
+    };
+    wanted.saturating_sub(rate.runs)
 }
 
 impl Measured {
-    pub fn of(plan: Plan) -> Measured {
+    fn of(plan: Plan, variations: Vec<Variation>) -> Measured {
         Measured {
             plan,
             rate: Rate::default(),
-            variations: Vec::new(),
+            variations,
             example: None,
+            seconds: 0.0,
             conditions: Vec::new(),
             unobserved: BTreeSet::new(),
             interrupted: Vec::new(),
         }
     }
 
-    /// Makes more runs, with the seeds that a gate would use. A run in virtual time repeats only as
-    /// long as the store's code stays the same, so its own seed alone would prove too much.
-    pub(super) fn measure(
-        &mut self,
-        series: &mut Series,
-        (symptom, flaw): (&Symptom, Option<&Flaw>),
-        until: Instant,
-        goes_on: &dyn Fn(Rate) -> bool,
-    ) -> Result<Ending, RunError> {
-        let plan = self.plan.clone();
-        loop {
-            let seeds = self.rate.runs + 1..=self.rate.runs_wanted();
-            let seeds = seeds.take_while(|it| *it == 1 || Instant::now() < until);
-            let jobs = seeds.map(|seed| {
-                let mut plan = plan.clone();
-                plan.setting.seed = seed.into();
-                Job::from(plan)
-            });
-            let before = self.rate.runs;
-            let ending = series.each(jobs, Keep::Failures(0), |judged| {
-                self.note(judged.results, symptom, flaw);
-                Ok(if goes_on(self.rate) {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                })
-            })?;
-            if ending != Ending::Finished || self.rate.runs == before || !goes_on(self.rate) {
-                return Ok(ending);
-            }
+    /// Adds runs with a gate's seeds, unless `is_hopeless` gives up on the plan.
+    fn add_runs(&mut self, reruns: &mut Reruns<'_>, is_hopeless: fn(Rate) -> bool) {
+        // More runs would hide why the last ones have ended.
+        if let Some(StopReason::Interrupted | StopReason::Broken(_)) = reruns.ended {
+            return;
         }
+        let (plan, mut rate, watch) = (self.plan.clone(), self.rate, reruns.watch);
+        let left = |rate| if is_hopeless(rate) { 0 } else { runs_left(rate) };
+        reruns.repeat(
+            (&plan, Seeding::Any),
+            &mut rate,
+            &left,
+            &mut |ran, is_shown| {
+                self.rate.note(is_shown);
+                self.seconds += ran.record.seconds;
+                if let Some(run) = ran.fresh() {
+                    self.note(&run.results, is_shown);
+                }
+                watch.measuring(&Reproduction::of(self.rate));
+                is_shown
+            },
+        );
     }
 
-    fn note(&mut self, run: Results, symptom: &Symptom, flaw: Option<&Flaw>) {
-        let is_shown = run.symptoms.iter().any(|it| run.repeats(it, symptom, flaw));
+    fn note(&mut self, run: &Results, is_shown: bool) {
         // Any other run may have ended before its first fault, and would leave the case no needs.
         if is_shown || run.verdict.exit() == Exit::Valid {
             let failed_ns = run.symptoms.iter().filter_map(|it| run.shown_ns(it)).min();
             self.conditions
-                .push(Conditions::of_run(&run, failed_ns.unwrap_or(i64::MAX)));
+                .push(Conditions::of_run(run, failed_ns.unwrap_or(i64::MAX)));
         }
         let unobserved = run.faults.iter().filter(|it| !it.observed());
         self.unobserved.extend(unobserved.map(|it| it.id));
-        self.rate.runs += 1;
         if is_shown {
             let changed = run.changed_files.iter().flatten();
-            let is_common = |file| self.rate.shown == 0 || self.interrupted.contains(file);
+            let is_common = |file| self.example.is_none() || self.interrupted.contains(file);
             let own = changed.filter(|(file, it)| it.interrupted && is_common(*file));
             self.interrupted = own.map(|it| it.0.clone()).collect();
-            self.rate.shown += 1;
-            self.example = Some(run);
+            self.example = Some(run.clone());
         }
+    }
+
+    /// A crash that comes in the middle of a compaction would miss it in a build of another speed.
+    /// So it waits for the unfinished file to be renamed, if the plan then fails just as well.
+    fn with_trigger(&self, reruns: &mut Reruns<'_>) -> Option<Measured> {
+        let last = self.plan.faults.last().filter(|it| it.when.is_none())?;
+        for files in self.interrupted.iter().take(INTERRUPTED_TRIED_MAX) {
+            let aim = Aim {
+                fault: last.id,
+                event: Event::File(FileEvent {
+                    side: Side::Before,
+                    operation: Operation::Rename,
+                    pattern: files.clone(),
+                }),
+                nth: 1,
+            };
+            let mut plan = reruns::plan(self.plan.clone(), &[], Change::Aimed(&aim));
+            if plan.faults == self.plan.faults {
+                break;
+            }
+            plan.setting.lists_changed_files = false;
+            let mut aimed = Measured::of(plan, self.variations.clone());
+            aimed.add_runs(reruns, |rate| rate.passes() > 0);
+            let always_fails = aimed.rate.is_reliable() && aimed.rate.passes() == 0;
+            if always_fails && aimed.unobserved.is_subset(&self.unobserved) {
+                return Some(aimed);
+            }
+        }
+        None
     }
 
     /// The case's conditions name the faults that it cannot do without. At least one of its
@@ -159,112 +166,45 @@ fn for_gate(mut plan: Plan) -> Plan {
     plan
 }
 
-/// Finds the plan for a regression case.
-pub(crate) struct Choosing<'a> {
-    pub failed: &'a Results,
-    pub symptom: &'a Symptom,
-    pub reruns: Reruns<'a>,
-    /// The time for each measurement, and for the search.
-    pub within: Duration,
-}
-
-impl Choosing<'_> {
-    /// The shrunk plan if that is reliable with any seed, or else the best that a search finds.
-    /// `None` after an interrupt.
-    pub fn best(
-        &mut self,
-        shrunk: Option<Plan>,
-        whole: &Plan,
-    ) -> Result<Option<Measured>, RunError> {
-        let whole = for_gate(again::until_failure(whole, self.failed, self.symptom));
-        let plain = shrunk.map_or(whole.clone(), for_gate);
-        let mut best = Measured::of(self.watching(plain.clone()));
-        let may_be_reliable = |it: Rate| it.runs - it.shown < 2 || it.is_reliable();
-        self.measure(&mut best, may_be_reliable)?;
-        if !best.rate.is_reliable() && !self.is_interrupted() {
-            // A virtual disk changes the timing, so the plan also gets a run without one.
-            let all = Candidates::new(vec![best.plan.clone(), plain], self.watching(whole));
-            self.reruns.until = Instant::now() + self.within;
-            let found = self.reruns.most_reliable(all, Seeding::Any);
-            if let Some(found) = found.filter(|it| it.plan != best.plan) {
-                let mut other = Measured::of(found.plan);
-                other.variations = found.variations;
-                self.measure(&mut other, |_| true)?;
-                if other.rate.shown * (best.rate.runs + 1) > best.rate.shown * (other.rate.runs + 1)
-                {
-                    best = other;
-                }
-            }
-            if best.rate.repeats().is_none()
-                && (best.rate.shown > 0 || !self.reruns.failed.is_empty())
-            {
-                self.measure(&mut best, |_| true)?;
+/// Finds the plan for a regression case: the shrunk one if that is reliable with any seed, or else
+/// the best that a search finds. `whole` is the plan of the `failed` run.
+pub(crate) fn choose(
+    reruns: &mut Reruns<'_>,
+    (failed, symptom): (&Results, &Symptom),
+    shrunk: Option<Plan>,
+    whole: &Plan,
+) -> Measured {
+    // A plan whose trigger can be aimed again knows its files from that.
+    let watching = |plan: Plan| match Aiming::of(&plan, failed) {
+        Some(_) => plan,
+        None => watching_files(plan),
+    };
+    let whole = for_gate(again::until_failure(whole, failed, symptom));
+    let plain = shrunk.map_or(whole.clone(), for_gate);
+    let mut best = Measured::of(watching(plain.clone()), Vec::new());
+    best.add_runs(reruns, Rate::is_unreliable);
+    if !best.rate.is_reliable() && reruns.ended.is_none() {
+        // A virtual disk changes the timing, so the plan also gets a run without one.
+        let all = Candidates::new(vec![best.plan.clone(), plain], watching(whole));
+        // Half of the time is left to measure what the search finds.
+        let until = reruns.until;
+        reruns.until -= until.saturating_duration_since(Instant::now()) / 2;
+        let found = reruns.most_reliable(all, Seeding::Any);
+        reruns.until = until;
+        if let Some(found) = found.filter(|it| it.plan != best.plan) {
+            let mut other = Measured::of(found.plan, found.variations);
+            other.add_runs(reruns, |_| false);
+            if other.rate.shown > 0 && other.rate.estimate(0) > best.rate.estimate(0) {
+                best = other;
             }
         }
-        if let Some(aimed) = self.with_trigger(&best)? {
-            best = aimed;
-        }
-        best.allow_skips();
-        Ok((!self.is_interrupted()).then_some(best))
-    }
-
-    /// A crash that comes in the middle of a compaction would miss it in a build of another speed.
-    /// So it waits for the unfinished file to be renamed, if the plan then fails just as well.
-    fn with_trigger(&mut self, timed: &Measured) -> Result<Option<Measured>, RunError> {
-        for files in timed.interrupted.iter().take(INTERRUPTED_TRIED_MAX) {
-            let event = Event::File(FileEvent {
-                side: Side::Before,
-                operation: Operation::Rename,
-                pattern: files.clone(),
-            });
-            let Some(plan) = vary::with_last_crash_at(&timed.plan, event) else {
-                break;
-            };
-            let mut aimed = Measured::of(plan);
-            aimed.plan.setting.lists_changed_files = false;
-            aimed.variations.clone_from(&timed.variations);
-            self.measure(&mut aimed, |it| it.shown == it.runs)?;
-            let always_fails = aimed.rate.shown == aimed.rate.runs
-                && aimed.unobserved.is_subset(&timed.unobserved);
-            if always_fails && aimed.rate.repeats().is_some() {
-                return Ok(Some(aimed));
-            }
-        }
-        Ok(None)
-    }
-
-    /// A plan whose trigger can be aimed again knows its files from that.
-    fn watching(&self, plan: Plan) -> Plan {
-        match Aiming::of(&plan, self.failed) {
-            Some(_) => plan,
-            None => watching_files(plan),
+        if best.rate.shown > 0 || !reruns.failed.is_empty() {
+            best.add_runs(reruns, |_| false);
         }
     }
-
-    fn measure(&mut self, it: &mut Measured, goes_on: fn(Rate) -> bool) -> Result<(), RunError> {
-        let (watch, before) = (self.reruns.watch, it.rate.runs);
-        let shows_and_goes_on = |rate: Rate| {
-            let [shown, runs] = [rate.shown, rate.runs].map(|it| it as usize);
-            watch.measuring(&Reproduction {
-                shown,
-                runs,
-                ..Reproduction::default()
-            });
-            goes_on(rate)
-        };
-        let (failure, until) = (
-            (self.symptom, self.failed.flaw()),
-            Instant::now() + self.within,
-        );
-        let ending = it.measure(&mut self.reruns.series, failure, until, &shows_and_goes_on)?;
-        self.reruns.ended = StopReason::of(Ok(ending));
-        self.reruns.runs += (it.rate.runs - before) as usize;
-        Ok(())
-    }
-
-    fn is_interrupted(&self) -> bool {
-        self.reruns.ended == Some(StopReason::Interrupted)
-    }
+    let mut best = best.with_trigger(reruns).unwrap_or(best);
+    best.allow_skips();
+    best
 }
 
 /// A deterministic plan stays as it is, because another disk would make it another run.

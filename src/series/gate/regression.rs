@@ -2,24 +2,22 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use serde::Serialize;
 use toml::Value;
 
-use super::aims::Aiming;
+use super::aims::{AIMS_MAX, Aiming};
 use super::expect::Surroundings;
 use super::file::{self, GateFileError};
 use super::measured::Measured;
-pub use super::rate::{MISSED_MAX, REPEATS_MAX, Rate};
 use super::seeds::Seeds;
-use crate::backend::{self, RunError};
+use crate::backend;
 use crate::faults::trigger::Event;
 use crate::plan::Plan;
 use crate::plan::portable::{DIR, dir_of};
 use crate::series::judge::Conditions;
-use crate::series::shrink::reliable::Variation;
-use crate::series::{Ending, Series};
+pub use crate::series::reruns::rate::{MISSED_MAX, REPEATS_MAX, Rate};
+use crate::series::reruns::reliable::Variation;
 use crate::verdict::Symptom;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::Named;
@@ -29,20 +27,6 @@ const PLANS: &str = "plans";
 const NAME_WORDS_MAX: usize = 6;
 const NAME_CHARS_MAX: usize = 80;
 
-impl Rate {
-    /// Runs the plan with the seeds that a gate would use.
-    pub fn measure(
-        series: &mut Series,
-        plan: &Plan,
-        symptom: &Symptom,
-        until: Instant,
-    ) -> Result<Rate, RunError> {
-        let mut measured = Measured::of(plan.clone());
-        let ending = measured.measure(series, (symptom, None), until, &|_| true)?;
-        Ok(if ending == Ending::Interrupted { Rate::default() } else { measured.rate })
-    }
-}
-
 /// A gate file that is ready to take one more case.
 pub struct Addition {
     gate: PathBuf,
@@ -50,6 +34,18 @@ pub struct Addition {
     name: String,
     surroundings: Surroundings,
     needs: Conditions,
+    run_seconds: f64,
+    has_aims: bool,
+}
+
+/// What a case adds to each gate once it passes, if the gate makes one run at a time.
+#[derive(Serialize)]
+pub(crate) struct Cost {
+    pub runs: usize,
+    /// The most further runs with which the gate aims the case's trigger again.
+    pub aimed_runs_max: usize,
+    /// The mean time of a measured run.
+    pub run_seconds: f64,
 }
 
 /// What `gate add` has done.
@@ -62,6 +58,7 @@ pub struct Added {
     pub rate: Rate,
     pub repeats: usize,
     pub missed: f64,
+    pub(crate) cost: Cost,
     pub needs: Conditions,
     pub variations: Vec<Variation>,
     /// The paths that another machine must have too.
@@ -118,6 +115,8 @@ impl Addition {
             name,
             surroundings: Surroundings::default(),
             needs: Conditions::default(),
+            run_seconds: 0.0,
+            has_aims: false,
         })
     }
 
@@ -130,8 +129,10 @@ impl Addition {
             let has_counts = !failed.file_operations.is_empty() || !failed.requests.is_empty();
             let counted = if has_counts { failed } else { repeated };
             self.surroundings = aiming.surroundings(counted, repeated);
+            self.has_aims = true;
         }
         self.needs = measured.needs();
+        self.run_seconds = measured.seconds / measured.rate.runs as f64;
         self
     }
 
@@ -148,6 +149,12 @@ impl Addition {
         if backend::of(&plan.setting).repeats() && !seeds.contains(&plan.setting.seed) {
             seeds.push(plan.setting.seed);
         }
+        let cost = Cost {
+            runs: seeds.len(),
+            // Each seed also needs a recording.
+            aimed_runs_max: if self.has_aims { seeds.len() * (AIMS_MAX + 1) } else { 0 },
+            run_seconds: self.run_seconds,
+        };
         let about = format!(
             "With the bug, {} of {} runs showed {symptom}",
             rate.shown, rate.runs
@@ -184,6 +191,7 @@ impl Addition {
             rate,
             repeats,
             missed: rate.missed(repeats),
+            cost,
             needs: self.needs,
             variations: Vec::new(),
             absolute,

@@ -5,16 +5,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::aims::Aiming;
-use super::extension::Shortfall;
 use crate::backend;
 use crate::plan::Plan;
 
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Gap, Lack, Need, Standing};
 use crate::series::record::{Record, Retried};
+use crate::series::reruns::stronger::Shortfall;
+use crate::series::reruns::{self, Change};
 use crate::series::source::Tries;
 use crate::series::spec::RunSpec;
-use crate::series::{Job, Ran, again, contrast};
+use crate::series::{Job, Ran};
 use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Cause, Exit};
 
@@ -153,8 +154,8 @@ impl<'a> Seed<'a> {
         match need {
             Need::Contrast { run, contrast, .. } => {
                 let facts = self.ran.record.facts.clone().unwrap_or_default();
-                let plan = again::aimed_like(self.plan_of(run)?, &facts.faults);
-                let plan = contrast::without(plan, &contrast.without);
+                let change = Change::Without(&contrast.without);
+                let plan = reruns::plan(self.plan_of(run)?, &facts.faults, change);
                 self.follow_with(plan, Some(contrast), |_| ())
             }
             Need::Aims { .. } => self.aim(),
@@ -183,7 +184,7 @@ impl<'a> Seed<'a> {
         Some(self.case.expectation.prepared(plan))
     }
 
-    /// Each try is twice as long as the last. A saved plan grows only in a regression case.
+    /// A saved plan grows only in a regression case.
     fn retry(&mut self, lack: Lack) -> Option<()> {
         let setting = &self.case.spec.outline(self.ran.record.seed).ok()?.setting;
         let record = &self.ran.record;
@@ -194,21 +195,25 @@ impl<'a> Seed<'a> {
             Some(words) => format!("{}: it lacked {words}", Exit::Coverage.word()),
             None => record.reason_to_retry(),
         };
-        let is_saved = self.case.spec.file.is_some();
-        if !is_saved {
-            self.spec = self.case.spec.extended(setting, 2 << record.retries());
-        }
-        // The longer plan may exceed a limit.
-        let drawn = self.drawn()?;
         let shortfall = Shortfall {
             missing,
             lack,
             tries_before: record.retries(),
         };
-        let may_grow =
-            is_saved && (self.case.expectation.regression || !shortfall.missing.is_empty());
-        let longer = may_grow.then(|| shortfall.made_up_for(&drawn, &self.spec));
-        let plan = longer.flatten().unwrap_or(drawn.clone());
+        let (spec, is_saved) = (&self.case.spec, self.case.spec.file.is_some());
+        if !is_saved {
+            self.spec = shortfall.options(spec, setting, spec.rate.is_some());
+        }
+        // The longer plan may exceed a limit.
+        let drawn = self.drawn()?;
+        let mut change = Change::None;
+        if is_saved && (self.case.expectation.regression || !shortfall.missing.is_empty()) {
+            let failover_ms = spec.failover_ms(&crate::targets::describe(&setting.target).ok()?);
+            change = shortfall
+                .change(&drawn, failover_ms)
+                .map_or(change, Change::Stronger);
+        }
+        let plan = reruns::plan(drawn.clone(), &[], change);
         if is_saved && plan == drawn && backend::of(setting).repeats() {
             return None;
         }

@@ -1,114 +1,93 @@
-//! Uses all cores for a search in which each candidate needs only one run.
+//! Tries the candidates of a search side by side.
 //!
-//! Most candidates pass. The search is therefore asked what it would try next if they did, and
-//! those plans run side by side until one fails. The result is that of trying them one by one.
+//! Most candidates pass their first run, which rejects them. The search is therefore asked what it
+//! would try next if they did, and those plans run together until one fails. Only that plan gets
+//! more runs. The result is that of trying them one by one.
 
 use std::collections::VecDeque;
-use std::ops::ControlFlow;
-use std::time::Instant;
 
-use super::reruns::{Reruns, StopReason, Wanted, example};
-use super::{Trial, smallest};
-use crate::backend::RunError;
+use super::Trial;
+use crate::backend;
 use crate::plan::Plan;
-use crate::series::journal::RunId;
-use crate::series::record::Record;
-use crate::series::{Deadline, Job, Next, Ran, Source};
-use crate::verdict::Exit;
+use crate::series::Ran;
+use crate::series::reruns::Rate;
+use crate::series::reruns::runner::{Order, Reruns, Seeding};
 use crate::verdict::explanation::Explanation;
 
-/// The most candidates that are made in advance.
-const CANDIDATES_MAX: usize = 32;
-
-pub struct Ahead<'a, 'b> {
-    starts: &'a [Plan],
-    reruns: &'a mut Reruns<'b>,
-    /// Whether each candidate so far has failed.
-    answers: Vec<bool>,
-    /// What is known about the next candidates. `None` stands for a harness failure.
-    shown: VecDeque<Option<Option<Explanation>>>,
-}
-
-impl<'a, 'b> Ahead<'a, 'b> {
-    pub fn of(starts: &'a [Plan], reruns: &'a mut Reruns<'b>) -> Ahead<'a, 'b> {
-        Ahead {
-            starts,
-            reruns,
-            answers: Vec::new(),
-            shown: VecDeque::new(),
-        }
-    }
-
-    /// Repeats the search with the answers so far, and goes on as if no candidate failed any more.
-    fn candidates(&self) -> VecDeque<Plan> {
-        let (mut answers, mut plans) = (self.answers.iter(), VecDeque::new());
-        smallest(self.starts, &mut |plan: &Plan| {
-            answers.next().copied().or_else(|| {
-                plans.push_back(plan.clone());
-                (plans.len() < CANDIDATES_MAX).then_some(false)
-            })
-        });
-        plans
-    }
-}
-
-impl Trial for Ahead<'_, '_> {
-    fn still_fails(&mut self, plan: &Plan) -> Option<bool> {
-        self.reruns.watch.trying(plan, self.reruns.runs);
-        if self.shown.is_empty() {
-            let mut candidates = Candidates {
-                plans: self.candidates(),
-                is_wanted: &*self.reruns.is_wanted,
-                until: self.reruns.until,
-                shown: &mut self.shown,
+/// Carries out a search, and runs up to `width` of its candidates at once.
+pub(crate) fn ahead<T>(
+    reruns: &mut Reruns<'_>,
+    width: usize,
+    search: impl Fn(&mut dyn Trial) -> T,
+) -> T {
+    let (mut answers, mut first_runs) = (Vec::new(), VecDeque::new());
+    search(&mut |plan: &Plan| {
+        if first_runs.is_empty() {
+            let plans = if width > 1 {
+                candidates(&search, &answers, width)
+            } else {
+                vec![plan.clone()]
             };
-            let ending = self.reruns.series.run(&mut candidates);
-            self.reruns.ended = StopReason::of(ending);
+            reruns.each(
+                &mut plans.into_iter(),
+                Order::AsStarted,
+                &mut |_, ran, failure| {
+                    let counts = failure.is_some() && could_pass(ran);
+                    first_runs.push_back(if counts { failure } else { None });
+                    !counts
+                },
+            )?;
         }
-        let fails = match self.shown.pop_front()? {
-            Some(shown) => {
-                self.reruns.runs += 1;
-                self.reruns.note(plan, shown)
-            }
-            // This tries again, and knows when to give up.
-            None => self.reruns.still_fails(plan)?,
+        let fails = match first_runs.pop_front()? {
+            Some(example) => confirm(reruns, plan, example)?,
+            None => false,
         };
-        self.answers.push(fails);
+        answers.push(fails);
         Some(fails)
-    }
+    })
 }
 
-struct Candidates<'a> {
-    plans: VecDeque<Plan>,
-    is_wanted: &'a Wanted<'a>,
-    until: Instant,
-    shown: &'a mut VecDeque<Option<Option<Explanation>>>,
+/// Repeats the search with the answers so far, and goes on as if no candidate failed any more.
+fn candidates<T>(
+    search: impl Fn(&mut dyn Trial) -> T,
+    answers: &[bool],
+    count: usize,
+) -> Vec<Plan> {
+    let (mut answers, mut plans) = (answers.iter(), Vec::new());
+    search(&mut |plan: &Plan| {
+        answers.next().copied().or_else(|| {
+            plans.push(plan.clone());
+            if plans.len() < count { Some(false) } else { None }
+        })
+    });
+    plans
 }
 
-impl Source for Candidates<'_> {
-    fn next(&mut self) -> Option<Job> {
-        let plan = self.plans.pop_front()?;
-        Some(Job::drawn(RunId::default(), |_| Ok(plan)))
+/// Returns whether a plan that has failed once is reliable, and remembers it if so.
+fn confirm(reruns: &mut Reruns<'_>, plan: &Plan, example: Explanation) -> Option<bool> {
+    if !backend::of(&plan.setting).repeats() {
+        let mut rate = Rate { shown: 1, runs: 1 };
+        let mut counts = |ran: &Ran, has_failed| has_failed && could_pass(ran);
+        reruns.repeat(
+            (plan, Seeding::Own),
+            &mut rate,
+            &Rate::runs_to_decide,
+            &mut counts,
+        )?;
+        if !rate.is_reliable() {
+            return Some(false);
+        }
     }
+    reruns.note(plan, example);
+    Some(true)
+}
 
-    fn keeps(&mut self, _: &Record) -> bool {
-        false
-    }
-
-    fn take(&mut self, ran: Ran) -> Next {
-        let shown = match ran.judged {
-            Some(Err(RunError::Refused(_))) => Some(None),
-            Some(Ok(judged)) if ran.record.exit() != Exit::Harness => {
-                Some(example(&judged, self.is_wanted))
-            }
-            _ => None,
-        };
-        let has_passed = shown == Some(None);
-        self.shown.push_back(shown);
-        Ok(if has_passed { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-    }
-
-    fn deadline(&self) -> Deadline {
-        Deadline::ToEnd(self.until)
-    }
+/// If no fault shows an effect, the plan would be `not covered` once the bug is fixed.
+fn could_pass(ran: &Ran) -> bool {
+    ran.fresh().is_some_and(|run| {
+        let faults = &run.results.faults;
+        backend::of(&run.plan.setting).repeats()
+            || faults.is_empty()
+            || faults.iter().any(|it| it.observed())
+    })
 }

@@ -1,7 +1,8 @@
 //! Shrinks a failure of a workload with a grammar to a few operations on one key group.
 //!
-//! Groups are independent, so one run tries many candidates. The smallest that fails is adopted
-//! once it has also failed in a run of its own.
+//! Groups are independent, so one run tries many candidates. The smallest that fails is adopted,
+//! and only the last of these gets a run of its own. If it passes there, the groups were not
+//! independent after all, and the search goes back and confirms each step.
 
 mod candidates;
 mod setup;
@@ -45,6 +46,10 @@ struct Search<'a> {
     trial: GroupTrial<'a>,
     /// The hashes of the plans that have passed.
     rejected: HashSet<String>,
+    /// The hash of the smallest plan that has failed.
+    smallest: String,
+    /// A group that has failed among others is adopted without a run of its own.
+    trusts_groups: bool,
     /// The times of the operations that are probably needed.
     likely: BTreeSet<i64>,
     /// Some candidate of this round has not had a clear answer.
@@ -57,6 +62,8 @@ pub(super) fn shrink(start: &Start, trial: GroupTrial<'_>) -> Option<bool> {
         setup: start.setup.clone(),
         trial,
         rejected: HashSet::new(),
+        smallest: String::new(),
+        trusts_groups: false,
         likely: BTreeSet::new(),
         has_doubts: false,
     };
@@ -99,20 +106,20 @@ impl Search<'_> {
             .chain(operations.rev().take(1));
         self.likely = likely.map(|it| it.at_ns).collect();
         self.fewer_events(&best)?;
-        // Under stress, one candidate can set off a compaction that hides the failure of another.
-        for name in &start.stress {
-            let mut calmer = self.setup.clone();
-            calmer.base.setting.options.remove(name);
-            if self.fails(&calmer.plan(std::slice::from_ref(&best)))? {
-                self.setup = calmer;
-            }
-        }
+        self.less_stress(&best, &start.stress)?;
+        let mut confirmed = best.clone();
+        self.trusts_groups = true;
         loop {
             self.has_doubts = false;
-            match self.first_failing(&smaller(&best, &self.likely, &start.names))? {
-                Some(found) => best = found,
-                None if self.fewer_events(&best)? => {}
-                None => break,
+            if let Some(found) = self.first_failing(&smaller(&best, &self.likely, &start.names))? {
+                best = found;
+            } else if self.trusts_groups && !self.fails_alone(&best)? {
+                self.trusts_groups = false;
+                best.clone_from(&confirmed);
+            } else if self.fewer_events(&best)? {
+                confirmed.clone_from(&best);
+            } else {
+                break;
             }
         }
         let mut plan = self.setup.plan(&[best]);
@@ -137,13 +144,30 @@ impl Search<'_> {
         Some(())
     }
 
+    /// Under stress, one candidate can set off a compaction that hides the failure of another.
+    fn less_stress(&mut self, best: &Candidate, stress: &[String]) -> Option<()> {
+        // Most failures need none of these options.
+        for names in [stress].into_iter().chain(stress.chunks(1)) {
+            let mut calmer = self.setup.clone();
+            calmer
+                .base
+                .setting
+                .options
+                .retain(|name, _| !names.contains(name));
+            if self.fails(&calmer.plan(std::slice::from_ref(best)))? {
+                self.setup = calmer;
+            }
+        }
+        Some(())
+    }
+
     /// Returns whether any was removed.
     fn fewer_events(&mut self, best: &Candidate) -> Option<bool> {
         let mut kept = self.setup.events.clone();
         let before = kept.len();
         let mut suffices = |events: &[Event]| {
             self.setup.events = events.to_vec();
-            self.fails(&self.setup.plan(std::slice::from_ref(best)))
+            self.fails_alone(best)
         };
         let mut faults = kept.clone();
         faults.retain(|it| !matches!(it, Event::Call(_)));
@@ -155,11 +179,22 @@ impl Search<'_> {
         Some(self.setup.events.len() < before)
     }
 
+    fn fails_alone(&mut self, candidate: &Candidate) -> Option<bool> {
+        self.fails(&self.setup.plan(std::slice::from_ref(candidate)))
+    }
+
     /// For a plan with one candidate.
     fn fails(&mut self, plan: &Plan) -> Option<bool> {
         let hash = plan.hash();
-        let fails = !self.rejected.contains(&hash) && (self.trial)(plan, true)?.has_symptom;
-        self.rejected.extend((!fails).then_some(hash));
+        if hash == self.smallest || self.rejected.contains(&hash) {
+            return Some(hash == self.smallest);
+        }
+        let fails = (self.trial)(plan, true)?.has_symptom;
+        if fails {
+            self.smallest = hash;
+        } else {
+            self.rejected.insert(hash);
+        }
         Some(fails)
     }
 
@@ -211,6 +246,9 @@ impl Search<'_> {
                 .map(times)
                 .reduce(|a, b| &a & &b)
                 .unwrap_or_default();
+        }
+        if let (true, Some(first)) = (self.trusts_groups, failed.first()) {
+            return Some(Some(all[*first].clone()));
         }
         let named = failed.iter().chain(&unanswered).take(CONFIRMED_MAX);
         // A failed restart names no group.

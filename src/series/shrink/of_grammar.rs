@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Seen, Start};
 use super::recorded::Recorded;
-use super::reruns::{Reruns, Wanted, example};
 use crate::backend::lifecycle::Judged;
 use crate::plan::Plan;
+use crate::series::reruns::runner::{Order, Reruns, Wanted};
 use crate::text::file::replace;
 use crate::text::json;
 use crate::verdict::Symptom;
@@ -102,17 +102,22 @@ pub(super) fn search(
         if is_hurried {
             tried.setting.recovery_deadline_ms = deadline_ms.min(plan.setting.recovery_deadline_ms);
         }
-        let (mut seen, mut shown) = (Seen::default(), None);
-        reruns.watch.trying(plan, reruns.runs);
-        reruns.run(&tried, 1, &mut |run| {
-            if let Some(run) = run {
-                seen = seen_in(run, plan, &*is_wanted);
-                let is_smallest = is_alone && seen.has_symptom;
-                shown = is_smallest.then(|| example(run, &*is_wanted).unwrap_or_default());
-            }
-            0
-        })?;
-        reruns.note(plan, shown);
+        let (mut seen, mut example) = (Seen::default(), None);
+        reruns.each(
+            &mut [tried].into_iter(),
+            Order::AsStarted,
+            &mut |_, ran, failure| {
+                seen = ran
+                    .fresh()
+                    .map(|run| seen_in(run, plan, &*is_wanted))
+                    .unwrap_or_default();
+                example = failure;
+                true
+            },
+        )?;
+        if is_alone && seen.has_symptom {
+            reruns.note(plan, example.unwrap_or_default());
+        }
         Some(seen)
     })
 }

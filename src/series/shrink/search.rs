@@ -1,48 +1,32 @@
 //! The stages of shrinking: find a plan that fails reliably, make it small, and measure it.
 
-use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::report::Report;
-use faultbench_checkers::history::sorting::sort_few;
 
-use super::ahead::Ahead;
+use super::ahead::ahead;
+use super::example::violated;
 use super::recorded::Recorded;
-use super::reliable::{Candidates, Variation, last_faults_alone};
-use super::reruns::{Reproduction, Reruns, StopReason};
-use super::trials::Seeding;
 use super::{minimized, of_grammar, smallest};
 use crate::backend;
-use crate::plan::edit::vary;
-use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, edit};
-use crate::series::again;
-use crate::series::record::record_of;
+use crate::plan::Plan;
+use crate::series::reruns::rate::MEASURED_RUNS;
+use crate::series::reruns::reliable::{Candidates, Variation, parts};
+use crate::series::reruns::runner::{Reproduction, Reruns, Seeding, StopReason};
+use crate::series::reruns::{Rate, again};
 use crate::text::names::counted;
 use crate::verdict::Symptom;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::results::Results;
 
-/// The number of runs used to measure the reproduction rate.
-const MEASURED_RUNS: usize = 20;
-/// The same for one call and the trigger that waits for it, in which little depends on timing.
-const MEASURED_RUNS_OF_HIT: usize = 9;
-/// The same for the operations of one key group, which wait for each other and for the faults.
-const MEASURED_RUNS_OF_GROUP: usize = 5;
-/// The same for a regression case, which is measured again with its seeds.
-const MEASURED_RUNS_OF_CASE: usize = 4;
-/// The number of runs that confirm the result on a backend that repeats.
-const CONFIRMING_RUNS: usize = 2;
-/// A plan that passes more than once in so many runs gives way to a larger one.
-const RUNS_PER_PASS: usize = 10;
+/// The most candidates that are tried at once from a fork.
+const FORKS_MAX: usize = 32;
 /// The percentage of the time limit that is reserved for measuring the reproduction rate.
 const MEASURING_PERCENT: u32 = 20;
 /// For a regression case, a reliable plan is not made smaller after this time,
 const SHRINKING_OF_CASE_MAX: Duration = Duration::from_secs(50);
 /// or after so many times its length, since each gate would pay for a long one.
 const SHRINKING_OF_CASE_LENGTHS: u32 = 8;
-/// The number of triggers that are tried without the others.
-const TRIGGERS_ALONE_MAX: usize = 3;
 
 /// What the plan is for.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -95,7 +79,7 @@ struct Searched {
     is_least: bool,
     variations: Vec<Variation>,
     /// The runs that have made the first of these plans the start.
-    start: Reproduction,
+    start: Rate,
 }
 
 pub(super) fn search(
@@ -150,10 +134,9 @@ fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>, goal: Goal) -
     if backend.repeats() {
         // A deterministic run must fail again with its original plan.
         starts.push(plan.clone());
-        let found = match backend.forks() {
-            true => smallest(&starts, &mut Ahead::of(&starts, reruns)),
-            false => smallest(&starts, reruns),
-        };
+        // A simulation is quicker than the search for its next candidates.
+        let width = if backend.forks() { FORKS_MAX } else { 1 };
+        let found = ahead(reruns, width, |trial| smallest(&starts, trial));
         return found.map(|it| Searched {
             is_least: it.is_least,
             ..Searched::default()
@@ -164,65 +147,20 @@ fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>, goal: Goal) -
         Some(run) => [&recorded, plan].map(|it| again::until_failure(it, run, &failed.symptom)),
         None => [recorded.clone(), recorded],
     };
-    starts.extend(
-        failed
-            .results
-            .iter()
-            .flat_map(|it| with_fewer_triggers(&whole, it)),
-    );
-    let parts = last_faults_alone(&whole).filter(|it| it.faults.len() < whole.faults.len());
-    starts.extend(parts.chain([recorded]));
+    starts.extend(parts(&whole, failed.results.as_ref()));
+    starts.push(recorded);
     let start = reruns.most_reliable(Candidates::new(starts, whole), Seeding::Own)?;
     if goal == Goal::RegressionCase {
         let lengths = start.plan.setting.time_limit() * SHRINKING_OF_CASE_LENGTHS;
         reruns.until = reruns.until.min(began + lengths.max(SHRINKING_OF_CASE_MAX));
     }
+    let width = Rate::default().runs_to_decide();
     Some(Searched {
-        is_least: start.is_reliable() && minimized(&start.plan, reruns).is_least,
-        start: Reproduction {
-            shown: start.shown,
-            runs: start.runs,
-            ..Reproduction::default()
-        },
+        is_least: start.rate.is_reliable()
+            && ahead(reruns, width, |trial| minimized(&start.plan, trial)).is_least,
+        start: start.rate,
         variations: start.variations,
     })
-}
-
-/// A campaign arms many triggers in one run. These plans have none of them, or one of those that
-/// fired last, each with the faults during which it was armed.
-fn with_fewer_triggers(whole: &Plan, failed: &Results) -> Vec<Plan> {
-    let mut fired = Vec::from_iter(
-        whole
-            .faults
-            .iter()
-            .filter(|it| it.when.is_some() && vary::is_timed(it)),
-    );
-    if fired.len() < 2 {
-        return Vec::new();
-    }
-    sort_few(&mut fired, |it| {
-        Reverse(record_of(it, failed).and_then(|it| it.begin_ns))
-    });
-    let part = |near: &PlannedFault, is_kept: bool| {
-        let round = vary::around(whole, near)?;
-        let mut faults = round.faults.clone();
-        faults.retain(|it| it.when.is_none() || is_kept && it.id == near.id);
-        Some(edit::with_faults(&round, &faults))
-    };
-    let single = fired
-        .iter()
-        .take(TRIGGERS_ALONE_MAX)
-        .map(|it| part(it, true));
-    let mut timed = whole.faults.clone();
-    timed.retain(|it| it.when.is_none());
-    [
-        part(fired[0], false),
-        Some(edit::with_faults(whole, &timed)),
-    ]
-    .into_iter()
-    .chain(single)
-    .flatten()
-    .collect()
 }
 
 /// Among many candidates, an unreliable one is sooner or later accepted by luck. If the last plan
@@ -233,13 +171,21 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant, goal: Goal) -> (us
         return (at, Reproduction::default());
     }
     (reruns.until, reruns.ended) = (until, None);
+    // A regression case is measured again with its seeds.
+    let is_thorough = reruns.is_flaky && goal == Goal::Example;
     let mut unreliable = Vec::new();
     loop {
         let plan = reruns.failed[at].0.clone();
-        let runs = measured_runs(&plan, goal);
-        let is_refuted = |it: &Reproduction| it.runs - it.shown > runs / RUNS_PER_PASS;
-        let seen = reruns.measure(&plan, runs, |it| at > 0 && is_refuted(it));
-        if (seen.runs - seen.shown) * RUNS_PER_PASS <= seen.runs {
+        let runs_min = if is_thorough { MEASURED_RUNS } else { Rate::default().runs_to_decide() };
+        let runs_left = |rate: Rate| match at {
+            _ if backend::of(&plan.setting).repeats() => 1 - rate.runs,
+            1.. if rate.is_unreliable() => 0,
+            _ => rate
+                .runs_to_decide()
+                .max(runs_min.saturating_sub(rate.runs)),
+        };
+        let (rate, seen) = measure(reruns, &plan, &runs_left);
+        if rate.passes() == 0 || rate.is_reliable() {
             return (at, seen);
         }
         unreliable.push((at, seen));
@@ -253,16 +199,31 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant, goal: Goal) -> (us
     }
 }
 
-fn measured_runs(plan: &Plan, goal: Goal) -> usize {
-    if backend::of(&plan.setting).repeats() {
-        CONFIRMING_RUNS
-    } else if goal == Goal::RegressionCase {
-        MEASURED_RUNS_OF_CASE
-    } else if plan.setting.grammar().is_some() && !plan.setting.bursts.is_empty() {
-        MEASURED_RUNS_OF_GROUP
-    } else if edit::is_only_hit(plan) {
-        MEASURED_RUNS_OF_HIT
-    } else {
-        MEASURED_RUNS
-    }
+pub(crate) fn measure(
+    reruns: &mut Reruns<'_>,
+    plan: &Plan,
+    runs_left: &dyn Fn(Rate) -> usize,
+) -> (Rate, Reproduction) {
+    let (mut rate, mut seen, watch) = (Rate::default(), Reproduction::default(), reruns.watch);
+    reruns.repeat(
+        (plan, Seeding::Own),
+        &mut rate,
+        runs_left,
+        &mut |ran, has_failed| {
+            seen.runs += 1;
+            seen.shown += usize::from(has_failed);
+            for finding in ran
+                .fresh()
+                .and_then(violated)
+                .iter()
+                .flat_map(|it| &it.findings)
+            {
+                seen.symptoms.insert(Symptom::of_finding(finding));
+                seen.anomalies.insert(finding.anomaly.to_owned());
+            }
+            watch.measuring(&seen);
+            has_failed
+        },
+    );
+    (rate, seen)
 }

@@ -17,6 +17,7 @@ pub const TESTS: &[Test] = tests![
     a_case_is_extended_until_its_compaction_comes,
     a_program_that_has_lost_its_fault_is_not_covered,
     a_stored_case_keeps_its_needs_and_its_victims,
+    the_time_limit_ends_a_run_that_measures_a_case,
     [nightly]
     a_trigger_that_no_longer_fits_is_aimed_again,
     a_rare_failure_is_made_frequent,
@@ -88,13 +89,29 @@ fn one_kill(lab: &Lab) -> Ended {
     lab.run(&["-t", "a/s.toml", "--rate=100", "--time-limit=1s", schedule])
 }
 
+/// The plan would outlast the test's patience.
+fn the_time_limit_ends_a_run_that_measures_a_case() -> Outcome {
+    let lab = project(VIOLATION.broken)?;
+    expect(&one_kill(&lab), 1, "lost");
+    let plan = "plan a/s.toml --rate=1 --time-limit=1h --seed=1 --nemesis=kill";
+    fs::write(
+        lab.latest().join("smallest.json"),
+        faultbench(&lab, plan).stdout,
+    )
+    .unwrap();
+    let added = faultbench(&lab, "gate add --time-limit=2s");
+    expect(&added, 2, "allow more time with --time-limit");
+    assert!(!lab.path("gate.toml").exists());
+    Ok(())
+}
+
 fn a_case_is_extended_until_its_compaction_comes() -> Outcome {
     crate::blame::with_disks()?;
     let bug = "SNAPSHOT.exists() and elements.clear()";
     let lab = project(bug)?;
     expect(&one_kill(&lab), 1, "lost");
     expect(
-        &faultbench(&lab, "gate add --time-limit=3s"),
+        &faultbench(&lab, "gate add --time-limit=20s"),
         0,
         "`./snapshot.new`",
     );
@@ -122,7 +139,7 @@ fn without_virtual_disks_a_case_says_what_it_cannot_check() -> Outcome {
         return skip("hiding /dev/fuse needs root");
     }
     expect(&one_kill(&lab), 1, "lost");
-    let added = faultbench(&lab, "gate add --time-limit=3s");
+    let added = faultbench(&lab, "gate add --time-limit=20s");
     expect(&added, 0, "`./snapshot.new`");
     for (lines, code, text) in [
         (bug, 1, "Lost write"),
@@ -147,7 +164,7 @@ fn an_extended_case_keeps_the_call_that_its_bug_needs() -> Outcome {
     plan["ops"][0] = json!({ "at_us": 0, "f": "add", "element": ELEMENT });
     fs::write(lab.path("plan.json"), plan.to_string()).unwrap();
     expect(&faultbench(&lab, "replay plan.json"), 1, "lost");
-    let added = faultbench(&lab, "gate add --time-limit=3s");
+    let added = faultbench(&lab, "gate add --time-limit=20s");
     expect(&added, 0, "`./snapshot.new`");
     build(&lab, "a", &format!("{bug}\nADDS_PER_SNAPSHOT = 200"));
     let gate = faultbench(&lab, "gate gate.toml");
@@ -168,7 +185,7 @@ fn a_failed_start_takes_no_need_from_a_case() -> Outcome {
                  with open(Path(__file__).with_name('runs'), 'a') as it:\n        \
                  it.write('.'); assert it.tell() % 5";
     build(&lab, "a", &format!("{}\n{fails}", VIOLATION.broken));
-    let added = faultbench(&lab, "gate add --jobs=1 --time-limit=40s");
+    let added = faultbench(&lab, "gate add --jobs=1 --time-limit=2m");
     expect(&added, 0, "the fault `kill`");
     assert!(fs::metadata(lab.path("a/runs")).unwrap().len() >= 5);
     Ok(())
@@ -186,7 +203,7 @@ fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
         "test program",
     );
     expect(
-        &faultbench(&lab, "gate add --time-limit=3s"),
+        &faultbench(&lab, "gate add --time-limit=20s"),
         0,
         "the fault `kill` 2 times",
     );
@@ -240,7 +257,7 @@ fn a_kill_within_a_compaction_finds_a_faster_one() -> Outcome {
     let lab = project(&format!("{bug}\n{slow}"))?;
     expect(&one_kill(&lab), 1, "lost");
     expect(
-        &faultbench(&lab, "gate add --time-limit=30s"),
+        &faultbench(&lab, "gate add --time-limit=75s"),
         0,
         "Added the case",
     );

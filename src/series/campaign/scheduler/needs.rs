@@ -8,6 +8,7 @@ use crate::series::campaign::outcome::memory::Remembered;
 use crate::series::campaign::{Combination, Space, Strategy};
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Lack, Need, Removal};
+use crate::series::reruns::stronger::Shortfall;
 use crate::series::spec::RunSpec;
 use crate::series::unplanned::Unplanned;
 use crate::text::names::joined;
@@ -173,7 +174,8 @@ impl Search<'_> {
                 spec.recovery_deadline = space.given.recovery_deadline.or(Some(longer));
             }
             Lack::Calls if space.given.rate.is_none() => {
-                spec.rate = Some(spec.rate?.saturating_mul(REPEAT_FACTOR));
+                let setting = spec.outline(attempt.seed).ok()?.setting;
+                spec = Shortfall::first(lack).options(&spec, &setting, false);
             }
             _ => return None,
         }

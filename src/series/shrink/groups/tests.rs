@@ -124,6 +124,27 @@ proptest! {
 }
 
 #[test]
+fn a_group_that_fails_only_among_others_is_not_the_result() {
+    let (mut smallest, mut runs) = (None, [0, 0]);
+    for (at, needed_among_others) in [&[3, 25][..], &[3]].into_iter().enumerate() {
+        shrink(&start(), &mut |plan, is_alone| {
+            runs[at] += 1;
+            let seen = run(
+                plan,
+                if is_alone { &[3, 25] } else { needed_among_others },
+                Bug::Difference,
+            );
+            if is_alone && seen.has_symptom {
+                smallest = Some(edit::operations(plan));
+            }
+            Some(seen)
+        });
+        assert!(smallest < Some(OPERATIONS as usize / 2), "{smallest:?}");
+    }
+    assert!(runs[0] < runs[1], "{runs:?}");
+}
+
+#[test]
 fn a_failure_that_no_group_repeats_is_left_to_the_usual_search() {
     assert_eq!(shrink(&start(), &mut |_, _| Some(Seen::default())), None);
 }

@@ -12,29 +12,10 @@ const CALM_EVERY: u64 = 3;
 /// The longest time by which a later fault is put off.
 const DELAY_MS_MAX: u64 = 500;
 
-/// Ends the load at `end_ms`, if it lasts longer. The steps before that time stay as they are.
-pub fn until(plan: &Plan, end_ms: u64) -> Plan {
-    let mut plan = plan.clone();
-    let is_growing = plan
-        .faults
-        .iter()
-        .any(|it| it.fault.effects().adds_a_member());
-    if end_ms < plan.setting.time_limit_ms && !is_growing {
-        plan.setting.time_limit_ms = end_ms;
-        plan.ops.retain(|op| op.at_us < end_ms * 1000);
-        plan.faults
-            .retain(|it| it.start_ms < end_ms || it.is_at_start_up());
-        plan.faults
-            .iter_mut()
-            .for_each(|it| it.end_ms = it.end_ms.min(end_ms));
-    }
-    plan
-}
-
 /// Branch `number` at `at_ms` of the load. It has a new kernel seed from then on. The faults in
 /// place end sooner, and each later one is left out or put off. The calls stay, because they are
 /// what shows a failure.
-pub fn branch(plan: &Plan, at_ms: u64, number: u64) -> Plan {
+pub(super) fn branch(plan: &Plan, at_ms: u64, number: u64) -> Plan {
     let rng = &mut Seed(at_ms).stream("branch", number);
     let (is_calm, limit_ms) = (
         number.is_multiple_of(CALM_EVERY),
@@ -69,6 +50,7 @@ pub fn branch(plan: &Plan, at_ms: u64, number: u64) -> Plan {
 mod tests {
     use super::*;
     use crate::plan::tests::{draw, setting};
+    use crate::series::reruns::again::until;
 
     #[test]
     fn a_branch_keeps_the_past_and_changes_the_future() {

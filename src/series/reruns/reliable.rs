@@ -3,24 +3,27 @@
 //! Each plan gets one run, and more for as long as all its runs fail. If the failure is rare, the
 //! plan that has failed most often is varied, and its variations get the same chance.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use faultbench_checkers::history::sorting::sort_few;
 use serde::Serialize;
 
-use super::odds::Odds;
-use crate::plan::Plan;
+use super::Rate;
+use super::stronger::FACTOR;
 use crate::plan::edit::vary;
+use crate::plan::schedule::PlannedFault;
+use crate::plan::{Plan, edit};
+use crate::series::record::record_of;
+use crate::verdict::results::Results;
 
 const RUNS_MAX: usize = 240;
 /// The search gives up after this many runs if none has failed.
 const RUNS_IN_VAIN_MAX: usize = 60;
-/// A variation is varied further only after this many runs.
-const RUNS_BEFORE_VARYING: usize = 4;
 /// A variation may last this long, or twice as long as the whole plan.
 const LOAD_MS_MAX: u64 = 30_000;
 /// The number of faults, from the last one back, that are tried without the others.
 const FAULTS_ALONE_MAX: usize = 3;
-const FACTOR: u32 = 4;
 const LATER_MS: u64 = 700;
 
 /// How a plan was changed to fail more often.
@@ -51,8 +54,49 @@ impl Variation {
     }
 }
 
+/// The parts of a failed run's plan that most likely fail by themselves.
+pub(crate) fn parts(whole: &Plan, failed: Option<&Results>) -> Vec<Plan> {
+    let mut parts = failed.map_or(Vec::new(), |it| with_fewer_triggers(whole, it));
+    parts.extend(last_faults_alone(whole).filter(|it| it.faults.len() < whole.faults.len()));
+    parts
+}
+
+/// A campaign arms many triggers in one run. These plans have none of them, or one of those that
+/// fired last, each with the faults during which it was armed.
+fn with_fewer_triggers(whole: &Plan, failed: &Results) -> Vec<Plan> {
+    let mut fired = Vec::from_iter(
+        whole
+            .faults
+            .iter()
+            .filter(|it| it.when.is_some() && vary::is_timed(it)),
+    );
+    if fired.len() < 2 {
+        return Vec::new();
+    }
+    sort_few(&mut fired, |it| {
+        Reverse(record_of(it, failed).and_then(|it| it.begin_ns))
+    });
+    let part = |near: &PlannedFault, is_kept: bool| {
+        let round = vary::around(whole, near)?;
+        let mut faults = round.faults.clone();
+        faults.retain(|it| it.when.is_none() || is_kept && it.id == near.id);
+        Some(edit::with_faults(&round, &faults))
+    };
+    let single = fired.iter().take(FAULTS_ALONE_MAX).map(|it| part(it, true));
+    let mut timed = whole.faults.clone();
+    timed.retain(|it| it.when.is_none());
+    [
+        part(fired[0], false),
+        Some(edit::with_faults(whole, &timed)),
+    ]
+    .into_iter()
+    .chain(single)
+    .flatten()
+    .collect()
+}
+
 /// A plan for each of the last faults, with only those that overlap it.
-pub(super) fn last_faults_alone(plan: &Plan) -> impl Iterator<Item = Plan> {
+fn last_faults_alone(plan: &Plan) -> impl Iterator<Item = Plan> {
     let timed = plan.faults.iter().rev().filter(|it| vary::is_timed(it));
     let mut seen = BTreeSet::new();
     let parts = timed.filter_map(|it| vary::around(plan, it));
@@ -91,26 +135,15 @@ fn variations(plan: &Plan) -> Vec<(Variation, Plan)> {
 pub(crate) struct Candidate {
     pub plan: Plan,
     pub variations: Vec<Variation>,
-    pub shown: usize,
-    pub runs: usize,
+    pub rate: Rate,
     running: usize,
-    odds: Odds,
     is_varied: bool,
 }
 
 impl Candidate {
-    pub fn is_reliable(&self) -> bool {
-        self.odds.answer() == Some(true)
-    }
-
-    /// How often it probably fails, in thousandths, if `more` runs should pass.
-    fn estimate(&self, more: usize) -> usize {
-        (1000 * self.shown + 500) / (self.runs + more + 1)
-    }
-
     /// With more runs at once, quick failures could get it accepted before slow passes have ended.
     fn has_room(&self) -> bool {
-        self.running < self.odds.runs_left()
+        self.running < self.rate.failures_lacking()
     }
 }
 
@@ -140,10 +173,8 @@ impl Candidates {
             self.all.push(Candidate {
                 plan,
                 variations,
-                shown: 0,
-                runs: 0,
+                rate: Rate::default(),
                 running: 0,
-                odds: Odds::default(),
                 is_varied: false,
             });
         }
@@ -151,32 +182,39 @@ impl Candidates {
 
     /// `None` if no run is worth starting now.
     pub fn start(&mut self) -> Option<usize> {
-        let started: usize = self.all.iter().map(|it| it.runs + it.running).sum();
+        let started: usize = self.all.iter().map(|it| it.rate.runs + it.running).sum();
         let most = if self.best().is_some() { RUNS_MAX } else { RUNS_IN_VAIN_MAX };
-        let at = (started < most).then(|| self.pick())??;
+        if started >= most {
+            return None;
+        }
+        let at = self.pick()?;
         self.all[at].running += 1;
         Some(at)
     }
 
     fn pick(&mut self) -> Option<usize> {
-        let always_fails = |it: &Candidate| it.shown > 0 && it.shown == it.runs;
+        let always_fails = |it: &Candidate| it.rate.shown > 0 && it.rate.shown == it.rate.runs;
         if let Some(at) = self.all.iter().position(always_fails) {
             return self.all[at].has_room().then_some(at);
         }
-        if let Some(untried) = self.all.iter().position(|it| it.runs + it.running == 0) {
+        if let Some(untried) = self
+            .all
+            .iter()
+            .position(|it| it.rate.runs + it.running == 0)
+        {
             return Some(untried);
         }
-        let best = self
-            .best()
-            .filter(|at| self.all[*at].runs >= RUNS_BEFORE_VARYING);
+        // A variation is varied further only after as many runs as a reliable one would need.
+        let runs_min = Rate::default().runs_to_decide();
+        let best = self.best().filter(|at| self.all[*at].rate.runs >= runs_min);
         let mut due = [self.whole].into_iter().chain(best);
-        if let Some(at) = due.find(|at| self.all[*at].runs > 0 && !self.all[*at].is_varied) {
+        if let Some(at) = due.find(|at| self.all[*at].rate.runs > 0 && !self.all[*at].is_varied) {
             self.vary(at);
             return self.pick();
         }
         let all = self.all.iter().enumerate().rev();
-        let open = all.filter(|(at, it)| (*at >= self.whole || it.shown > 0) && it.has_room());
-        Some(open.max_by_key(|(_, it)| it.estimate(it.running))?.0)
+        let open = all.filter(|(at, it)| (*at >= self.whole || it.rate.shown > 0) && it.has_room());
+        Some(open.max_by_key(|(_, it)| it.rate.estimate(it.running))?.0)
     }
 
     fn vary(&mut self, at: usize) {
@@ -198,19 +236,21 @@ impl Candidates {
     pub fn note(&mut self, at: usize, is_shown: bool) -> bool {
         let candidate = &mut self.all[at];
         candidate.running -= 1;
-        candidate.runs += 1;
-        candidate.shown += usize::from(is_shown);
-        candidate.odds.note(is_shown);
-        candidate.is_reliable()
+        candidate.rate.note(is_shown);
+        candidate.rate.is_reliable()
     }
 
     /// `None` if no run has failed. One lucky run does not outweigh many.
     pub fn best(&self) -> Option<usize> {
-        let failed = self.all.iter().enumerate().filter(|(_, it)| it.shown > 0);
+        let failed = self
+            .all
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.rate.shown > 0);
         Some(
             failed
                 .rev()
-                .max_by_key(|(_, it)| (it.is_reliable(), it.estimate(2)))?
+                .max_by_key(|(_, it)| (it.rate.is_reliable(), it.rate.estimate(2)))?
                 .0,
         )
     }

@@ -1,7 +1,5 @@
 //! Makes the plan that repeats a run, from the run's own plan and from what became of it.
 
-use super::judge::Fault;
-use super::record::{record_of, states_before};
 use crate::backend::{self, Parallelism};
 use crate::faults::effects::Milder;
 use crate::faults::node_states::NodeStates;
@@ -9,6 +7,8 @@ use crate::faults::request::Request;
 use crate::plan::origin::Origin;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
+use crate::series::judge::Fault;
+use crate::series::record::{record_of, states_before};
 use crate::verdict::Symptom;
 use crate::verdict::results::Results;
 
@@ -95,4 +95,23 @@ pub(crate) fn until_failure(plan: &Plan, failed: &Results, symptom: &Symptom) ->
     let mut whole = edit::with_faults(&whole, &faults);
     whole.setting.sequel |= plan.setting.sequel && failed.restarted_ns.is_some();
     whole
+}
+
+/// Ends the load at `end_ms`, if it lasts longer. The steps before that time stay as they are.
+pub(crate) fn until(plan: &Plan, end_ms: u64) -> Plan {
+    let mut plan = plan.clone();
+    let is_growing = plan
+        .faults
+        .iter()
+        .any(|it| it.fault.effects().adds_a_member());
+    if end_ms < plan.setting.time_limit_ms && !is_growing {
+        plan.setting.time_limit_ms = end_ms;
+        plan.ops.retain(|op| op.at_us < end_ms * 1000);
+        plan.faults
+            .retain(|it| it.start_ms < end_ms || it.is_at_start_up());
+        plan.faults
+            .iter_mut()
+            .for_each(|it| it.end_ms = it.end_ms.min(end_ms));
+    }
+    plan
 }

@@ -1,10 +1,10 @@
 //! Makes the plan of a contrast run: that of a failed run, without some of its faults.
 
-use super::judge::Removal;
-use super::unplanned::Unplanned;
 use crate::faults::trigger::{Event, Trigger};
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, edit};
+use crate::series::judge::Removal;
+use crate::series::unplanned::Unplanned;
 
 /// The calls, the other faults, the post-recovery check and all times stay as they are, except
 /// where a fault has waited for an error that is now gone.

@@ -71,9 +71,9 @@ fn a_reliable_plan_is_not_varied_and_a_search_in_vain_ends() {
     let always = search(candidates(), 1, |_| 1.0);
     assert_eq!((always.best(), always.all.len()), (Some(0), 2));
     let never = search(candidates(), 1, |_| 0.0);
-    assert_eq!((never.best(), never.all[0].runs), (None, 1));
+    assert_eq!((never.best(), never.all[0].rate.runs), (None, 1));
     assert_eq!(
-        never.all.iter().map(|it| it.runs).sum::<usize>(),
+        never.all.iter().map(|it| it.rate.runs).sum::<usize>(),
         RUNS_IN_VAIN_MAX
     );
 }
