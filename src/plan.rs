@@ -408,8 +408,9 @@ impl Plan {
         if plan.setting.whole_disk {
             plan.setting.disk_model = DiskModel::LATEST;
         }
-        plan.setting.sequel |= plan.setting.nodes == 1 || plan.records_a_cluster();
-        plan.setting.sequel &= plan.may_have_sequel();
+        let is_usual = plan.setting.nodes == 1 || plan.records_a_cluster();
+        plan.setting.sequel |= is_usual && plan.may_have_sequel();
+        plan.setting.sequel &= !plan.setting.simulated && !plan.setting.is_maelstrom();
         plan.validate().map(|()| plan)
     }
 

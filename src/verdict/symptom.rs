@@ -138,6 +138,27 @@ impl Symptom {
         DIFFERENCES.contains(&self.name())
     }
 
+    /// Of a difference: the read or the operation, and the store's name for the field that differs.
+    pub(crate) fn place(&self) -> Option<Place<'_>> {
+        if !self.is_difference() {
+            return None;
+        }
+        let mut parts = self.detail()?.splitn(2, dumps::BEFORE_FIELD);
+        Some(Place {
+            request: parts.next()?,
+            field: parts.next(),
+        })
+    }
+
+    /// Whether it is the other symptom, or names only the request whose field differs there.
+    fn covers(&self, other: &Symptom) -> bool {
+        let places = self.place().zip(other.place());
+        self == other
+            || self.name() == other.name()
+                && places
+                    .is_some_and(|(own, other)| own.field.is_none() && own.request == other.request)
+    }
+
     /// Whether only a workload with a grammar can show it.
     pub(crate) fn is_of_dumps(&self) -> bool {
         self.is_difference() || self.is_named(dumps::NO_RESPONSE)
@@ -167,8 +188,9 @@ impl Symptom {
             .reason()
             .map(Reason::parse)
             .zip(other.reason().map(Reason::parse));
-        // A stored reason may lack its site.
-        self == other
+        // A stored reason may lack its site, and a stored difference its field.
+        self.covers(other)
+            || other.covers(self)
             || reasons.is_some_and(|(a, b)| a.words == b.words && (a.covers(&b) || b.covers(&a)))
     }
 
@@ -201,6 +223,14 @@ impl Shown {
         let by_ns = begun.map(|it| it.end + 1).fold(at_ns, i64::max);
         Shown { symptom, by_ns }
     }
+}
+
+/// Where a dump or a response differs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Place<'a> {
+    pub request: &'a str,
+    /// A path of names, as in `groups/lag`.
+    pub field: Option<&'a str>,
 }
 
 /// What a symptom means for the store's users, the worst first.

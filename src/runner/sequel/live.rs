@@ -55,7 +55,7 @@ pub(in crate::runner) fn harmed(
         context.disk_report(*node).errors > 0 || harms.clone().any(|it| it.nodes.contains(node))
     };
     let mut nodes = Vec::from_iter(context.topology.servers().filter(is_harmed));
-    // A plan without such faults is the contrast to one that had them.
+    // A plan without such faults has asked for the check, or is the contrast to one that had them.
     if !context.plan.may_have_sequel() {
         nodes = context.topology.servers().collect();
     }

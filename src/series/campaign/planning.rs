@@ -143,7 +143,10 @@ impl Selection {
             {
                 return Err(error);
             }
-            if self.wants(Strategy::Single) {
+            // The table says which faults a lone node cannot have.
+            let may_apply =
+                space.sizes() != [1] || planned.iter().any(|it| it.fault == single.fault);
+            if self.wants(Strategy::Single) && may_apply {
                 campaign.notes.insert(format!("Left out: {error}"));
             }
         }

@@ -245,7 +245,7 @@ pub const OPTIONS: &[RunOption] = &[
         short: None,
         takes: Takes::Nothing,
         help: "Look for hidden damage after recovery: write, run maintenance, restart and read \
-               again. Always on for a single node",
+               again. A single node gets this after every crash",
         read: |spec, _| {
             spec.sequel = true;
             Ok(())

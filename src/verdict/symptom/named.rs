@@ -94,7 +94,7 @@ impl Named {
                 }
             }
             (Some(given), None) => anchored(given) == Some("") && symptom.is_named(own.name()),
-            (None, _) => own == symptom,
+            (None, _) => own.covers(symptom),
         };
         let is_whole = |name: &String| symptom.is_named(Symptom::anomaly(name, None).name());
         self.whole().any(is_whole) || self.narrowed.iter().any(fits)
@@ -218,6 +218,20 @@ mod tests {
             assert!(named.has(&crash("M Bad file: page 8 is torn")));
             assert!(!named.has(&crash("M Bad file: page 7 is torn twice")));
             assert!(!named.has(&crash("M Bad file")));
+        }
+    }
+
+    #[test]
+    fn a_difference_is_named_with_its_field_or_only_by_its_request() {
+        let symptom = Symptom::anomaly("changed-dump", Some("GET @ readers/lag"));
+        for (place, expected) in [
+            ("GET", true),
+            ("GET @ readers/lag", true),
+            ("GET @ readers", false),
+            ("LIST", false),
+        ] {
+            let named = Named::parse(&[format!("changed-dump: {place}")]).unwrap();
+            assert_eq!(named.has(&symptom), expected, "{place}");
         }
     }
 

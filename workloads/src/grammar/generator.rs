@@ -8,7 +8,7 @@ use faultbench_checkers::dumps;
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
-use super::expansion::{Exhaustive, Expansion, Random, Swarm};
+use super::expansion::{Choice, Exhaustive, Expansion, Random, Swarm};
 use super::rules::{OPERATION_BYTES_MAX, Rules, function};
 use super::written::{Alternative, Grammar, GrammarError};
 use crate::call::grammar::{Dump, GrammarCall, Group, Operation, Remembered};
@@ -37,6 +37,8 @@ pub struct Generator {
     pub(super) admin: Option<usize>,
     options: BTreeMap<String, usize>,
     without: BTreeSet<Name>,
+    /// The rules whose alternatives are operations, even where a script calls one.
+    request_rules: BTreeSet<usize>,
     reads: Vec<Name>,
     rate_per_s: u32,
 }
@@ -92,8 +94,10 @@ impl Generator {
             options.insert(name.clone(), rule);
         }
         let has_admin = !grammar.admin.is_empty();
+        let ops = rules.add(&["ops"], &grammar.ops)?;
         let generator = Generator {
-            ops: rules.add(&["ops"], &grammar.ops)?,
+            ops,
+            request_rules: rules.of_requests(vec![ops]),
             first: each(&mut rules, "first", &grammar.first)?,
             admin: has_admin
                 .then(|| rules.add(&["admin"], &grammar.admin))
@@ -168,9 +172,15 @@ impl Generator {
     }
 
     pub(super) fn allowed(&self, it: Expansion, group: Group) -> Option<Operation> {
+        let is_skipped = |choice: &Choice| {
+            let name = self.rules.all[choice.rule].alternatives[choice.alternative].name;
+            name.is_some_and(|name| self.without.contains(name))
+                && self.request_rules.contains(&choice.rule)
+        };
         let is_allowed = !it.text.is_empty()
             && (!self.grammar.clock_steps_ms.is_empty() || !it.needs_clock)
-            && !it.names.iter().any(|name| self.without.contains(name));
+            && !it.names.iter().any(|name| self.without.contains(name))
+            && !it.choices.iter().any(is_skipped);
         is_allowed.then(|| Operation {
             group,
             name: it.names.first().unwrap_or(&"REQUEST"),

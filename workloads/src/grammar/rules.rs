@@ -1,5 +1,7 @@
 //! Parses a grammar's rules, and shows that each of them can end.
 
+use std::collections::BTreeSet;
+
 use faultbench_checkers::dumps;
 
 use super::template::{self, BUILT_IN, Part, Use};
@@ -114,6 +116,26 @@ impl Rules {
         self.all.push(self.parse(keys, alternatives)?);
         self.measure(at);
         self.check(keys, at).map(|()| at)
+    }
+
+    /// These rules, and all whose alternatives can begin one of their requests.
+    pub fn of_requests(&self, mut open: Vec<usize>) -> BTreeSet<usize> {
+        let mut found = BTreeSet::new();
+        while let Some(rule) = open.pop() {
+            if !found.insert(rule) {
+                continue;
+            }
+            for alternative in &self.all[rule].alternatives {
+                let mut begins_line = true;
+                for part in &alternative.parts {
+                    if begins_line && let Part::Rule(inner, _) = part {
+                        open.push(*inner);
+                    }
+                    begins_line = matches!(part, Part::Text(text) if text.ends_with('\n'));
+                }
+            }
+        }
+        found
     }
 
     fn names(&self) -> Vec<&str> {

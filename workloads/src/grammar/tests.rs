@@ -153,6 +153,17 @@ fn runs_drop_alternatives_and_groups_keep_their_choice() {
 }
 
 #[test]
+fn a_skipped_operation_is_not_sent_in_a_script_but_an_argument_with_its_name_is() {
+    let runs = operations(json!({
+        "ops": ["{command}", "EVAL script {command}"],
+        "rules": { "command": ["GET 1", "BITS 1 {step}"], "step": ["GET 2"] },
+        "without": ["GET"],
+    }));
+    let texts = BTreeSet::from_iter(runs.iter().flatten().map(|it| it.text.as_str()));
+    assert_eq!(texts, ["BITS 1 GET 2", "EVAL script BITS 1 GET 2"].into());
+}
+
+#[test]
 fn an_operation_and_a_dump_use_an_earlier_response() {
     let fields = json!({
         "ops": ["BEGIN\n{create}", "DELETE {id}"],

@@ -28,6 +28,9 @@ pub struct Grammar {
     pub per_group: Vec<String>,
     pub remember: BTreeMap<String, Remember>,
     pub ignore: Vec<Ignore>,
+    /// The names of the fields, reads and operations that show the store's own records.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub bookkeeping: Vec<String>,
     /// The names of operations that are never drawn.
     pub without: Vec<String>,
     /// If there are any, the wall clocks stand still, and advance by these steps.
@@ -101,6 +104,7 @@ impl Grammar {
         self.admin.extend(included.admin);
         self.per_group.extend(included.per_group);
         self.ignore.extend(included.ignore);
+        self.bookkeeping.extend(included.bookkeeping);
         self.without.extend(included.without);
         self.clock_steps_ms.extend(included.clock_steps_ms);
         self.needs_clock.extend(included.needs_clock);

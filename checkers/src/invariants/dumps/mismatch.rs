@@ -2,7 +2,7 @@
 
 use super::difference::Difference;
 use super::ignored::Kind;
-use super::names::{NO_RESPONSE, first_words};
+use super::names::{BEFORE_FIELD, NO_RESPONSE, first_words};
 use super::recorded::{Dump, Group, Instance, Operation, Position};
 use crate::check::words::Moment;
 
@@ -77,9 +77,27 @@ impl<'a> Mismatch<'a> {
         )
     }
 
+    /// The request, and the field that differs. The field ends before the first name that a client
+    /// has chosen or that may be an id, since those vary between the groups that show one bug.
     pub fn subject(&self) -> String {
-        self.operation
-            .map_or_else(|| first_words(self.request), |it| it.name.clone())
+        let request = self
+            .operation
+            .map_or_else(|| first_words(self.request), |it| it.name.clone());
+        let is_of_store = |name: &&str| {
+            name.chars()
+                .all(|c| c.is_ascii_alphabetic() || "_-".contains(c))
+                && !self.request.contains(name)
+                && !self
+                    .group
+                    .operations
+                    .iter()
+                    .any(|it| it.text.contains(name))
+        };
+        let names = self.difference.path.split('/').skip(1);
+        match Vec::from_iter(names.take_while(is_of_store)).join("/") {
+            field if field.is_empty() => request,
+            field => format!("{request}{BEFORE_FIELD}{field}"),
+        }
     }
 
     /// The number of reference instances that have come as far.

@@ -20,6 +20,9 @@ pub const DIFFERS: &str = "differs-from-reference";
 pub const PARTIAL: &str = "partial-operation";
 pub const NO_RESPONSE: &str = "no-response";
 
+/// In the subject of a finding, this stands between the request and the field that differs.
+pub const BEFORE_FIELD: &str = " @ ";
+
 const WORDS_MAX: usize = 4;
 
 /// A short name for requests like this one.

@@ -412,3 +412,19 @@ proptest! {
         prop_assert_eq!(history.verdict(), expected);
     }
 }
+
+#[test]
+fn a_subject_has_only_the_names_that_the_store_has_chosen() {
+    for (name, subject) in [
+        ("lag", "GET @ readers/lag"),
+        ("ADD", "GET @ readers"),
+        ("a7", "GET @ readers"),
+    ] {
+        let mut history = History::new(Json::Null, json!([]));
+        history
+            .op(OpType::Ok, json!(1))
+            .dump(json!({ "readers": { name: [1] } }))
+            .dump(json!({ "readers": { name: [] } }));
+        assert_eq!(history.report().findings[0].subject(), Some(subject));
+    }
+}

@@ -426,7 +426,11 @@ impl Space {
             bursts,
             concurrency: Some(Concurrency::Clients(pace(busiest).clients)),
             network: draft.network,
-            sequel: draft.has_sequel && !draft.schedule.entries.is_empty(),
+            sequel: draft.has_sequel
+                && draft.schedule.entries.iter().any(|it| {
+                    let effects = it.request.effects();
+                    effects.needs_post_recovery_check() || effects.is_disk_fault()
+                }),
             allow_skips: !draft.schedule.entries.is_empty(),
             ..self.chosen(
                 &draft.workload,

@@ -20,6 +20,19 @@ fn a_new_family_gets_its_class_its_checks_its_rerun_and_its_counts() {
         assert_eq!(plan(fault).setting.sequel, is_checked);
         assert_eq!(plan(fault).needs().disks, is_checked);
     }
+    let asked = [
+        "-t",
+        night.selection.given.target(),
+        "--post-recovery-check",
+    ];
+    assert!(
+        RunSpec::parse(&asked)
+            .unwrap()
+            .outline(1)
+            .unwrap()
+            .setting
+            .sequel
+    );
 
     let store = Store::new(vec![loss(&["reboot"])], 0.0, 1);
     let campaign = night.search(&store, Process::default());

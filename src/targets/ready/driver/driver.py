@@ -39,6 +39,7 @@ for request in map(json.loads, sys.stdin):
                     db.execute("begin")
                     db.executemany("replace into kv values (?, ?)", [row for row in value if row[1]])
                     db.executemany("delete from kv where k = ?", [[k] for k, v in value if v is None])
+                    db.commit()  # Some bindings hide the error of the commit that ends the block.
             case "get":
                 answer["value"] = db.execute("select max(v) from kv where k = ?", [value]).fetchone()[0]
             case "scan":
