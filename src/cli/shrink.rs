@@ -14,7 +14,6 @@ use crate::report::layout::fitted;
 use crate::report::shrinking::Searching;
 use crate::report::{html, shrunk};
 use crate::series::shrink::of_run::{self, ShrinkError, Shrunk};
-use crate::series::shrink::search::Goal;
 use crate::series::{Keep, Series};
 use crate::verdict::Exit;
 use crate::verdict::results::Results;
@@ -184,15 +183,6 @@ impl Shrinking {
 
     /// Shrinks a run's plan, then updates the run's report page. Does not print the result.
     pub fn find(&self, run: &Path, within: Duration) -> Result<Shrunk, ShrinkError> {
-        self.find_for(Goal::Example, run, within)
-    }
-
-    pub(super) fn find_for(
-        &self,
-        goal: Goal,
-        run: &Path,
-        within: Duration,
-    ) -> Result<Shrunk, ShrinkError> {
         let missing = |error| {
             let run = run.display();
             ShrinkError::Unfit(format!(
@@ -204,7 +194,7 @@ impl Shrinking {
         let searching = Searching::begin(self.quiet);
         let shrunk = of_run::shrink_symptom(
             &run,
-            (self.symptom, goal),
+            self.symptom,
             within,
             &self.options,
             self.jobs,

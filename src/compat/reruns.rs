@@ -12,7 +12,7 @@ use crate::series::gate::measured::runs_left;
 use crate::series::reruns::Rate;
 pub use crate::series::reruns::runner::*;
 use crate::series::shrink::label::Violation;
-use crate::series::shrink::{Trial, ahead, search};
+use crate::series::shrink::{Trial, ahead};
 use crate::series::{Ending, Series};
 use crate::verdict::Symptom;
 
@@ -72,11 +72,22 @@ impl<'a> Reruns<'a> {
         runs: usize,
         is_enough: impl Fn(&Reproduction) -> bool,
     ) -> Reproduction {
-        let is_over = |rate: Rate| rate.runs > 0 && is_enough(&Reproduction::of(rate));
-        search::measure(self, plan, &|rate| {
-            if is_over(rate) { 0 } else { runs - rate.runs }
-        })
-        .1
+        // One run at a time lets `is_enough` see all that is known.
+        let mut seen = Reproduction::default();
+        while seen.runs < runs && (seen.runs == 0 || !is_enough(&seen)) {
+            let next = seen.runs + 1;
+            let runs_left = |rate: Rate| next - rate.runs;
+            self.repeat(
+                (plan, Seeding::Own),
+                &mut seen,
+                &runs_left,
+                &mut |_, has_failed| has_failed,
+            );
+            if seen.runs < next {
+                break;
+            }
+        }
+        seen
     }
 }
 

@@ -37,6 +37,13 @@ pub mod odds {
     }
 }
 
+/// What a shrunk plan was for. Shrinking no longer depends on that.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Goal {
+    Example,
+    RegressionCase,
+}
+
 pub mod violation {
     pub use crate::series::shrink::label::*;
 }

@@ -71,11 +71,7 @@ pub fn smallest(starts: &[Plan], trial: &mut dyn Trial) -> Option<Smallest> {
 
 /// Shrinks a plan that is known to fail.
 fn minimized(start: &Plan, trial: &mut dyn Trial) -> Smallest {
-    let mut search = Search {
-        best: start.clone(),
-        rejected: HashSet::new(),
-        trial,
-    };
+    let mut search = Search::of(start, trial);
     let ended = search.minimize();
     Smallest {
         plan: search.best,
@@ -92,13 +88,21 @@ struct Search<'a> {
     trial: &'a mut dyn Trial,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn of(start: &Plan, trial: &'a mut dyn Trial) -> Search<'a> {
+        Search {
+            best: start.clone(),
+            rejected: HashSet::new(),
+            trial,
+        }
+    }
+
     fn minimize(&mut self) -> Option<()> {
         if edit::is_only_hit(&self.best) {
             self.fewer_faults()?;
             self.fewer_calls()?;
             self.fewer_steps()?;
-            self.fewer_nodes()?;
+            self.simpler_cluster()?;
             if edit::is_only_hit(&self.best) {
                 return Some(());
             }
@@ -118,7 +122,7 @@ impl Search<'_> {
             self.fewer_calls()?;
             self.without_idling()?;
             self.fewer_steps()?;
-            self.fewer_nodes()?;
+            self.simpler_cluster()?;
             self.shorter_and_milder()?;
             if self.best == before {
                 return Some(());
@@ -192,18 +196,18 @@ impl Search<'_> {
         self.fewer(edit::steps(&self.best), edit::with_steps)
     }
 
-    /// Removes nodes that receive no calls, starting with the last node.
-    fn fewer_nodes(&mut self) -> Option<()> {
+    /// Removes nodes that receive no calls, starting with the last, and then the slow network.
+    fn simpler_cluster(&mut self) -> Option<()> {
         for node in self.best.setting.topology().nodes().rev() {
             if let Some(candidate) = edit::without_node(&self.best, node) {
                 self.adopt(candidate)?;
             }
         }
+        self.adopt(edit::on_a_good_network(&self.best))?;
         Some(())
     }
 
     fn shorter_and_milder(&mut self) -> Option<()> {
-        self.adopt(edit::on_a_good_network(&self.best))?;
         for n in 0..self.best.faults.len() {
             self.repeat_while_failing(|plan| edit::with_shorter_fault(plan, n))?;
             self.repeat_while_failing(|plan| edit::with_milder_fault(plan, n))?;

@@ -19,7 +19,6 @@ use crate::series::gate::measured::{self, Measured};
 use crate::series::gate::regression::{Added, Addition, Cost, MISSED_MAX};
 use crate::series::reruns::runner::{Reruns, StopReason};
 use crate::series::shrink::of_run::{self, ShrinkError};
-use crate::series::shrink::search::Goal;
 use crate::series::signals;
 use crate::text::secret::{self, stored};
 use crate::text::shell::typed_path;
@@ -28,7 +27,7 @@ use crate::verdict::run_dir::RunDir;
 use crate::verdict::{Exit, Symptom};
 
 /// The percentage of the time limit that is for shrinking.
-const SHRINKING_PERCENT: u32 = 40;
+const SHRINKING_PERCENT: u32 = 33;
 
 /// Keep a failed run as a regression test of the store
 ///
@@ -194,7 +193,7 @@ impl AddArgs {
         let (file, mut variations) = (run.smallest_of(position), Vec::new());
         if !file.exists() {
             let within = until.saturating_duration_since(Instant::now()) * SHRINKING_PERCENT / 100;
-            match shrinking.find_for(Goal::RegressionCase, run.path(), within) {
+            match shrinking.find(run.path(), within) {
                 _ if signals::interrupts().is_ok_and(|it| it.is_requested()) => {
                     return Err(interrupted());
                 }

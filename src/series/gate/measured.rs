@@ -7,6 +7,7 @@ use super::aims::Aiming;
 use crate::backend;
 use crate::faults::trigger::{Event, FileEvent, Operation, Side};
 use crate::plan::Plan;
+use crate::series::Ran;
 use crate::series::judge::Conditions;
 use crate::series::reruns::rate::{MEASURED_RUNS, REPEATS_MIN};
 use crate::series::reruns::reliable::{Candidates, Variation};
@@ -67,22 +68,18 @@ impl Measured {
         if let Some(StopReason::Interrupted | StopReason::Broken(_)) = reruns.ended {
             return;
         }
-        let (plan, mut rate, watch) = (self.plan.clone(), self.rate, reruns.watch);
+        let (plan, mut seen) = (self.plan.clone(), Reproduction::default());
+        (seen.shown, seen.runs) = (self.rate.shown, self.rate.runs);
         let left = |rate| if is_hopeless(rate) { 0 } else { runs_left(rate) };
-        reruns.repeat(
-            (&plan, Seeding::Any),
-            &mut rate,
-            &left,
-            &mut |ran, is_shown| {
-                self.rate.note(is_shown);
-                self.seconds += ran.record.seconds;
-                if let Some(run) = ran.fresh() {
-                    self.note(&run.results, is_shown);
-                }
-                watch.measuring(&Reproduction::of(self.rate));
-                is_shown
-            },
-        );
+        let mut note = |ran: &Ran, is_shown| {
+            self.seconds += ran.record.seconds;
+            if let Some(run) = ran.fresh() {
+                self.note(&run.results, is_shown);
+            }
+            is_shown
+        };
+        reruns.repeat((&plan, Seeding::Any), &mut seen, &left, &mut note);
+        self.rate = seen.rate();
     }
 
     fn note(&mut self, run: &Results, is_shown: bool) {

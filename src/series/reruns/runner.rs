@@ -55,11 +55,22 @@ pub struct Reproduction {
 }
 
 impl Reproduction {
-    pub(crate) fn of(Rate { shown, runs }: Rate) -> Reproduction {
-        Reproduction {
-            shown,
-            runs,
-            ..Reproduction::default()
+    pub(crate) fn rate(&self) -> Rate {
+        Rate {
+            shown: self.shown,
+            runs: self.runs,
+        }
+    }
+
+    /// Counts a run, and its anomalies.
+    fn note(&mut self, ran: &Ran, has_failed: bool) {
+        self.runs += 1;
+        self.shown += usize::from(has_failed);
+        if let Some(report) = ran.fresh().and_then(example::violated) {
+            for finding in &report.findings {
+                self.symptoms.insert(Symptom::of_finding(finding));
+                self.anomalies.insert(finding.anomaly.to_owned());
+            }
         }
     }
 
@@ -160,16 +171,17 @@ impl<'a> Reruns<'a> {
         if self.ended.is_some() { None } else { Some(()) }
     }
 
-    /// Adds runs of one plan to `rate`, while `runs_left` asks for more. `counts` gets each run,
-    /// and whether it has failed, and says whether that is a failure for `rate`.
+    /// Adds runs of one plan to `seen`, while `runs_left` asks for more. `counts` gets each run,
+    /// and whether it has failed, and says whether to count it as a failure.
     pub(crate) fn repeat(
         &mut self,
         (plan, seeding): (&Plan, Seeding),
-        rate: &mut Rate,
+        seen: &mut Reproduction,
         runs_left: &dyn Fn(Rate) -> usize,
         counts: &mut dyn FnMut(&Ran, bool) -> bool,
     ) -> Option<()> {
-        let (mut started, wanted) = (rate.runs, Cell::new(rate.runs + runs_left(*rate)));
+        let wanted = Cell::new(seen.runs + runs_left(seen.rate()));
+        let (mut started, watch) = (seen.runs, self.watch);
         let mut plans = from_fn(|| {
             if started >= wanted.get() {
                 return None;
@@ -178,11 +190,12 @@ impl<'a> Reruns<'a> {
             Some(seeding.seeded(plan, started - 1))
         });
         let finished = self.each(&mut plans, Order::AsStarted, &mut |_, ran, failure| {
-            rate.note(counts(ran, failure.is_some()));
-            wanted.set(rate.runs + runs_left(*rate));
-            rate.runs < wanted.get()
+            seen.note(ran, counts(ran, failure.is_some()));
+            watch.measuring(seen);
+            wanted.set(seen.runs + runs_left(seen.rate()));
+            seen.runs < wanted.get()
         });
-        self.is_flaky |= rate.shown > 0 && rate.passes() > 0;
+        self.is_flaky |= seen.shown > 0 && seen.shown < seen.runs;
         finished
     }
 

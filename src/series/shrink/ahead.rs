@@ -11,7 +11,7 @@ use crate::backend;
 use crate::plan::Plan;
 use crate::series::Ran;
 use crate::series::reruns::Rate;
-use crate::series::reruns::runner::{Order, Reruns, Seeding};
+use crate::series::reruns::runner::{Order, Reproduction, Reruns, Seeding};
 use crate::verdict::explanation::Explanation;
 
 /// Carries out a search, and runs up to `width` of its candidates at once.
@@ -66,15 +66,16 @@ fn candidates<T>(
 /// Returns whether a plan that has failed once is reliable, and remembers it if so.
 fn confirm(reruns: &mut Reruns<'_>, plan: &Plan, example: Explanation) -> Option<bool> {
     if !backend::of(&plan.setting).repeats() {
-        let mut rate = Rate { shown: 1, runs: 1 };
+        let mut seen = Reproduction::default();
+        (seen.shown, seen.runs) = (1, 1);
         let mut counts = |ran: &Ran, has_failed| has_failed && could_pass(ran);
         reruns.repeat(
             (plan, Seeding::Own),
-            &mut rate,
+            &mut seen,
             &Rate::runs_to_decide,
             &mut counts,
         )?;
-        if !rate.is_reliable() {
+        if !seen.rate().is_reliable() {
             return Some(false);
         }
     }

@@ -22,7 +22,7 @@ pub const CALLS_MAX: usize = 60;
 pub(crate) const FAULT_ROW: &str = "fault";
 
 #[cfg(can_run)]
-pub(super) fn violated(run: &Judged) -> Option<&Report> {
+pub(crate) fn violated(run: &Judged) -> Option<&Report> {
     let report = run.results.report.as_ref();
     report.filter(|report| report.validity == Validity::Invalid)
 }

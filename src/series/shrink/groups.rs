@@ -13,7 +13,7 @@ use std::collections::{BTreeSet, HashSet};
 use faultbench_checkers::check::shrink::least;
 use faultbench_workloads::grammar::Group;
 
-use crate::plan::{Plan, edit};
+use crate::plan::Plan;
 use candidates::{Candidate, smaller};
 use setup::{Event, Setup, group_of};
 pub(super) use start::Start;
@@ -122,26 +122,8 @@ impl Search<'_> {
                 break;
             }
         }
-        let mut plan = self.setup.plan(&[best]);
-        for node in plan
-            .setting
-            .topology()
-            .nodes()
-            .rev()
-            .map(Some)
-            .chain([None])
-        {
-            let simpler = match node {
-                Some(node) => edit::without_node(&plan, node),
-                None => Some(edit::on_a_good_network(&plan)),
-            };
-            if let Some(simpler) = simpler.filter(|it| *it != plan)
-                && self.fails(&simpler)?
-            {
-                plan = simpler;
-            }
-        }
-        Some(())
+        let plan = self.setup.plan(&[best]);
+        super::Search::of(&plan, &mut |plan: &Plan| self.fails(plan)).simpler_cluster()
     }
 
     /// Under stress, one candidate can set off a compaction that hides the failure of another.

@@ -12,7 +12,7 @@ use super::label::Violation;
 use super::of_grammar::Summary;
 use super::recorded::Recorded;
 pub use super::search::ShrinkError;
-use super::search::{Failed, Goal, search};
+use super::search::{Failed, search};
 use crate::backend::guest::forks::Forks;
 use crate::backend::{self, Options, Parallelism, RunError, Twice};
 use crate::host::claim::Claim;
@@ -79,13 +79,13 @@ pub fn shrink(
     jobs: Option<usize>,
     watch: &dyn Watch,
 ) -> Result<Shrunk, ShrinkError> {
-    shrink_symptom(run, (0, Goal::Example), within, options, jobs, watch)
+    shrink_symptom(run, 0, within, options, jobs, watch)
 }
 
 /// The same for the symptom at this position in the run's results.
 pub(crate) fn shrink_symptom(
     run: &RunDir,
-    (position, goal): (usize, Goal),
+    position: usize,
     within: Duration,
     options: &Options,
     jobs: Option<usize>,
@@ -111,7 +111,7 @@ pub(crate) fn shrink_symptom(
         watch,
         started + within,
     );
-    let found = search(&failed, &plan, reruns, goal)?;
+    let found = search(&failed, &plan, reruns)?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
     let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };

@@ -1,14 +1,14 @@
 //! The stages of shrinking: find a plan that fails reliably, make it small, and measure it.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use faultbench_checkers::check::report::Report;
 
 use super::ahead::ahead;
-use super::example::violated;
 use super::recorded::Recorded;
 use super::{minimized, of_grammar, smallest};
 use crate::backend;
+pub use crate::compat::shrink::Goal;
 use crate::plan::Plan;
 use crate::series::reruns::rate::MEASURED_RUNS;
 use crate::series::reruns::reliable::{Candidates, Variation, parts};
@@ -23,18 +23,6 @@ use crate::verdict::results::Results;
 const FORKS_MAX: usize = 32;
 /// The percentage of the time limit that is reserved for measuring the reproduction rate.
 const MEASURING_PERCENT: u32 = 20;
-/// For a regression case, a reliable plan is not made smaller after this time,
-const SHRINKING_OF_CASE_MAX: Duration = Duration::from_secs(50);
-/// or after so many times its length, since each gate would pay for a long one.
-const SHRINKING_OF_CASE_LENGTHS: u32 = 8;
-
-/// What the plan is for.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Goal {
-    /// A person reads it, so it gets as small as the time allows.
-    Example,
-    RegressionCase,
-}
 
 /// Why shrinking produced no plan.
 #[derive(Debug, thiserror::Error)]
@@ -86,14 +74,13 @@ pub(super) fn search(
     failed: &Failed,
     plan: &Plan,
     mut reruns: Reruns<'_>,
-    goal: Goal,
 ) -> Result<Found, ShrinkError> {
     let (results, symptom, until) = (failed.results.as_ref(), &failed.symptom, reruns.until);
     reruns.until -= until.saturating_duration_since(Instant::now()) * MEASURING_PERCENT / 100;
     let of_group =
         results.and_then(|it| of_grammar::search(&failed.recorded, it, symptom, &mut reruns));
     let searched = match of_group {
-        None if reruns.ended.is_none() => minimize(failed, plan, &mut reruns, goal),
+        None if reruns.ended.is_none() => minimize(failed, plan, &mut reruns),
         _ => of_group.map(|is_least| Searched {
             is_least,
             ..Searched::default()
@@ -109,7 +96,7 @@ pub(super) fn search(
             None => ShrinkError::Rare { symptom, runs },
         });
     };
-    let (best, mut reproduction) = smallest_reliable(&mut reruns, until, goal);
+    let (best, mut reproduction) = smallest_reliable(&mut reruns, until);
     if best == 0 && reproduction.shown == 0 {
         reproduction.shown = searched.start.shown;
         reproduction.runs += searched.start.runs;
@@ -127,10 +114,10 @@ pub(super) fn search(
 }
 
 /// The search that suits every workload.
-fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>, goal: Goal) -> Option<Searched> {
+fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>) -> Option<Searched> {
     let findings = Vec::from_iter(failed.report.iter().flat_map(|it| &it.findings));
     let mut starts = failed.recorded.starts(&findings);
-    let (backend, began) = (backend::of(&plan.setting), Instant::now());
+    let backend = backend::of(&plan.setting);
     if backend.repeats() {
         // A deterministic run must fail again with its original plan.
         starts.push(plan.clone());
@@ -150,10 +137,6 @@ fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>, goal: Goal) -
     starts.extend(parts(&whole, failed.results.as_ref()));
     starts.push(recorded);
     let start = reruns.most_reliable(Candidates::new(starts, whole), Seeding::Own)?;
-    if goal == Goal::RegressionCase {
-        let lengths = start.plan.setting.time_limit() * SHRINKING_OF_CASE_LENGTHS;
-        reruns.until = reruns.until.min(began + lengths.max(SHRINKING_OF_CASE_MAX));
-    }
     let width = Rate::default().runs_to_decide();
     Some(Searched {
         is_least: start.rate.is_reliable()
@@ -165,18 +148,16 @@ fn minimize(failed: &Failed, plan: &Plan, reruns: &mut Reruns<'_>, goal: Goal) -
 
 /// Among many candidates, an unreliable one is sooner or later accepted by luck. If the last plan
 /// turns out to be such a one, this goes back in growing steps.
-fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant, goal: Goal) -> (usize, Reproduction) {
+fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant) -> (usize, Reproduction) {
     let (mut at, mut step) = (reruns.failed.len() - 1, 1);
     if reruns.ended == Some(StopReason::Interrupted) {
         return (at, Reproduction::default());
     }
     (reruns.until, reruns.ended) = (until, None);
-    // A regression case is measured again with its seeds.
-    let is_thorough = reruns.is_flaky && goal == Goal::Example;
+    let runs_min = if reruns.is_flaky { MEASURED_RUNS } else { Rate::default().runs_to_decide() };
     let mut unreliable = Vec::new();
     loop {
         let plan = reruns.failed[at].0.clone();
-        let runs_min = if is_thorough { MEASURED_RUNS } else { Rate::default().runs_to_decide() };
         let runs_left = |rate: Rate| match at {
             _ if backend::of(&plan.setting).repeats() => 1 - rate.runs,
             1.. if rate.is_unreliable() => 0,
@@ -184,8 +165,14 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant, goal: Goal) -> (us
                 .runs_to_decide()
                 .max(runs_min.saturating_sub(rate.runs)),
         };
-        let (rate, seen) = measure(reruns, &plan, &runs_left);
-        if rate.passes() == 0 || rate.is_reliable() {
+        let mut seen = Reproduction::default();
+        reruns.repeat(
+            (&plan, Seeding::Own),
+            &mut seen,
+            &runs_left,
+            &mut |_, has_failed| has_failed,
+        );
+        if !seen.rate().is_unreliable() {
             return (at, seen);
         }
         unreliable.push((at, seen));
@@ -197,33 +184,4 @@ fn smallest_reliable(reruns: &mut Reruns<'_>, until: Instant, goal: Goal) -> (us
         }
         (at, step) = (at.saturating_sub(step), 2 * step);
     }
-}
-
-pub(crate) fn measure(
-    reruns: &mut Reruns<'_>,
-    plan: &Plan,
-    runs_left: &dyn Fn(Rate) -> usize,
-) -> (Rate, Reproduction) {
-    let (mut rate, mut seen, watch) = (Rate::default(), Reproduction::default(), reruns.watch);
-    reruns.repeat(
-        (plan, Seeding::Own),
-        &mut rate,
-        runs_left,
-        &mut |ran, has_failed| {
-            seen.runs += 1;
-            seen.shown += usize::from(has_failed);
-            for finding in ran
-                .fresh()
-                .and_then(violated)
-                .iter()
-                .flat_map(|it| &it.findings)
-            {
-                seen.symptoms.insert(Symptom::of_finding(finding));
-                seen.anomalies.insert(finding.anomaly.to_owned());
-            }
-            watch.measuring(&seen);
-            has_failed
-        },
-    );
-    (rate, seen)
 }

@@ -6,12 +6,11 @@
 
 use std::collections::BTreeMap;
 
-/// While bisecting, a time counts as too late after this many failures.
+/// While bisecting, a time counts as too late after this many failures. In the end, each time has
+/// so many branches, so that there are odds to plot.
 const SUGGESTING: u32 = 3;
 /// The number of failures that confirm the end of the interval.
 const CONFIRMING: u32 = 8;
-/// Each time gets this many branches in the end, so that there are odds to plot.
-const PLOTTED: u32 = 3;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Outcomes {
@@ -104,10 +103,10 @@ impl Bisection {
         let halving = halving
             .into_iter()
             .find_map(|at| until_failed(at, SUGGESTING));
-        let thin = self.outcomes.iter().rfind(|it| it.1.runs() < PLOTTED);
+        let thin = self.outcomes.iter().rfind(|it| it.1.runs() < SUGGESTING);
         let plotting = thin.map(|(at_ms, seen)| Probe {
             at_ms: *at_ms,
-            runs: PLOTTED - seen.runs(),
+            runs: SUGGESTING - seen.runs(),
             ends_at_a_pass: false,
         });
         halving

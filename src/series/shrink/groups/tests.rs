@@ -9,6 +9,7 @@ use proptest::sample::{select, subsequence};
 
 use super::candidates::Step;
 use super::*;
+use crate::plan::edit;
 use crate::plan::tests::{draw, setting};
 use crate::topology::node::NodeId;
 
