@@ -105,7 +105,10 @@ impl Search<'_> {
             .take(first)
             .chain(operations.rev().take(1));
         self.likely = likely.map(|it| it.at_ns).collect();
-        self.fewer_events(&best)?;
+        // The events of a guess cost little, and are tried one by one at the end anyway.
+        if !start.guesses().contains(&self.setup.events) {
+            self.fewer_events(&best)?;
+        }
         self.less_stress(&best, &start.stress)?;
         let mut confirmed = best.clone();
         self.trusts_groups = true;

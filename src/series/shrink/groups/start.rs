@@ -1,9 +1,10 @@
 //! Takes from a failed run the key groups that may have caused its failure, and their faults.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use faultbench_checkers::dumps::GROUP;
-use faultbench_workloads::grammar::{GrammarCall, Group};
+use faultbench_workloads::grammar::{Alternative, GrammarCall, Group, Operation};
 
 use super::candidates::{Candidate, Step, size};
 use super::setup::{Event, Setup};
@@ -11,7 +12,7 @@ use crate::faults::selector::NodeSelector;
 use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, Setting, edit};
 use crate::series::shrink::recorded::Recorded;
-use crate::text::names::Name;
+use crate::text::names::{Name, intern};
 use crate::topology::node::NodeId;
 
 pub struct Start {
@@ -24,6 +25,8 @@ pub struct Start {
     pub(super) names: BTreeSet<Name>,
     /// The target options that have a stress value, in place of a default that promises as much.
     pub(super) stress: Vec<String>,
+    /// The grammar's admin actions that have no arguments to draw, such as a compaction.
+    pub(super) admin: Vec<GrammarCall>,
 }
 
 impl Start {
@@ -77,34 +80,57 @@ impl Start {
             suspects,
             others,
             names,
+            admin: fixed_admin_actions(&recorded.plan.setting),
             stress: stress(&recorded.plan.setting),
         }
     }
 
     /// The few events that most failures need: the steps of the clock, and the last restart.
-    pub(super) fn guesses(&self) -> Vec<Vec<Event>> {
+    pub(super) fn guesses(&self) -> [Vec<Event>; 3] {
         let all = &self.setup.events;
         let is_clock = |it: &&Event| matches!(it, Event::Call(step) if step.operation().is_none());
-        let restart = all.iter().rev().find_map(|it| match it {
-            Event::Fault(planned, span) if planned.fault.effects().restarts() => {
-                // It takes the place of the restart in the post-recovery check, which is slow.
-                let last = self.suspects.iter().flatten().map(|it| it.at_ns).max();
-                let last = last.filter(|_| all.contains(&Event::PostRecoveryCheck));
-                Some(Event::Fault(
-                    planned.clone(),
-                    last.map_or(span.clone(), |ns| ns..ns),
-                ))
-            }
-            _ => None,
-        });
-        let restart = Vec::from_iter(restart);
-        let with_clock = restart
-            .iter()
-            .chain(all.iter().filter(is_clock))
-            .cloned()
-            .collect();
-        vec![Vec::new(), restart, with_clock]
+        let mut usual = Vec::from_iter(all.iter().filter(is_clock).cloned());
+        let mut compacting = Vec::new();
+        if let Some((planned, span)) = self.last_restart() {
+            // The writes of the other groups may have set off a compaction before the restart.
+            let before_restart = |call: &GrammarCall| Step {
+                at_ns: span.start,
+                call: call.clone(),
+            };
+            compacting.extend(self.admin.iter().map(before_restart).map(Event::Call));
+            usual.insert(0, Event::Fault(planned.clone(), span));
+        }
+        compacting.extend(usual.clone());
+        [usual, Vec::new(), compacting]
     }
+
+    fn last_restart(&self) -> Option<(&PlannedFault, Range<i64>)> {
+        let all = &self.setup.events;
+        let (planned, span) = all.iter().rev().find_map(|it| match it {
+            Event::Fault(it, span) if it.fault.effects().restarts() => Some((it, span)),
+            _ => None,
+        })?;
+        match self.suspects.iter().flatten().map(|it| it.at_ns).max() {
+            // It takes the place of the restart in the post-recovery check, which is slow.
+            Some(ns) if all.contains(&Event::PostRecoveryCheck) => Some((planned, ns..ns)),
+            _ => Some((planned, span.clone())),
+        }
+    }
+}
+
+fn fixed_admin_actions(setting: &Setting) -> Vec<GrammarCall> {
+    let mut actions = Vec::new();
+    for alternative in setting.grammar().iter().flat_map(|it| &it.admin) {
+        let (Alternative::Text(text) | Alternative::Table { text, .. }) = alternative;
+        if !text.contains(['{', '}']) {
+            actions.push(GrammarCall::Admin(Operation {
+                name: intern(text),
+                text: text.clone(),
+                ..Operation::default()
+            }));
+        }
+    }
+    actions
 }
 
 fn stress(setting: &Setting) -> Vec<String> {

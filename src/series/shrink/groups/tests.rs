@@ -64,6 +64,7 @@ fn start() -> Start {
                 .collect(),
         ],
         names: BTreeSet::new(),
+        admin: Vec::new(),
         stress: vec!["log-size".to_owned()],
     }
 }
@@ -143,6 +144,28 @@ fn a_group_that_fails_only_among_others_is_not_the_result() {
         assert!(smallest < Some(OPERATIONS as usize / 2), "{smallest:?}");
     }
     assert!(runs[0] < runs[1], "{runs:?}");
+}
+
+#[test]
+fn an_admin_action_stands_in_for_a_compaction_that_other_groups_set_off() {
+    let mut start = start();
+    let admin = |text: &str| GrammarCall::Admin(step(0, text).operation().unwrap().clone());
+    start.admin = vec![admin("compact"), admin("other")];
+    start.suspects = std::mem::take(&mut start.others);
+    start.setup.events.truncate(KILL as usize);
+    let mut smallest = None;
+    let is_least = shrink(&start, &mut |plan, is_alone| {
+        let compacts = plan.ops.iter().any(|op| {
+            matches!(&op.call, Call::Grammar { call }
+                if matches!(&**call, GrammarCall::Admin(it) if it.text == "compact"))
+        });
+        let seen = if compacts { run(plan, &[3], Bug::Difference) } else { Seen::default() };
+        if is_alone && seen.has_symptom {
+            smallest = Some((edit::operations(plan), plan.faults.len()));
+        }
+        Some(seen)
+    });
+    assert_eq!((is_least, smallest), (Some(true), Some((2, 1))));
 }
 
 #[test]
