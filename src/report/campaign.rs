@@ -3,7 +3,7 @@
 
 pub mod ci;
 mod exercised;
-mod finding;
+pub(crate) mod finding;
 mod headline;
 mod page;
 mod plot;
@@ -12,6 +12,7 @@ pub mod status;
 mod tolerance;
 mod untested;
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
@@ -87,16 +88,25 @@ pub fn text(campaign: &Campaign, page: &Path) -> String {
     fields(&mut out, "assertions", assertions);
     let _ = writeln!(out, "\n{}", notes(campaign).join("\n"));
     out.copyable("full report", [typed_path(page)]);
+    if campaign.findings.has_promised() {
+        let rest =
+            "It has each finding's evidence, its `gate add` command and its entry for --known.";
+        field(&mut out, "", rest);
+    }
     fitted(&out)
 }
 
 /// What the page has beyond [`text`], for `--verbose`.
 pub(crate) fn details(campaign: &Campaign) -> String {
-    let mut out = Text::from("\nExercised\n".to_owned());
+    let mut out = Text::default();
+    for group in campaign.findings.groups() {
+        finding::details(&mut out, campaign, &group);
+    }
+    out.push_str("\nExercised\n");
     for (name, text) in exercised::lines(campaign) {
         field(&mut out, name, &text);
     }
-    for line in tolerance::left_out(campaign) {
+    for line in [left_unchecked(campaign), tolerance::left_out(campaign)].concat() {
         let _ = writeln!(out, "{line}");
     }
     if !lacks_verdicts(campaign) {
@@ -190,25 +200,39 @@ fn without_points(campaign: &Campaign) -> impl Iterator<Item = String> {
     })
 }
 
+fn listed(what: &str, workload: &str, names: &BTreeSet<String>) -> Option<String> {
+    if names.is_empty() {
+        return None;
+    }
+    let listed = first_few(names, LISTED_MAX).join(", ");
+    let rest = if names.len() > LISTED_MAX { " in report.json" } else { "" };
+    Some(escaped(&format!("{what} ({workload}): {listed}{rest}.")))
+}
+
+/// What the runs of each grammar have left out or ignored on purpose.
+fn left_unchecked(campaign: &Campaign) -> Vec<String> {
+    let grammars = campaign.exercised.grammars.iter();
+    let lines = grammars.flat_map(|(workload, grammar)| {
+        [
+            listed("Left out of some runs", workload, &grammar.skipped),
+            listed("Ignored as varying", workload, &grammar.varying),
+            listed("Ignored by the grammar", workload, &grammar.ignored),
+        ]
+    });
+    lines.flatten().collect()
+}
+
 /// Says what the campaign did not test, where the store served badly, and why it stopped.
 fn notes(campaign: &Campaign) -> Vec<String> {
     let mut notes = Vec::from_iter(untested::line(campaign));
     notes.extend(without_points(campaign));
     notes.extend(service::warnings(campaign));
-    for (workload, it) in &campaign.exercised.grammars {
-        for (what, names) in [
-            ("Never succeeded", &it.never_succeeded),
-            ("Left out of some runs", &it.skipped),
-            ("Ignored as varying", &it.varying),
-            ("Ignored by the grammar", &it.ignored),
-        ] {
-            let listed = first_few(names, LISTED_MAX).join(", ");
-            let rest = if names.len() > LISTED_MAX { " in report.json" } else { "" };
-            notes.extend(
-                (!names.is_empty())
-                    .then(|| escaped(&format!("{what} ({workload}): {listed}{rest}."))),
-            );
-        }
+    for (workload, grammar) in &campaign.exercised.grammars {
+        notes.extend(listed(
+            "Never succeeded",
+            workload,
+            &grammar.never_succeeded,
+        ));
     }
     notes.extend(
         campaign

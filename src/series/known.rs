@@ -82,10 +82,9 @@ pub fn names_of(planned: &PlannedFault) -> Vec<String> {
     names
 }
 
-/// The lines of an entry for the user's file, which still needs its reason. `message` is the
-/// store's own for one of the symptoms.
-pub fn proposal(symptoms: &[Symptom], message: Option<&str>, faults: &[&str]) -> [String; 4] {
-    let symptoms = Vec::from_iter(symptoms.iter().map(|it| Named::exactly(it, message)));
+/// The lines of an entry for the user's file, which still needs its reason.
+pub fn proposal(symptoms: &[Symptom], faults: &[&str]) -> [String; 4] {
+    let symptoms = Vec::from_iter(symptoms.iter().map(Named::exactly));
     [
         "[[known]]".to_owned(),
         format!("symptoms = {}", Value::from(symptoms)),
@@ -254,7 +253,7 @@ pub mod tests {
             Symptom::anomaly("changed-dump", Some("GET tags")),
         ];
         for own in &all {
-            let lines = proposal(std::slice::from_ref(own), None, &[]);
+            let lines = proposal(std::slice::from_ref(own), &[]);
             let known = Known::parse(&(lines[..3].join("\n") + "\nwhy = 'x'")).unwrap();
             assert_eq!(
                 Vec::from_iter(all.iter().filter(|it| known.0[0].symptoms.has(it))),
@@ -266,7 +265,7 @@ pub mod tests {
     #[test]
     fn a_proposal_is_valid_once_it_has_a_reason() {
         let symptom = Symptom::anomaly("failed-assertion", Some("a \"b\": 'c'"));
-        let text = proposal(std::slice::from_ref(&symptom), None, &[START_UP]).join("\n");
+        let text = proposal(std::slice::from_ref(&symptom), &[START_UP]).join("\n");
         assert!(Known::parse(&text).unwrap_err().contains("give a reason"));
         let known = Known::parse(&text.replace("why = \"\"", "why = 'x'")).unwrap();
         assert!(known.0[0].symptoms.has(&symptom));

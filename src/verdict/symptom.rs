@@ -125,7 +125,7 @@ impl Symptom {
 
     /// Whether the store has only failed to answer, and has answered nothing wrong.
     pub(crate) fn is_outage(&self) -> bool {
-        self.harm() >= Harm::Crash
+        matches!(self.harm(), Harm::Crash | Harm::Outage)
     }
 
     /// Whether a store can show it just by undoing writes, or by answering from an older state.
@@ -198,6 +198,23 @@ impl Symptom {
         self.detail().filter(|_| self.is_of_liveness())
     }
 
+    /// `bookkeeping` has a grammar's names for the fields, reads and operations that show no data.
+    pub(crate) fn harm_with(&self, bookkeeping: &[String]) -> Harm {
+        let is_listed = |place: Place<'_>| {
+            bookkeeping.iter().any(|name| {
+                format!("{} ", place.request).starts_with(&format!("{name} "))
+                    || place
+                        .field
+                        .is_some_and(|path| path.split('/').any(|it| it == name))
+            })
+        };
+        if self.place().is_some_and(is_listed) {
+            Harm::Bookkeeping
+        } else {
+            self.harm()
+        }
+    }
+
     pub fn harm(&self) -> Harm {
         match self {
             _ if self.is_named("lost") || self.is_named("lost-write") => Harm::Loss,
@@ -242,6 +259,8 @@ pub enum Harm {
     FailedCheck,
     Crash,
     Outage,
+    /// A difference in the store's own records, and in no data that clients wrote.
+    Bookkeeping,
 }
 
 fn of_safety(verdict: &Verdict, report: Option<&Report>) -> Vec<Symptom> {

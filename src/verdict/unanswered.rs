@@ -19,8 +19,6 @@ pub(crate) struct Unanswered {
     pub symptom: Symptom,
     /// Those of its group, up to this call.
     pub requests: Requests,
-    /// Its name, unless it is a dump or an admin action.
-    pub operation: Option<String>,
 }
 
 /// The first call of unknown outcome at the time of a failure, unless a fault has cut it off.
@@ -82,7 +80,6 @@ impl Unanswered {
         Some(Unanswered {
             symptom: symptom.clone(),
             requests: Requests::of_group(history.get(first..=last)?, call.group, None, None),
-            operation: call.is_operation().then(|| call.invocation.f.to_string()),
         })
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use quick_junit::{Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::finding::{again, cause, in_brief, title};
-use super::{earlier, headline, notes, summary, tolerance};
+use super::{earlier, headline, left_unchecked, notes, summary, tolerance};
 use crate::report::requests;
 use crate::series::campaign::{Answer, Campaign, Group};
 use crate::series::gate::junit::{failed, serialized, skipped};
@@ -26,6 +26,7 @@ pub fn junit(campaign: &Campaign) -> Result<String, String> {
         tolerance::caveats(campaign),
         tolerance::left_out(campaign),
         notes(campaign),
+        left_unchecked(campaign),
     ]
     .concat()
     .join("\n");
@@ -129,6 +130,7 @@ pub fn markdown(campaign: &Campaign) -> String {
         [
             tolerance::caveats(campaign),
             notes(campaign),
+            left_unchecked(campaign),
             tolerance::left_out(campaign),
         ]
         .concat(),

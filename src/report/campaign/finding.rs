@@ -9,43 +9,83 @@ use crate::report::layout::{Text, counted, field};
 use crate::report::next_steps::gate_add;
 use crate::report::requests;
 use crate::series::campaign::{Campaign, Finding, Group, Status};
-use crate::text::clip::escaped;
+use crate::text::clip::{clipped, escaped};
 use crate::text::names::joined;
 use crate::text::shell::typed_path;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
 
 const OTHER_SYMPTOMS_MAX: usize = 8;
+/// The most requests that fit on a line of the terminal, and the length of each.
+const REQUESTS_MAX: usize = 10;
+const REQUEST_CHARS_MAX: usize = 80;
 /// For a failure that may be an expected one, until a rerun without the fault decides that.
 pub const OPEN: &str = "needs a rerun";
 
-/// An expected failure gets less room. The page has the rest.
+/// A few lines for the terminal. [`details`] and the page have the rest.
 pub fn text(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
     let main = group.main;
     let best = &main.runs[0];
-    let _ = writeln!(
-        out,
-        "\nFinding {}: {}\n{}",
-        group.number,
-        title(campaign, main),
-        best.text
-    );
-    if let Some(it) = best.requests.as_ref().filter(|_| main.exit != Exit::Valid) {
-        out.extend((!it.lines.is_empty()).then_some('\n'));
-        requests::write(out, it);
+    let remarks = remarks(campaign, main);
+    let _ = writeln!(out, "\nFinding {}: {}{remarks}", group.number, main.title);
+    // The title has the one line of the quoted log that matters.
+    for line in best.text.lines().filter(|it| !it.starts_with(' ')) {
+        let _ = writeln!(out, "{line}");
+    }
+    if main.exit != Exit::Valid {
+        let requests = best.requests.as_ref().map_or(&[][..], |it| &it.lines);
+        if (1..=REQUESTS_MAX).contains(&requests.len()) {
+            let lines = requests
+                .iter()
+                .map(|it| clipped(&it.trim_end_matches(';'), REQUEST_CHARS_MAX));
+            field(out, "requests", &Vec::from_iter(lines).join("; "));
+        } else {
+            field(out, "seen", &seen(group));
+        }
+    }
+    let others = BTreeSet::from_iter(group.others.iter().map(|it| in_brief(campaign, it)));
+    if !others.is_empty() {
+        field(out, "also", &first_few(&others, NAMED_MAX).join("; "));
+    }
+    out.copyable("again", [again(main)]);
+}
+
+/// What the page has about a finding beyond [`text`].
+pub fn details(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
+    let main = group.main;
+    let best = &main.runs[0];
+    let _ = writeln!(out, "\nMore on finding {}", group.number);
+    for line in best.text.lines().filter(|it| it.starts_with(' ')) {
+        let _ = writeln!(out, "{line}");
+    }
+    if let Some(requests) = &best.requests {
+        requests::write(out, requests);
     }
     field(out, "cause", &cause(main));
-    for other in &group.others {
-        field(out, "also", &in_brief(campaign, other));
-    }
     field(out, "seen", &seen(group));
-    out.copyable("again", [again(main)]);
-    if main.exit != Exit::Valid {
-        let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
-        out.copyable("page", dir.map(|dir| typed_path(dir.page())));
+    let dir = best.dir.as_ref().map(|dir| RunDir::open(Path::new(dir)));
+    out.copyable("page", dir.map(|dir| typed_path(dir.page())));
+    if main.known.is_none() {
         out.copyable("as a test", as_a_test(main));
-        out.copyable("for --known", group.as_known().lines());
+        out.copyable("for --known", as_known(campaign, group).lines());
     }
+}
+
+/// An entry cannot tell apart two bugs with one symptom and one fault, so it is printed only once.
+pub(crate) fn as_known(campaign: &Campaign, group: &Group<'_>) -> String {
+    let mut others = campaign.findings.groups();
+    others.retain(|it| it.number != group.number);
+    let printed = |entry: String| {
+        let sharing = others.iter().find(|it| it.known_entries().contains(&entry));
+        match sharing.map(|it| it.number) {
+            None => entry,
+            Some(later) if later > group.number => {
+                format!("# This entry also accepts finding {later}.\n{entry}")
+            }
+            Some(earlier) => format!("# The entry of finding {earlier} accepts this one too."),
+        }
+    };
+    Vec::from_iter(group.known_entries().into_iter().map(printed)).join("\n")
 }
 
 pub fn title(campaign: &Campaign, finding: &Finding) -> String {
@@ -90,14 +130,15 @@ pub fn cause(finding: &Finding) -> String {
 
 /// The short title, with its label and any doubt about the cause.
 pub fn in_brief(campaign: &Campaign, finding: &Finding) -> String {
-    let title = &finding.short_title;
-    let doubt = finding.is_in_doubt().then_some("cause not confirmed");
-    let all = Vec::from_iter(label(campaign, finding).into_iter().chain(doubt));
-    if all.is_empty() {
-        title.clone()
-    } else {
-        format!("{title} ({})", all.join("; "))
+    format!("{}{}", finding.short_title, remarks(campaign, finding))
+}
+
+pub fn remarks(campaign: &Campaign, finding: &Finding) -> String {
+    let mut all = Vec::from_iter(label(campaign, finding));
+    if finding.is_in_doubt() {
+        all.push("cause not confirmed");
     }
+    if all.is_empty() { String::new() } else { format!(" ({})", all.join("; ")) }
 }
 
 /// The shortest command that shows the finding again.

@@ -27,8 +27,7 @@ pub fn system(campaign: &Campaign) -> String {
 
 fn sentences(campaign: &Campaign) -> Vec<String> {
     let groups = campaign.findings.groups();
-    let mains = groups.iter().map(|it| it.main);
-    let Some(worst) = mains.min_by_key(|it| it.exit.rank()) else {
+    let Some(worst) = groups.first().map(|it| it.main) else {
         let runs = counted(campaign.runs().count(), "run");
         let passed = (campaign.exit() == Exit::Valid).then(|| format!("No findings in {runs}"));
         return passed.into_iter().chain(limit(campaign)).collect();
@@ -36,7 +35,11 @@ fn sentences(campaign: &Campaign) -> Vec<String> {
     let mut found = finding::in_brief(campaign, worst);
     let noun = if worst.exit == Exit::Valid { "more expected failure" } else { "more finding" };
     found.extend((groups.len() > 1).then(|| format!(", and {}", counted(groups.len() - 1, noun))));
-    let is_the_reason = worst.exit == campaign.exit();
+    let is_the_reason = campaign
+        .findings
+        .0
+        .iter()
+        .any(|it| it.exit == campaign.exit());
     let mut all = vec![found];
     let others = groups
         .iter()

@@ -7,7 +7,7 @@ use std::time::Duration;
 use faultbench_checkers::history::sorting::sort_few;
 use maud::{Markup, html};
 
-use super::finding::{OPEN, again, as_a_test, cause, in_brief, label, seen};
+use super::finding::{OPEN, again, as_a_test, as_known, cause, label, remarks, seen};
 use super::headline::{headline, summary, system};
 use super::tolerance::{self, Line};
 use crate::report::html::setup::when;
@@ -142,7 +142,10 @@ fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
             dt { "Cause" } dd { (cause(finding)) }
             @for other in &group.others {
                 dt { "Also" }
-                dd { (in_brief(campaign, other)) (links(other.runs[0].dir.as_deref())) }
+                dd {
+                    (other.title) (remarks(campaign, other))
+                    (links_of(other.runs[0].dir.as_deref(), other.runs[0].position))
+                }
             }
             dt { "Seen" } dd { (seen(group)) }
             dt { "Run it again" }
@@ -164,7 +167,7 @@ fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
                 details {
                     summary { "Keep it as a test, or list it as known" }
                     @if let Some(command) = as_a_test(finding) { p { code { (command) } } }
-                    pre { (group.as_known()) }
+                    pre { (as_known(campaign, group)) }
                 }
             }
         }
@@ -197,6 +200,7 @@ fn tolerance_section(campaign: &Campaign) -> Markup {
         }
         @for line in tolerance::caveats(campaign) { p { (line) } }
         @for note in super::notes(campaign) { p { (note) } }
+        @for line in super::left_unchecked(campaign) { p { (line) } }
         @if !left_out.is_empty() {
             details {
                 summary { "The other faults" }

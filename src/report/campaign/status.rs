@@ -99,15 +99,12 @@ impl StatusLine {
         let findings = Vec::from_iter(campaign.findings.groups().iter().map(|it| it.main));
         for finding in findings.iter().filter(|it| !it.is_open) {
             let label = super::finding::label(campaign, finding).filter(|_| !finding.counts());
-            if self.announced.insert(format!(
-                "{}{}",
-                finding.signature,
-                label.unwrap_or_default()
-            )) {
-                self.say(&format!(
-                    "found: {}",
-                    super::finding::title(campaign, finding)
-                ));
+            let label = label.map(|it| format!(" ({it})")).unwrap_or_default();
+            if self
+                .announced
+                .insert(format!("{}{label}", finding.signature))
+            {
+                self.say(&format!("found: {}{label}", finding.early_title));
             }
         }
         let count = findings.iter().filter(|it| it.counts()).count();

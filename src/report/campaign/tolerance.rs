@@ -116,9 +116,11 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
             _ if !it.is_open && it.is_in_doubt() => " (cause not confirmed)",
             _ => "",
         };
-        format!("finding {}{remark}", it.number)
+        format!("{}{remark}", it.number)
     });
-    let findings = Vec::from_iter(findings).join(", ");
+    let findings = Vec::from_iter(findings);
+    let noun = if findings.len() == 1 { "finding" } else { "findings" };
+    let findings = format!("{noun} {}", findings.join(", "));
     let answer = match row.answer {
         Answer::Holds => passed("holds", row),
         Answer::BarelyTested => passed("barely tested", row),
@@ -181,15 +183,16 @@ fn passed(answer: &str, row: &Row) -> String {
 fn harm(row: &Row, campaign: &Campaign) -> &'static str {
     let all = campaign.findings.distinct();
     let findings = row.findings.iter().map(|number| &all[number - 1]);
-    let worst = findings.min_by_key(|it| (!it.is_promised, it.symptom.harm(), it.is_a_stop()));
-    match worst.map(|it| it.symptom.harm()) {
+    let worst = findings.min_by_key(|it| (!it.is_promised, it.harm, it.is_a_stop));
+    match worst.map(|it| it.harm) {
         Some(Harm::Loss) => "LOSES acknowledged writes",
         Some(Harm::WrongData) => "serves WRONG data",
         Some(Harm::Divergence) => "replicas DIFFER",
         Some(Harm::FailedCheck) => "FAILS a check",
-        Some(Harm::Crash) if worst.is_some_and(|it| it.is_a_stop()) => "a node EXITS with an error",
+        Some(Harm::Crash) if worst.is_some_and(|it| it.is_a_stop) => "a node EXITS with an error",
         Some(Harm::Crash) => "a node CRASHES",
-        Some(Harm::Outage) => "does NOT RECOVER",
+        Some(Harm::Outage) => "does NOT RECOVER in time",
+        Some(Harm::Bookkeeping) => "keeps WRONG bookkeeping",
         None => "FAILS",
     }
 }

@@ -8,6 +8,7 @@ use super::ruling::{Need, Odds, Sighting, Standing};
 use super::run::{Bug, Run};
 use crate::faults::crash_states::Flaw;
 use crate::verdict::Symptom;
+use crate::verdict::symptom::Harm;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Finding {
@@ -50,6 +51,14 @@ impl Sighting {
         all.find(|it| Some(&it.symptom) == self.failure.symptom.as_ref())
     }
 
+    pub fn harm(&self, runs: &[Run]) -> Harm {
+        let Some(symptom) = &self.failure.symptom else {
+            return Harm::Outage;
+        };
+        let bug = runs[self.run].bugs.iter().find(|it| it.symptom == *symptom);
+        bug.map_or_else(|| symptom.harm(), |it| it.harm)
+    }
+
     fn is_ruled_like(&self, other: &Sighting) -> bool {
         self.standing == other.standing
             && self.class() == other.class()
@@ -62,6 +71,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
     sort_few(&mut easiest_first, |it| {
         let size = (it.failure.after.len(), runs[it.run].counts.ok);
         (
+            it.harm(runs) == Harm::Bookkeeping,
             it.bug(runs)
                 .and_then(|it| it.shrunk_lines)
                 .unwrap_or(usize::MAX),
@@ -84,7 +94,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
             Some((Flaw::Unsynced(_), _)) => it.symptom.is_of_liveness() == symptom.is_of_liveness(),
             _ => match (it.best().bug(runs), sighting.bug(runs)) {
                 (Some(own), Some(other)) => own.number == other.number,
-                // Until shrinking tells them apart, they may well be one loss of writes.
+                // Those that do not count are never shrunk, and may well be one loss of writes.
                 (None, None) if it.symptom.is_difference() && symptom.is_difference() => true,
                 _ => it.symptom.has_same_cause(&symptom),
             },
@@ -106,11 +116,10 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
         (
             it.best().standing,
             !runs[it.best().run].has_served(),
+            it.best().harm(runs),
             it.best()
                 .bug(runs)
-                .is_some_and(|it| it.shrunk_lines.is_none()),
-            it.symptom.harm(),
-            it.best().bug(runs).is_none(),
+                .is_none_or(|it| it.shrunk_lines.is_none()),
         )
     });
     with_implied_last(findings, runs)

@@ -9,6 +9,7 @@ use super::minimum::Minimum;
 use crate::faults::crash_states::Flaw;
 use crate::faults::effects::Milder;
 use crate::faults::node_states::NodeStates;
+use crate::verdict::symptom::Harm;
 use crate::verdict::{Exit, Symptom};
 
 #[derive(Debug, Clone)]
@@ -34,8 +35,9 @@ pub(crate) struct Run {
 #[derive(Debug, Clone)]
 pub(crate) struct Bug {
     pub symptom: Symptom,
-    /// The failures that need the same operations have this in common.
+    /// The failures that have one cause have this in common.
     pub number: usize,
+    pub harm: Harm,
     /// The size of the result, if this very run was shrunk.
     pub shrunk_lines: Option<usize>,
 }

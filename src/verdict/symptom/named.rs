@@ -53,27 +53,12 @@ impl Named {
         Ok(named)
     }
 
-    /// The text that names this symptom and no other. It has the store's `message` in place of the
-    /// bare words of the reason, if both mean the same.
-    pub(crate) fn exactly(symptom: &Symptom, message: Option<&str>) -> String {
+    /// The text that names this symptom and no other.
+    pub(crate) fn exactly(symptom: &Symptom) -> String {
         match symptom {
             Symptom::Crash { reason } | Symptom::NoStart { reason } | Symptom::Error { reason } => {
                 let reason = reason.as_deref().unwrap_or_default();
-                let readable = message.and_then(|message| {
-                    // The letter of a log level may come first.
-                    let letters = reason
-                        .split_inclusive(' ')
-                        .take_while(|it| it.trim_end().len() == 1);
-                    let text = String::from_iter(letters.chain([message]));
-                    let is_exact =
-                        pattern::message(&text) == reason && Reason::parse(&text).site.is_none();
-                    is_exact.then_some(text)
-                });
-                format!(
-                    "{}: ^{}$",
-                    symptom.name(),
-                    readable.as_deref().unwrap_or(reason)
-                )
+                format!("{}: ^{reason}$", symptom.name())
             }
             _ => symptom.to_string(),
         }
@@ -209,11 +194,10 @@ mod tests {
             reason: Some(pattern::message(line)),
         };
         let own = crash("7:M 12:00 # Bad file: page 7 is torn");
-        let entries = [Some("Bad file: page 7 is torn"), Some("another line"), None];
-        let entries = entries.map(|it| Named::exactly(&own, it));
-        assert_eq!(entries[0], "crash: ^M Bad file: page 7 is torn$");
-        assert_eq!(entries[1..], ["crash: ^M Bad file page is torn$"; 2]);
-        for entry in entries {
+        for entry in [
+            Named::exactly(&own),
+            "crash: ^M Bad file: page 7 is torn$".to_owned(),
+        ] {
             let named = Named::parse(&[entry]).unwrap();
             assert!(named.has(&crash("M Bad file: page 8 is torn")));
             assert!(!named.has(&crash("M Bad file: page 7 is torn twice")));

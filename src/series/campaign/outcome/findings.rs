@@ -16,10 +16,13 @@ use crate::series::campaign::cases::crash_points::shown_name;
 use crate::series::judge::{self, Standing, Status};
 use crate::series::known;
 use crate::series::record::Record;
+use crate::text::clip::escaped;
+use crate::text::names::joined;
 use crate::verdict::explanation::Explanation;
 use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::symptom::Harm;
 use crate::verdict::weaker::Weaker;
 use crate::verdict::{Exit, Symptom};
 pub(crate) use group::Group;
@@ -66,8 +69,17 @@ pub struct Finding {
     /// What went wrong, and after which fault.
     #[serde(skip)]
     pub(crate) short_title: String,
+    /// The title without the fault and the operations, which reruns may still change.
     #[serde(skip)]
-    message: Option<Message>,
+    pub(crate) early_title: String,
+    #[serde(skip)]
+    pub(crate) harm: Harm,
+    /// A node has logged an error and ended itself, as opposed to crashing.
+    #[serde(skip)]
+    pub(crate) is_a_stop: bool,
+    /// What identifies the store's error, if all its runs have had the same one.
+    #[serde(skip)]
+    error: Option<BTreeSet<String>>,
     /// `None` if it is only not promised, because such findings are not remembered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Status>,
@@ -165,16 +177,10 @@ impl Finding {
         self.is_open || self.cause.is_some() && !self.is_confirmed
     }
 
-    /// Whether a node has logged an error and ended itself, as opposed to crashing.
-    pub(crate) fn is_a_stop(&self) -> bool {
-        self.message.as_ref().is_some_and(|it| it.is_of_a_stop)
-    }
-
     /// The lines that would make it a known finding.
     pub fn as_known(&self) -> [String; 4] {
         let mut lines = known::proposal(
             &Vec::from_iter(self.symptoms.clone()),
-            self.message.as_ref().map(|it| &*it.text),
             self.cause.as_deref().as_slice(),
         );
         let flaw = self
@@ -210,12 +216,16 @@ impl Finding {
                 .map_or(&it.requests, |it| &it.requests)
                 .clone()
         });
-        let message = message_of(symptom, &runs, &account.record);
-        let name = account.names.get(symptom).map(String::as_str);
+        let message = Message::of(symptom, &runs[0].text);
         let is_a_stop = message.as_ref().is_some_and(|it| it.is_of_a_stop);
-        let setting = campaign.tolerance.0[best.class()].setting.as_ref();
-        let short_title = title::short(symptom, name, is_a_stop, best.word())
-            + &setting.map(|it| format!(" with {it}")).unwrap_or_default();
+        let errors = runs.iter().filter_map(|it| Message::of(symptom, &it.text));
+        let mut errors = BTreeSet::from_iter(errors.map(|it| it.identity));
+        let error = if errors.len() == 1 { errors.pop_first().flatten() } else { None };
+        let harm = best.harm(&campaign.evidence);
+        let name = account.names.get(symptom).map(String::as_str);
+        let what = title::what(symptom, harm, name, is_a_stop, best.cause.is_some());
+        let details = title::details(symptom, judged.flaw(), message.as_ref());
+        let short_title = format!("{what} {}", title::occasion(best, campaign));
         let mut flawed = all
             .iter()
             .filter(|it| it.flaw().is_some() && it.flaw() != judged.flaw());
@@ -223,12 +233,13 @@ impl Finding {
             number: 0,
             symptom: symptom.clone(),
             signature: symptom.to_string(),
-            title: short_title.clone()
-                + &title::details(symptom, judged.flaw(), message.as_ref())
-                + &title::operations(failed),
+            title: format!("{short_title}{details}{}", title::operations(failed)),
+            early_title: what + &details,
+            harm,
+            is_a_stop,
+            error,
             bug: best.bug(&campaign.evidence).map(|it| it.number),
             short_title,
-            message,
             aimed: aimed(best, &campaign.evidence[best.run]),
             shares_symptom: flawed
                 .any(|other| symptoms.iter().any(|it| it.has_same_cause(&other.symptom))),
@@ -253,18 +264,6 @@ impl Finding {
             runs,
         }
     }
-}
-
-/// That of the `best` run. It has no identity if another run has failed with another error.
-fn message_of(symptom: &Symptom, runs: &[Sighting], best: &Record) -> Option<Message> {
-    let problems = [&runs[0].text].into_iter().chain(&best.problems);
-    let messages = problems.filter_map(|it| Message::of(symptom, it));
-    let mut message = messages.min_by_key(|it| it.identity.is_none())?;
-    let mut others = runs
-        .iter()
-        .filter_map(|it| Message::of(symptom, &it.text)?.identity);
-    message.identity.take_if(|own| others.any(|it| it != *own));
-    Some(message)
 }
 
 fn aimed(sighting: &judge::Sighting, run: &judge::Run) -> Option<String> {
@@ -321,9 +320,15 @@ impl Sighting {
 
 impl Findings {
     pub(crate) fn of(campaign: &Campaign) -> Findings {
-        let all = 0..campaign.judgement.findings.len();
-        let mut findings = Findings(all.map(|at| Finding::of(at, campaign)).collect());
-        findings.number(&campaign.judgement.findings);
+        let mut findings = Findings::default();
+        for (at, judged) in campaign.judgement.findings.iter().enumerate() {
+            let mut finding = Finding::of(at, campaign);
+            finding.number = match judged.implied_by {
+                Some(main) => findings.0[main].number,
+                None => findings.number_for(&finding),
+            };
+            findings.0.push(finding);
+        }
         findings
     }
 
@@ -363,8 +368,36 @@ pub(crate) fn text_of(failure: &judge::Failure, run: &Record, results: Option<&R
         .position(|it| it.flaw == failure.flaw && it.symptoms.contains(symptom));
     match own {
         Some(at @ 1..) => states[at].text.clone(),
+        None if *symptom == Symptom::NoRecovery => {
+            let story = results.map(|it| before_outage(failure, it));
+            describe(symptom, run, results) + &story.unwrap_or_default()
+        }
         _ => describe(symptom, run, results),
     }
+}
+
+/// A store that only fails to serve gives no reason. The faults and its logs must speak for it.
+fn before_outage(failure: &judge::Failure, results: &Results) -> String {
+    let faults = results
+        .faults
+        .iter()
+        .filter(|it| failure.after.contains(&it.id));
+    let faults =
+        BTreeSet::from_iter(faults.map(|it| if it.kind.is_empty() { &*it.plan } else { &it.kind }));
+    let mut text = String::new();
+    if let Some(faults) = joined(&Vec::from_iter(faults)) {
+        text += &format!("\nThe faults before it were {}.", escaped(&faults));
+    }
+    let repeated = results.unusual_lines.iter().filter(|it| it.count > 1);
+    if let Some(line) = repeated.max_by_key(|it| it.count) {
+        text += &format!(
+            "\nThe nodes logged {} lines like this one of {}: {}",
+            line.count,
+            line.label(),
+            escaped(&line.text)
+        );
+    }
+    text
 }
 
 /// How one of its symptoms showed in a run.

@@ -1,10 +1,14 @@
-//! Tells the failures of a workload with a grammar apart by their shrunk operations, and says which
-//! operations the search should go around.
+//! Finds the causes of the failures of a workload with a grammar, and says which operations the
+//! search should go around.
+//!
+//! `Failed::has_same_cause` compares two shrunk failures. Any other failure goes with a shrunk one
+//! that looks like it, or else with the others that differ in its field.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use faultbench_checkers::dumps::PARTIAL;
+use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 
 use crate::faults::crash_states::Flaw;
@@ -16,6 +20,7 @@ use crate::verdict::Symptom;
 use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
+use crate::verdict::symptom::Harm;
 use crate::verdict::unanswered::Unanswered;
 
 /// If faults undo this many different operations, each by itself, the store simply loses writes.
@@ -38,12 +43,9 @@ pub(crate) struct Failed {
     /// It may need an interrupted operation, or the restart after a crash in another group. Only
     /// the slow search can shrink it then.
     pub needs_timing: bool,
+    harm: Harm,
     /// Its run has lost data whatever the operations were, so they say nothing about the cause.
     is_general_loss: bool,
-    /// The last name in the path of the field that differs.
-    field: Option<String>,
-    /// The operation that got no response.
-    unanswered: Option<String>,
     /// The operations that every group begins with.
     first: Vec<String>,
 }
@@ -73,6 +75,8 @@ impl Failed {
             .and_then(|it| results.shown_ns(&it.symptom));
         let findings = results.report.iter().flat_map(|it| &it.findings);
         let findings = findings.zip(&results.explanations);
+        let is_general_loss = has_general_loss(results);
+        let bookkeeping = if is_general_loss { &[][..] } else { &grammar.bookkeeping };
         let failed = |(position, symptom): (usize, &Symptom)| {
             let found = findings
                 .clone()
@@ -83,7 +87,7 @@ impl Failed {
                 .or(call.map(|it| &it.requests))
                 .cloned()
                 .unwrap_or_default();
-            let path = found.and_then(|it| it.0.details["field"].as_str());
+            let first = requests.operations.iter().take(grammar.first.len());
             Failed {
                 symptom: symptom.clone(),
                 position,
@@ -93,22 +97,9 @@ impl Failed {
                     || found
                         .zip(crash_ns)
                         .is_some_and(|(it, ns)| it.0.time > Some(ns)),
-                is_general_loss: symptom.is_difference() && has_general_loss(results),
-                field: path.and_then(|it| it.rsplit('/').next()).map(str::to_owned),
-                unanswered: match call {
-                    Some(call) => call.operation.clone(),
-                    None => requests
-                        .operations
-                        .last()
-                        .filter(|_| symptom.is_outage())
-                        .cloned(),
-                },
-                first: requests
-                    .operations
-                    .iter()
-                    .take(grammar.first.len())
-                    .cloned()
-                    .collect(),
+                harm: symptom.harm_with(bookkeeping),
+                is_general_loss: symptom.is_difference() && is_general_loss,
+                first: first.cloned().collect(),
                 requests,
             }
         };
@@ -122,57 +113,99 @@ impl Failed {
         }
     }
 
-    /// The names of its shrunk operations, without those that every group has.
-    pub fn needed(&self) -> BTreeSet<&str> {
+    /// The names of its shrunk operations, without those that every group has, and without a later
+    /// one whose response only reveals the difference.
+    pub fn needed(&self) -> impl Iterator<Item = &String> {
+        let request = self.symptom.place().map(|it| it.request);
+        let reveals = move |name: &String| request == Some(name) && self.decisive() != Some(name);
         let all = self.shrunk.iter().flat_map(|it| &it.requests.operations);
-        all.filter(|it| !self.first.contains(it))
-            .map(String::as_str)
-            .collect()
+        all.filter(move |name| !self.first.contains(name) && !reveals(name))
+    }
+
+    /// The last operation that it needs before its fault, or else the one that got no response.
+    fn decisive(&self) -> Option<&String> {
+        match &self.shrunk {
+            _ if self.is_general_loss => None,
+            Some(shrunk) => shrunk.decisive.as_ref(),
+            None if self.symptom.is_outage() => self.requests.operations.last(),
+            None => None,
+        }
+    }
+
+    fn needs_fault(&self) -> bool {
+        self.shrunk.as_ref().is_some_and(|it| it.faults > 0)
+    }
+
+    fn is_one_lost_write(&self) -> bool {
+        self.symptom.is_difference() && self.needs_fault() && self.needed().count() <= 1
+    }
+
+    /// The last name in the path of the field that differs. Other reads may show that field too.
+    fn field(&self) -> Option<&str> {
+        self.symptom.place()?.field?.rsplit('/').next()
+    }
+
+    /// Whether an operation's response differs as a whole, which says nothing of what has changed.
+    fn is_bare_response(&self) -> bool {
+        let last = self.requests.operations.last();
+        let both = self.symptom.place().zip(last);
+        both.is_some_and(|(place, last)| place.field.is_none() && place.request == last)
     }
 
     /// Whether its group has had all the operations that the other was shrunk to.
     pub fn includes(&self, other: &Failed) -> bool {
-        let has = |name: &&str| self.requests.operations.iter().any(|it| it == name);
+        let has = |name| self.requests.operations.contains(name);
         other.shrunk.is_some()
             && !other.is_general_loss
             && self.symptom.is_outage() == other.symptom.is_outage()
-            && other.needed().iter().all(has)
+            && other.needed().all(has)
     }
 
-    fn looks_like(&self, other: &Failed) -> bool {
-        match self.symptom.is_difference() && other.symptom.is_difference() {
-            true if self.is_general_loss || other.is_general_loss => {
+    /// Whether both show in the same place.
+    pub fn resembles(&self, other: &Failed) -> bool {
+        match self.symptom.place().zip(other.symptom.place()) {
+            None => self.symptom.has_same_cause(&other.symptom),
+            _ if self.is_general_loss || other.is_general_loss => {
                 self.is_general_loss == other.is_general_loss
             }
-            true => self.symptom.detail() == other.symptom.detail() && self.field == other.field,
-            false => self.symptom.has_same_cause(&other.symptom),
+            Some((own, others)) => {
+                own == others || self.field().is_some() && self.field() == other.field()
+            }
         }
-    }
-
-    /// Whether nothing but shrinking could tell them apart.
-    pub fn resembles(&self, other: &Failed) -> bool {
-        self.looks_like(other) && self.unanswered == other.unanswered
     }
 
     /// Whether shrinking it would most likely give the other's operations again.
     pub fn is_explained_by(&self, other: &Failed) -> bool {
         if self.is_general_loss || self.requests.operations.is_empty() {
-            return other.shrunk.is_some() && self.looks_like(other);
+            return other.shrunk.is_some() && self.resembles(other);
         }
-        self.looks_like(other) && self.includes(other)
-            || self.needs_timing && self.includes(other) && !other.needed().is_empty()
+        (self.resembles(other) || self.needs_timing && other.needed().next().is_some())
+            && self.includes(other)
     }
 
-    /// The position of the shrunk failure that most likely has its cause.
-    fn closest_in(&self, shrunk: &[&Failed]) -> Option<usize> {
-        let has_its_symptom =
-            |it: &Failed| self.symptom == it.symptom && self.is_general_loss == it.is_general_loss;
-        let first = |fits: &dyn Fn(&Failed) -> bool| shrunk.iter().position(|it| fits(it));
-        first(&|it| std::ptr::eq(it, self))
-            .or_else(|| first(&|it| self.is_explained_by(it) && self.looks_like(it)))
-            .or_else(|| first(&|it| self.includes(it) && has_its_symptom(it)))
-            .or_else(|| first(&|it| self.resembles(it)))
-            .or_else(|| first(&has_its_symptom))
+    /// Two shrunk failures have one cause if they need the same operations, or if the same last
+    /// operation spoils the same field. Many operations update one field of bookkeeping, so there
+    /// it is also enough that only the last one differs.
+    fn has_same_cause(&self, other: &Failed) -> bool {
+        let [own, others] = [self, other].map(|it| BTreeSet::from_iter(it.needed()));
+        let has_same_operations = own == others && !own.is_empty();
+        let has_same_last = self.decisive() == other.decisive();
+        let is_outage = self.symptom.is_outage();
+        if self.is_general_loss || other.is_general_loss || is_outage && self.needs_fault() {
+            return self.resembles(other);
+        }
+        if is_outage || other.symptom.is_outage() {
+            return is_outage == other.symptom.is_outage()
+                && (has_same_operations || has_same_last && self.resembles(other));
+        }
+        if self.is_bare_response() || other.is_bare_response() {
+            return has_same_last;
+        }
+        let is_last = |name: &&String| [self.decisive(), other.decisive()].contains(&Some(*name));
+        let is_bookkeeping = self.harm == Harm::Bookkeeping;
+        let is_alike = has_same_last || is_bookkeeping && (&own ^ &others).iter().all(is_last);
+        is_bookkeeping == (other.harm == Harm::Bookkeeping)
+            && (has_same_operations || is_alike && self.field() == other.field())
     }
 
     /// Whether shrinking has shown that a failure which counts needs the one fault that is left.
@@ -184,52 +217,45 @@ impl Failed {
             && sighting.failure.after.len() == 1
             && !sighting.is_explained
     }
-
-    fn decisive(&self) -> Option<&String> {
-        self.shrunk
-            .as_ref()
-            .map_or(&self.unanswered, |it| &it.decisive)
-            .as_ref()
-            .filter(|_| !self.is_general_loss)
-    }
-
-    fn needs_fault(&self) -> bool {
-        self.shrunk.as_ref().is_some_and(|it| it.faults > 0)
-    }
-
-    fn is_one_lost_write(&self) -> bool {
-        let all = self.shrunk.iter().flat_map(|it| &it.requests.operations);
-        self.symptom.is_difference()
-            && self.needs_fault()
-            && all.filter(|it| !self.first.contains(it)).count() <= 1
-    }
-
-    /// For two that were shrunk. Other operations can often prepare the same bug.
-    fn is_same_bug(&self, other: &Failed) -> bool {
-        if self.is_general_loss || other.is_general_loss {
-            return self.looks_like(other);
-        }
-        let is_of_recovery = self.symptom.is_outage() && self.needs_fault();
-        self.symptom.is_outage() == other.symptom.is_outage()
-            && self.needed() == other.needed()
-            && !self.needed().is_empty()
-            && !is_of_recovery
-            || self.looks_like(other) && (self.decisive() == other.decisive() || is_of_recovery)
-    }
 }
 
-/// Gives the same number to the shrunk failures that have one cause.
-fn numbers(shrunk: &[&Failed]) -> Vec<usize> {
-    let lost = shrunk.iter().filter(|it| it.is_one_lost_write());
-    let loses_writes = BTreeSet::from_iter(lost.map(|it| it.needed())).len() >= LOST_OPERATIONS_MIN;
-    let mut numbers = Vec::new();
-    for (at, own) in shrunk.iter().enumerate() {
-        let same = shrunk[..at].iter().position(|it| {
-            own.is_same_bug(it) || loses_writes && own.is_one_lost_write() && it.is_one_lost_write()
+/// For each failure, the position of the one that stands for its cause. An outage has none until
+/// one like it is shrunk.
+fn causes(all: &[&Failed]) -> Vec<Option<usize>> {
+    let mut shrunk = Vec::from_iter((0..all.len()).filter(|at| all[*at].shrunk.is_some()));
+    // A bare response fits several causes, and must not join them.
+    sort_few(&mut shrunk, |at| {
+        let failed = all[*at];
+        let size = failed.needed().count();
+        (
+            failed.is_bare_response(),
+            failed.harm,
+            size,
+            &failed.symptom,
+        )
+    });
+    let lost = all.iter().filter(|it| it.is_one_lost_write());
+    let lost = BTreeSet::from_iter(lost.map(|it| it.needed().next()));
+    let is_any_write = |it: &Failed| lost.len() >= LOST_OPERATIONS_MIN && it.is_one_lost_write();
+    let mut causes = vec![None; all.len()];
+    for (done, &at) in shrunk.iter().enumerate() {
+        let same = shrunk[..done].iter().find(|&&other| {
+            all[at].has_same_cause(all[other]) || is_any_write(all[at]) && is_any_write(all[other])
         });
-        numbers.push(same.map_or(at, |it| numbers[it]));
+        causes[at] = same.map_or(Some(at), |other| causes[*other]);
     }
-    numbers
+    let mut by_field = BTreeMap::new();
+    for (at, own) in all.iter().enumerate().filter(|it| it.1.shrunk.is_none()) {
+        let alike = shrunk.iter().filter(|other| own.resembles(all[**other]));
+        if let Some(closest) = alike.min_by_key(|other| !own.includes(all[**other])) {
+            causes[at] = causes[*closest];
+        } else if own.symptom.is_difference() {
+            let place = (own.field(), own.harm == Harm::Bookkeeping);
+            let field = if own.is_general_loss { None } else { Some(place) };
+            causes[at] = Some(*by_field.entry(field).or_insert(at));
+        }
+    }
+    causes
 }
 
 impl Campaign {
@@ -239,19 +265,19 @@ impl Campaign {
             .iter_mut()
             .flat_map(|it| &mut it.of_grammar)
             .for_each(Failed::refresh);
-        let all = self.accounts.iter().flat_map(|it| &it.of_grammar);
-        let shrunk = Vec::from_iter(all.filter(|it| it.shrunk.is_some()));
-        let numbers = numbers(&shrunk);
-        let bug = |own: &Failed| {
-            let at = own.closest_in(&shrunk)?;
+        let all = Vec::from_iter(self.accounts.iter().flat_map(|it| &it.of_grammar));
+        let mut causes = causes(&all).into_iter();
+        let bug = |(own, cause): (&Failed, Option<usize>)| {
             Some(Bug {
                 symptom: own.symptom.clone(),
-                number: numbers[at],
+                number: cause?,
+                harm: all[cause?].harm,
                 shrunk_lines: own.shrunk.as_ref().map(|it| it.requests.lines.len()),
             })
         };
         for (run, account) in self.evidence.iter_mut().zip(&self.accounts) {
-            run.bugs = account.of_grammar.iter().filter_map(bug).collect();
+            let own = account.of_grammar.iter().zip(&mut causes);
+            run.bugs = own.filter_map(bug).collect();
         }
     }
 
@@ -295,82 +321,4 @@ impl Campaign {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn shrunk(subject: &str, operations: &str) -> Failed {
-        let operations = Vec::from_iter(operations.split(' ').map(str::to_owned));
-        let decisive = operations.last().cloned();
-        let requests = Requests {
-            operations,
-            ..Requests::default()
-        };
-        Failed {
-            symptom: Symptom::anomaly("changed-dump", Some(subject)),
-            position: 0,
-            needs_timing: false,
-            is_general_loss: false,
-            dir: None,
-            requests: requests.clone(),
-            shrunk: Some(Summary {
-                requests,
-                decisive,
-                faults: 1,
-                ..Summary::default()
-            }),
-            field: None,
-            unanswered: None,
-            first: Vec::new(),
-        }
-    }
-
-    fn numbered(all: &[(&str, &str)]) -> Vec<usize> {
-        let all = Vec::from_iter(all.iter().map(|it| shrunk(it.0, it.1)));
-        numbers(&Vec::from_iter(&all))
-    }
-
-    #[test]
-    fn operations_say_more_than_symptoms() {
-        let all = [
-            ("GET", "PUT TAG"),
-            ("LIST", "PUT TAG"),
-            ("GET", "PUT LOCK"),
-            ("GET", "ADD TAG"),
-        ];
-        assert_eq!(numbered(&all), [0, 0, 2, 0]);
-        let known = shrunk("GET", "PUT TAG");
-        assert!(shrunk("GET", "PUT LOCK TAG").is_explained_by(&known));
-        assert!(!shrunk("GET", "PUT LOCK").is_explained_by(&known));
-    }
-
-    #[test]
-    fn a_general_loss_is_shrunk_once_and_hides_no_other_bug() {
-        let [one, other] = [shrunk("GET", "PUT"), shrunk("LIST", "TAG")].map(|it| Failed {
-            is_general_loss: true,
-            ..it
-        });
-        let own = shrunk("GET", "PUT");
-        assert_eq!(numbers(&[&one, &own, &other]), [0, 1, 0]);
-        assert!(other.is_explained_by(&one) && !own.is_explained_by(&one));
-        assert_eq!(one.decisive(), None);
-    }
-
-    #[test]
-    fn common_operations_alone_do_not_make_one_finding() {
-        let own = Failed {
-            shrunk: None,
-            needs_timing: true,
-            ..shrunk("LIST", "COPY MOVE")
-        };
-        let (copy, other) = (shrunk("GET", "COPY"), shrunk("LIST", "MOVE"));
-        assert_eq!(own.closest_in(&[&copy]), None);
-        assert_eq!(own.closest_in(&[&copy, &other]), Some(1));
-    }
-
-    #[test]
-    fn a_loss_of_any_write_is_one_bug() {
-        let all = [("a", "A"), ("b", "B"), ("c", "C"), ("e", "A E"), ("d", "D")];
-        assert_eq!(numbered(&all[..4]), [0, 1, 2, 3]);
-        assert_eq!(numbered(&all), [0, 0, 0, 3, 0]);
-    }
-}
+mod tests;

@@ -143,11 +143,16 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
         let is_its = |it: &&Bug| it.symptom == finding.symptom && team.may_be_accused_of(it);
         assert!(shown.iter().any(is_its), "a false accusation: {report}");
     }
+    let mut entries = std::collections::BTreeSet::new();
     for group in campaign.findings.groups() {
         assert!(
             group.main.counts() || !group.all().any(|it| it.counts()),
             "a hidden finding: {report}"
         );
+        // Without a grammar, nothing tells apart two failures that have one entry.
+        for entry in group.known_entries() {
+            assert!(entries.insert(entry), "one cause twice: {report}");
+        }
     }
     if campaign.judgement.unconfirmed().next().is_some() {
         assert!(

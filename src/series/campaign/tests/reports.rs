@@ -1,7 +1,7 @@
 //! What the report makes of a campaign's findings.
 
 use super::{Night, expect, loss, search};
-use crate::report::campaign::{ci, page, text};
+use crate::report::campaign::{ci, finding::as_known, page, text};
 use crate::series::campaign::Campaign;
 use crate::series::known::Known;
 use crate::series::tests::model::{Bug, known};
@@ -57,17 +57,14 @@ fn one_panic_is_one_finding_and_its_entries_match_no_other() {
         &[
             "and 1 more finding",
             &format!(": \"{PANIC}\""),
-            &format!("^{PANIC}$"),
+            "^panic page is missing$",
         ],
     );
     assert!(!page(&campaign).contains("<7>"));
 
     let groups = campaign.findings.groups();
-    let entries = groups
-        .iter()
-        .find(|it| !it.others.is_empty())
-        .unwrap()
-        .as_known();
+    let group = groups.iter().find(|it| !it.others.is_empty()).unwrap();
+    let entries = as_known(&campaign, group);
     campaign.known = Known::parse(&entries.replace("why = \"\"", "why = 'x'")).unwrap();
     campaign.judge();
     let counting = campaign.findings.0.iter().filter(|it| it.counts());
@@ -103,7 +100,7 @@ fn an_expected_failure_never_hides_one_that_counts() {
         "also Crash after a power cut (not promised",
     ];
     expect(&campaign, Exit::Liveness, &texts);
-    assert!(!campaign.findings.groups()[0].as_known().contains("power"));
+    assert!(!as_known(&campaign, &campaign.findings.groups()[0]).contains("power"));
     assert!(
         ci::junit(&campaign)
             .unwrap()
@@ -118,6 +115,46 @@ fn losses_after_two_faults_stay_two_findings() {
         &[loss(&["clock"]), loss(&["power"])],
     );
     assert_eq!(causes(&campaign), [["clock"], ["power"]]);
+}
+
+#[test]
+fn the_terminal_has_a_few_lines_of_a_finding_and_the_page_has_the_rest() {
+    let campaign = crashing(&[], &[("clock", PANIC)]);
+    let report = text(&campaign, "".as_ref());
+    let finding = report.split("\n\n").nth(1).unwrap();
+    assert!(finding.starts_with("Finding 1: Crash"), "{report}");
+    assert_eq!(finding.lines().count(), 4, "{report}");
+    for rest in ["[[known]]", "without this fault"] {
+        assert!(
+            !report.contains(rest) && page(&campaign).contains(rest),
+            "{rest}"
+        );
+    }
+    assert!(!report.contains("needs at least 2 nodes"), "{report}");
+}
+
+#[test]
+fn an_outage_without_a_reason_is_told_with_all_its_faults_and_the_repeated_warning() {
+    let outage = Bug {
+        symptom: Symptom::NoRecovery,
+        ..loss(&["kill", "partition"])
+    };
+    let mut night = Night::new(3, &[]);
+    search(&mut night, &[outage]);
+    for note in night.journal.iter_mut().flat_map(|it| &mut it.campaign) {
+        if let Some(results) = note.get_mut("results").filter(|it| it.is_object()) {
+            results["unusual_lines"] = serde_json::json!([{
+                "time_ns": 0, "node": "n2", "file": "stderr.log", "line": 1,
+                "text": "no quorum", "count": 37,
+            }]);
+        }
+    }
+    let texts = [
+        "and other faults",
+        "The faults before it were ",
+        "The nodes logged 37 lines like this one of n2: no quorum",
+    ];
+    expect(&night.merge_as_ended(), Exit::Liveness, &texts);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Findings, and the table that points to them.
 
 use super::*;
+use crate::verdict::symptom::Harm;
 
 #[test]
 fn a_finding_has_one_symptom_and_one_cause() {
@@ -136,6 +137,7 @@ fn differences_are_one_finding_until_shrinking_tells_them_apart() {
     let bug = |name, number| Bug {
         symptom: symptom(name),
         number,
+        harm: Harm::WrongData,
         shrunk_lines: Some(number),
     };
     all[0].bugs = vec![bug("changed-dump", 1), bug("differs-from-reference", 2)];
@@ -156,6 +158,7 @@ fn a_shrunk_failure_keeps_its_cause_and_explains_only_its_own_bug() {
         run.bugs.push(Bug {
             symptom: symptom("changed-dump"),
             number,
+            harm: Harm::WrongData,
             shrunk_lines,
         });
     }
@@ -163,4 +166,24 @@ fn a_shrunk_failure_keeps_its_cause_and_explains_only_its_own_bug() {
     sightings.sort_by_key(|it| it.run);
     let causes = Vec::from_iter(sightings.iter().map(|it| it.word().unwrap_or("none")));
     assert_eq!(causes, ["none", "partition", "partition", "kill"]);
+}
+
+#[test]
+fn bookkeeping_comes_after_lost_data_and_a_crash() {
+    let mut all = runs(&["kill !changed-dump", "kill !crash:a", "kill !changed-dump"]);
+    for (number, harm, shrunk_lines) in
+        [(0, Harm::Bookkeeping, Some(1)), (2, Harm::WrongData, None)]
+    {
+        all[number].bugs.push(Bug {
+            symptom: symptom("changed-dump"),
+            number,
+            harm,
+            shrunk_lines,
+        });
+    }
+    let findings = judge(&all, &promising(&[])).findings;
+    assert_eq!(
+        Vec::from_iter(findings.iter().map(|it| it.best().run)),
+        [2, 1, 0]
+    );
 }

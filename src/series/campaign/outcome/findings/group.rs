@@ -1,10 +1,11 @@
-//! Joins the findings in which the store has failed with the same error after different faults.
+//! Makes one finding of the failures that have one cause.
 //!
 //! Only reports do so. Each fault keeps its own reruns, its own effect on the exit code and its own
 //! place in the saved state.
 
+use std::collections::BTreeSet;
+
 use super::{Finding, Findings};
-use crate::series::judge;
 use crate::verdict::Exit;
 
 /// What a report shows as one finding.
@@ -22,64 +23,45 @@ impl<'a> Group<'a> {
 
     /// The entries that would make it a known finding. An entry needs all of its faults in one run,
     /// so each fault gets its own.
-    pub fn as_known(&self) -> String {
-        let mut entries = Vec::new();
-        for finding in self
-            .all()
-            .filter(|it| it.exit != Exit::Valid || self.main.exit == Exit::Valid)
-        {
-            let entry = finding.as_known().join("\n");
-            entries.extend((!entries.contains(&entry)).then_some(entry));
-        }
-        entries.join("\n")
+    pub fn known_entries(&self) -> BTreeSet<String> {
+        let all = self.all().filter(|it| it.known.is_none());
+        let needed = all.filter(|it| it.exit != Exit::Valid || self.main.exit == Exit::Valid);
+        needed.map(|it| it.as_known().join("\n")).collect()
     }
 }
 
 impl Finding {
-    /// An anomaly has no message, and the same one can have any number of causes.
-    fn has_same_cause(&self, other: &Finding) -> bool {
+    /// The best evidence that both have decides: their shrunk operations, the flaws of their crash
+    /// states, the store's own error, and lastly the symptom with its fault. `None` if nothing
+    /// says that they have one cause, or two.
+    fn has_same_cause(&self, other: &Finding) -> Option<bool> {
         if let Some((own, others)) = self.bug.zip(other.bug) {
-            return own == others;
+            return Some(own == others);
         }
-        let [own, others] = [self, other].map(|it| it.message.as_ref()?.identity.as_ref());
-        own.is_some()
-            && own == others
-            && self
-                .flaw
-                .as_ref()
-                .zip(other.flaw.as_ref())
-                .is_none_or(|(a, b)| a == b)
-            && self.known == other.known
+        let flaws = self.flaw.as_ref().zip(other.flaw.as_ref());
+        if flaws.is_some_and(|(own, others)| own != others) || self.known != other.known {
+            return Some(false);
+        }
+        let has_same_error = self.error.is_some() && self.error == other.error;
+        let is_blamed_alike = self.symptom == other.symptom && self.cause == other.cause;
+        if has_same_error || is_blamed_alike { Some(true) } else { None }
     }
 }
 
 impl Findings {
-    pub(super) fn number(&mut self, judged: &[judge::Finding]) {
-        let mut groups: Vec<Vec<usize>> = Vec::new();
-        for (at, judged) in judged.iter().enumerate() {
-            let fits = |group: &Vec<usize>| {
-                group
-                    .iter()
-                    .all(|it| self.0[*it].has_same_cause(&self.0[at]))
-            };
-            self.0[at].number = match (judged.implied_by, groups.iter().position(fits)) {
-                (Some(main), _) => self.0[main].number,
-                (None, Some(group)) => {
-                    groups[group].push(at);
-                    group + 1
-                }
-                (None, None) => {
-                    groups.push(vec![at]);
-                    groups.len()
-                }
-            };
-        }
+    /// The number of the finding that has its cause, or else a new one.
+    pub(super) fn number_for(&self, new: &Finding) -> usize {
+        let groups = self.groups();
+        let same = groups
+            .iter()
+            .find(|group| group.all().filter_map(|it| it.has_same_cause(new)).min() == Some(true));
+        same.map_or(groups.len() + 1, |it| it.number)
     }
 
     pub(crate) fn groups(&self) -> Vec<Group<'_>> {
         let mut groups: Vec<Group<'_>> = Vec::new();
         for finding in self.distinct() {
-            match groups.iter_mut().find(|it| it.number == finding.number) {
+            match groups.get_mut(finding.number - 1) {
                 Some(group) => group.others.push(finding),
                 None => groups.push(Group {
                     number: finding.number,

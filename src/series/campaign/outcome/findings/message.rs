@@ -10,7 +10,7 @@ use crate::targets::library::NOT_OPENED;
 use crate::text::pattern;
 use crate::verdict::Symptom;
 use crate::verdict::logs::assertion::Reason;
-use crate::verdict::logs::failure::{is_error, is_exception, is_failure, is_fatal};
+use crate::verdict::logs::failure::{is_exception, is_failure, is_fatal};
 use crate::verdict::logs::traces::{PYTHON_FRAME, is_frame};
 use crate::verdict::symptom::stored::{has_ended_itself, tells_of_exit};
 
@@ -23,86 +23,67 @@ pub(super) struct Message {
     pub text: String,
     /// The node has logged an error and ended itself, without a panic or an exception.
     pub is_of_a_stop: bool,
-    /// What another failure must share to have the same cause; `None` if the message says too
-    /// little about that.
+    /// What another failure must share to have the same cause. A timeout has none, and neither
+    /// has the last line of a node that hangs.
     pub identity: Option<BTreeSet<String>>,
 }
 
 impl Message {
     pub fn of(symptom: &Symptom, problem: &str) -> Option<Message> {
-        let detail = match symptom {
-            // This symptom has no reason, but a library may have said why it does not open.
-            Symptom::NoRecovery => {
-                pattern::message(problem[problem.find(NOT_OPENED)?..].lines().next()?)
-            }
-            _ => symptom
-                .detail()
-                .filter(|_| symptom.is_of_liveness())?
-                .to_owned(),
+        // A library says why it does not open, even if the symptom has no reason.
+        let refusal = problem.find(NOT_OPENED).map(|at| &problem[at..]);
+        let reason = match symptom {
+            Symptom::NoRecovery => pattern::message(refusal?.lines().next()?),
+            Symptom::Anomaly { .. } => return None,
+            _ => symptom.detail()?.to_owned(),
         };
-        let reason = Reason::parse(&detail).words;
-        let log = Vec::from_iter(
-            problem
-                .split(QUOTE)
-                .skip(1)
-                .flat_map(|it| it.lines().next()),
-        );
-        let find = |line| split_at_message(line, reason).map(|parts| (line, parts));
-        let logged = log.iter().copied().find_map(find);
-        let (line, (before, rest)) = logged.or_else(|| problem.lines().find_map(find))?;
-        let words = if before.ends_with('"') { rest.split('"').next()? } else { rest };
-        let bracket = if before.ends_with('[') { "[" } else { "" };
-        let is_of_a_bug = |it: &str| is_failure(it) || is_exception(it) || site(it).is_some();
-        // A timeout or a refused connection is not the store's message, and the last line of a
-        // node that hangs may be any.
-        let is_an_error = match logged {
-            Some(_) => {
-                tells_of_exit(problem) || is_of_a_bug(line) || is_error(line) || is_fatal(line)
-            }
-            None => matches!(symptom, Symptom::Error { .. }) || reason.starts_with(NOT_OPENED),
-        };
+        let log = problem.split(QUOTE).skip(1);
+        let log = Vec::from_iter(log.flat_map(|it| it.lines().next()));
+        let has_bug = log.iter().any(|it| is_failure(it) || is_exception(it));
+        let mut identity = BTreeSet::from_iter(log.iter().filter_map(|it| site(it)));
+        let is_of_a_stop = matches!(symptom, Symptom::Crash { .. })
+            && has_ended_itself(problem, log.iter().any(|it| is_fatal(it)))
+            && !has_bug
+            && identity.is_empty();
+        let is_vague = identity.is_empty() && reason.split(' ').count() < SPECIFIC_WORDS_MIN;
+        let context = log.iter().filter(|it| is_vague || is_exception(it));
+        // Without its quotes, a structured line keeps all its fields.
+        identity.extend(context.map(|it| pattern::message(&it.replace('"', " "))));
+        identity.insert(reason.clone());
+        let is_an_error = matches!(symptom, Symptom::Error { .. })
+            || refusal.is_some()
+            || has_bug
+            || tells_of_exit(problem);
+        let words = Reason::parse(&reason).words;
         Some(Message {
-            text: format!("{bracket}{}", pattern::without_paths(words.trim_end())),
-            is_of_a_stop: matches!(symptom, Symptom::Crash { .. })
-                && has_ended_itself(problem, is_fatal(line))
-                && !log.iter().copied().any(is_of_a_bug),
-            identity: is_an_error.then(|| identity(&detail, rest, &log)),
+            text: pattern::without_paths(as_logged(words, problem).unwrap_or(words)),
+            is_of_a_stop,
+            identity: if is_an_error { Some(identity) } else { None },
         })
     }
 }
 
-/// Before the message, a line may have a timestamp, a level's letter, other fields, or words of
-/// faultbench.
-fn split_at_message<'a>(line: &'a str, reason: &str) -> Option<(&'a str, &'a str)> {
-    let first = reason.split(' ').find(|it| it.len() > 1)?;
-    let mut splits = line.match_indices(first).map(|(at, _)| line.split_at(at));
-    let is_reason = |text: &str| pattern::message(text) == reason;
-    let exact = splits
-        .clone()
-        .find(|(before, rest)| match before.ends_with('"') {
-            true => rest.split('"').next().is_some_and(is_reason),
-            false => is_reason(rest),
-        });
-    exact.or_else(|| splits.next().filter(|_| is_reason(line)))
+/// Before these words, a line may have a timestamp, a level's letter or other fields.
+fn as_logged<'a>(words: &str, problem: &'a str) -> Option<&'a str> {
+    let first = words.split(' ').find(|it| it.len() > 1)?;
+    let wanted = &words[words.find(first)?..];
+    let until = |ends: &'static [char]| {
+        let starts = problem.match_indices(first);
+        let starts = starts.map(|(at, _)| problem[..at].trim_end_matches('[').len());
+        let mut texts = starts.filter_map(|at| problem[at..].split(ends).next());
+        texts.find(|text| pattern::message(text).starts_with(wanted))
+    };
+    until(&['"', '\n']).or_else(|| until(&['\n']))
 }
 
 /// The place in the source that a line of a stack trace names.
-fn site(line: &str) -> Option<&str> {
+fn site(line: &str) -> Option<String> {
     let is_of_go = line.starts_with('\t') && line.contains(".go:");
-    let is_site = is_frame(line) || line.starts_with(PYTHON_FRAME) || is_of_go;
-    let in_rust = line.split_once("panicked at ").map(|(_, it)| it);
-    // A directory may have the name of the run in it.
-    in_rust.or_else(|| line.rsplit('/').next().filter(|_| is_site))
-}
-
-/// `rest` is the message with the fields that follow it in a structured line.
-fn identity(reason: &str, rest: &str, log: &[&str]) -> BTreeSet<String> {
-    let mut all = BTreeSet::from_iter(log.iter().filter_map(|it| site(it)).map(str::to_owned));
-    let is_vague = all.is_empty() && reason.split(' ').count() < SPECIFIC_WORDS_MIN;
-    let context = log.iter().filter(|it| is_vague || is_exception(it));
-    all.extend(context.chain([&rest]).map(|it| pattern::message(it)));
-    all.insert(reason.to_owned());
-    all
+    if is_frame(line) || line.starts_with(PYTHON_FRAME) || is_of_go {
+        // A directory may have the name of the run in it.
+        return line.rsplit('/').next().map(str::to_owned);
+    }
+    Some(line.split_once("panicked at ")?.1.to_owned())
 }
 
 #[cfg(test)]

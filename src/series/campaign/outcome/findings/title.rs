@@ -1,46 +1,68 @@
 //! Names a finding in plain words: what went wrong, and after which fault.
 
+use std::collections::BTreeSet;
+
 use super::message::Message;
 use crate::faults::crash_states::Flaw;
+use crate::series::campaign::Campaign;
 use crate::series::campaign::cases::classes::known::OCCASIONS;
 use crate::series::campaign::outcome::operations::Failed;
+use crate::series::judge::Sighting;
 use crate::text::clip::{clipped, escaped};
 use crate::text::names::joined;
 use crate::verdict::logs::assertion::Reason;
+use crate::verdict::symptom::Harm;
 use crate::verdict::{Symptom, glossary};
 
 const QUOTE_CHARS_MAX: usize = 120;
 
-/// Such as "Lost write after a kill". `name` is the checker's own for an anomaly.
-pub(super) fn short(
+/// Such as "Lost write". `name` is the checker's own for an anomaly.
+pub(super) fn what(
     symptom: &Symptom,
+    harm: Harm,
     name: Option<&str>,
     is_a_stop: bool,
-    cause: Option<&str>,
+    has_cause: bool,
 ) -> String {
-    let what = match symptom {
+    escaped(match symptom {
+        _ if harm == Harm::Bookkeeping => "Wrong bookkeeping",
+        _ if harm == Harm::WrongData && symptom.is_difference() => "Lost or wrong data",
         Symptom::Anomaly { name: anomaly, .. } => {
             let usual = glossary::anomaly(anomaly).map(|it| it.title);
             name.or(usual).unwrap_or(anomaly)
         }
         Symptom::Crash { .. } if is_a_stop => "Exit with an error",
         Symptom::Crash { .. } => "Crash",
-        Symptom::NoStart { .. } if cause.is_some() => "Failed recovery",
+        Symptom::NoStart { .. } if has_cause => "Failed recovery",
         Symptom::NoStart { .. } => "Failed start",
         Symptom::NoRecovery => "No recovery",
         Symptom::MalformedReply => "Malformed response",
         Symptom::RequirementMissed => "Missed requirement",
         Symptom::Error { .. } => "Failed operation",
         Symptom::Other => "Violation",
+    })
+}
+
+/// Such as "after a kill".
+pub(super) fn occasion(sighting: &Sighting, campaign: &Campaign) -> String {
+    let Some(word) = sighting.word() else {
+        return "without faults".to_owned();
     };
-    let occasion = |word| match OCCASIONS.iter().find(|(own, _)| *own == word) {
+    let mut text = match OCCASIONS.iter().find(|(own, _)| *own == word) {
         Some((_, occasion)) => (*occasion).to_owned(),
-        None => format!("under the fault {word}"),
+        None => escaped(&format!("under the fault {word}")),
     };
-    escaped(&format!(
-        "{what} {}",
-        cause.map_or("without faults".to_owned(), occasion)
-    ))
+    // Nothing in such an outage points to one fault, and it may well need the others too.
+    let suspects = campaign.evidence[sighting.run].suspects(&sighting.failure);
+    if sighting.failure.symptom == Some(Symptom::NoRecovery)
+        && suspects.iter().any(|it| it.word != word)
+    {
+        text += " and other faults";
+    }
+    if let Some(setting) = &campaign.tolerance.0[sighting.class()].setting {
+        text += &format!(" with {setting}");
+    }
+    text
 }
 
 /// What follows the short title: the flaw, and the store's error or the assertion.
@@ -58,8 +80,9 @@ pub(super) fn details(symptom: &Symptom, flaw: Option<&Flaw>, message: Option<&M
 
 /// The end of the title, if the operations of a grammar were shrunk.
 pub(super) fn operations(failed: Option<&Failed>) -> String {
-    let names = failed.and_then(|it| joined(&Vec::from_iter(it.needed())));
-    names.map_or(String::new(), |it| {
+    let needed = failed.into_iter().flat_map(Failed::needed);
+    let names = BTreeSet::from_iter(needed.map(String::as_str));
+    joined(&Vec::from_iter(names)).map_or(String::new(), |it| {
         format!(", with {}", clipped(&it, QUOTE_CHARS_MAX))
     })
 }
