@@ -14,6 +14,7 @@ mod ruling;
 mod run;
 mod table;
 
+use super::known::Tally;
 use crate::verdict::Exit;
 pub use conditions::Conditions;
 pub(crate) use conditions::{ON_LEADER, TIMES, fault_and_times};
@@ -22,8 +23,7 @@ pub use minimum::Minimum;
 pub(crate) use policy::{Class, EarlierFinding, Guard, Policy};
 pub(crate) use replays::Recall;
 pub use replays::Status;
-pub(crate) use replays::Tally;
-use reruns::Reruns;
+use reruns::Contrasts;
 pub(crate) use ruling::{Gap, Need, Odds, Sighting, Standing};
 pub(crate) use run::{Bug, Contrast, Facts, Failure, Fault, Lack, Purpose, Reach, Removal, Run};
 pub use table::Answer;
@@ -51,7 +51,7 @@ pub(crate) struct Judgement {
 }
 
 pub(crate) fn judge(runs: &[Run], policy: &Policy<'_>) -> Judgement {
-    let reruns = Reruns::among(runs, policy);
+    let reruns = Contrasts::among(runs, policy);
     let sightings = excuses::weigh(runs, &reruns, policy);
     let mut findings = findings::group(runs, &sightings);
     let confirmations = reruns.confirm(&mut findings);

@@ -101,6 +101,20 @@ fn a_disk_is_good_only_without_any_fault() {
 }
 
 #[test]
+fn the_earlier_parts_of_shrinking_keep_their_paths() {
+    use faultbench::gate::regression::{MISSED_MAX, REPEATS_MAX, Rate};
+    use faultbench::series::shrink::odds::{ERROR, OFTEN, Odds, SELDOM};
+    use faultbench::series::shrink::reruns::{Reproduction, Reruns, StopReason, Wanted, Watch};
+    use faultbench::series::shrink::{Trial, reliable::Variation, search::Goal};
+
+    let _ = (Rate::measure, <Reruns as Trial>::still_fails);
+    let mut odds = Odds::default();
+    assert_eq!((odds.answer(), odds.runs_left()), (None, 4));
+    odds.note(false);
+    assert_eq!(odds.answer(), Some(false));
+}
+
+#[test]
 fn reruns_with_settings_reproduce_a_violation() {
     let spec = faultbench::series::spec::RunSpec {
         workload: Some("unique-ids".into()),

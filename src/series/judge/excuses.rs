@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use faultbench_checkers::history::sorting::sort_few;
 
 use super::policy::Policy;
-use super::reruns::{PASSES_MIN, Reruns, TRIES_MAX};
+use super::reruns::{Contrasts, PASSES_MIN, TRIES_MAX};
 use super::ruling::{Sighting, Standing};
 use super::run::{Bug, Failure, Fault, Lack, Reach, Removal, Run};
 use crate::faults::effects::Milder;
@@ -23,7 +23,7 @@ const PASSES_WITH_CUT_MIN: usize = 2;
 struct Scales<'a> {
     runs: &'a [Run],
     policy: &'a Policy<'a>,
-    reruns: &'a Reruns<'a>,
+    reruns: &'a Contrasts<'a>,
 }
 
 /// What a failure is taken for, if its contrast runs do not show it.
@@ -37,7 +37,7 @@ struct Claim<'a> {
 }
 
 /// Every failure, in the order of the runs' keys.
-pub(super) fn weigh(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>) -> Vec<Sighting> {
+pub(super) fn weigh(runs: &[Run], reruns: &Contrasts<'_>, policy: &Policy<'_>) -> Vec<Sighting> {
     let mut order = Vec::from_iter(0..runs.len());
     sort_few(&mut order, |at| &runs[*at].key);
     let scales = Scales {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Judgement;
 use super::policy::Policy;
 use super::replays::Status;
-use super::reruns::Reruns;
+use super::reruns::Contrasts;
 use super::ruling::{Gap, Need, Sighting, Standing};
 use super::run::{Fault, Lack, Purpose, Reach, Run};
 use super::table::Answer;
@@ -16,7 +16,7 @@ const UNREAD_RERUNS_MAX: usize = 8;
 
 pub(super) fn demand(
     runs: &[Run],
-    reruns: &Reruns<'_>,
+    reruns: &Contrasts<'_>,
     policy: &Policy<'_>,
     judgement: &mut Judgement,
 ) {
@@ -84,7 +84,12 @@ fn has_tested(run: &Run, word: &str, policy: &Policy<'_>) -> bool {
 
 /// A known crash at every restart would hide all that the store loses in it. So the data must have
 /// been read after the same faults: in a gate in a run of the same plan, in a search in any run.
-fn demand_reads(runs: &[Run], reruns: &Reruns<'_>, policy: &Policy<'_>, judgement: &mut Judgement) {
+fn demand_reads(
+    runs: &[Run],
+    reruns: &Contrasts<'_>,
+    policy: &Policy<'_>,
+    judgement: &mut Judgement,
+) {
     let is_unread = |it: &&Sighting| {
         let run = &runs[it.run];
         let is_like = |other: &Run| match policy.is_search {

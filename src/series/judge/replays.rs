@@ -8,7 +8,7 @@ use super::findings::Finding;
 use super::policy::{EarlierFinding, Policy};
 use super::ruling::Sighting;
 use super::run::{Fault, Purpose, Reach, Run};
-use crate::series::known::Entry;
+use crate::series::known::{Entry, Tally};
 use crate::verdict::Exit;
 
 /// A finding is gone if this many replays pass.
@@ -78,15 +78,7 @@ pub(super) fn recall(runs: &[Run], findings: &[Finding], policy: &Policy<'_>) ->
     policy.earlier.iter().enumerate().map(recall).collect()
 }
 
-/// What has become of a known finding.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Tally {
-    /// The runs that had its faults and a verdict, and those of them that showed it.
-    pub runs: usize,
-    pub shown: usize,
-    pub is_gone: bool,
-}
-
+/// What has become of each known finding, in the runs that had its faults and a verdict.
 pub(super) fn tallies(
     runs: &[Run],
     sightings: &[Sighting],
@@ -113,6 +105,7 @@ pub(super) fn tallies(
                 .count(),
             shown: shown.len(),
             is_gone: shown.is_empty() && are_gone == Some(true),
+            ..Tally::of(entry)
         }
     };
     policy.known.iter().map(tally).collect()

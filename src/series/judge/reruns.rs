@@ -22,7 +22,7 @@ use crate::verdict::Symptom;
 /// A plan is given up after this many reruns without an answer.
 pub(super) const TRIES_MAX: usize = 5;
 /// How often a failure must show again with its fault.
-const REPEATS_MIN: usize = 2;
+const FAILURES_MIN: usize = 2;
 /// The reruns that must pass without the fault, if the failure shows each time with it.
 pub(super) const PASSES_MIN: usize = 2;
 /// So many more must pass for each rerun that has passed with the fault.
@@ -30,7 +30,7 @@ const PASSES_PER_MISS: usize = 4;
 /// The most reruns that pass with a fault, and the most without it.
 const PASSES_MAX: usize = 50;
 
-pub(super) struct Reruns<'a> {
+pub(super) struct Contrasts<'a> {
     runs: &'a [Run],
     policy: &'a Policy<'a>,
     /// In the order of their keys.
@@ -43,7 +43,7 @@ impl Odds {
     }
 
     pub fn confirm_the_cause(self) -> bool {
-        self.failed_with_fault >= REPEATS_MIN && self.passed_without_fault >= self.passes_due()
+        self.failed_with_fault >= FAILURES_MIN && self.passed_without_fault >= self.passes_due()
     }
 
     pub(super) fn never_repeats(self) -> bool {
@@ -55,8 +55,8 @@ impl Odds {
     }
 }
 
-impl<'a> Reruns<'a> {
-    pub fn among(runs: &'a [Run], policy: &'a Policy<'a>) -> Reruns<'a> {
+impl<'a> Contrasts<'a> {
+    pub fn among(runs: &'a [Run], policy: &'a Policy<'a>) -> Contrasts<'a> {
         let mut tries = BTreeMap::<_, Vec<usize>>::new();
         for (at, run) in runs.iter().enumerate() {
             if let Purpose::Contrast(contrast) = &run.purpose {
@@ -66,7 +66,7 @@ impl<'a> Reruns<'a> {
         for own in tries.values_mut() {
             sort_few(own, |at| &runs[*at].key);
         }
-        Reruns {
+        Contrasts {
             runs,
             policy,
             tries,
@@ -193,7 +193,7 @@ impl<'a> Reruns<'a> {
             needs.extend(more(without, passes, due.saturating_sub(passes)));
         }
         let repeats_due = if odds.passes_due() <= PASSES_MAX {
-            REPEATS_MIN
+            FAILURES_MIN
         } else {
             // The cause can no longer be confirmed. A gate still needs the failure to repeat.
             usize::from(!self.policy.is_search && !odds.never_repeats())

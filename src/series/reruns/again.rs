@@ -6,7 +6,7 @@ use crate::faults::node_states::NodeStates;
 use crate::faults::request::Request;
 use crate::plan::origin::Origin;
 use crate::plan::schedule::PlannedFault;
-use crate::plan::{Plan, edit};
+use crate::plan::{Plan, Setting, edit};
 use crate::series::judge::Fault;
 use crate::series::record::{record_of, states_before};
 use crate::verdict::Symptom;
@@ -95,6 +95,25 @@ pub(crate) fn until_failure(plan: &Plan, failed: &Results, symptom: &Symptom) ->
     let mut whole = edit::with_faults(&whole, &faults);
     whole.setting.sequel |= plan.setting.sequel && failed.restarted_ns.is_some();
     whole
+}
+
+/// A plan of an earlier campaign, with the files and options of `today`. `None` if it does not fit.
+pub(crate) fn with_files_of(mut plan: Plan, today: Setting) -> Option<Plan> {
+    let old = plan.setting;
+    plan.setting = Setting {
+        nodes: old.nodes,
+        network: old.network,
+        nemesis: old.nemesis,
+        bursts: old.bursts,
+        concurrency: old.concurrency,
+        time_limit_ms: old.time_limit_ms,
+        virtual_time: old.virtual_time,
+        origin: old.origin,
+        asked: Vec::new(),
+        ..today
+    };
+    let fits = plan.setting.roles == old.roles && backend::check(&plan).is_ok();
+    if fits { Some(plan) } else { None }
 }
 
 /// Ends the load at `end_ms`, if it lasts longer. The steps before that time stay as they are.

@@ -88,7 +88,8 @@ impl Rate {
 
     /// The seeds that a regression case needs. `None` if `REPEATS_MAX` are not enough.
     pub fn repeats(self) -> Option<usize> {
-        (REPEATS_MIN..=REPEATS_MAX).find(|it| self.missed(*it) < MISSED_MAX)
+        let passing = 1.0 - self.least();
+        (REPEATS_MIN..=REPEATS_MAX).find(|it| passing.powf(*it as f64) < MISSED_MAX)
     }
 }
 

@@ -148,19 +148,16 @@ impl<'a> Reruns<'a> {
     ) -> Option<()> {
         let runs = Cell::new(self.runs);
         let mut plans = plans.inspect(|plan| self.watch.trying(plan, runs.get()));
-        let ending = run(
-            &mut self.series,
-            self.until,
-            &mut plans,
-            order,
-            &mut |position, ran| {
-                runs.set(runs.get() + 1);
-                let failure = ran
-                    .fresh()
-                    .and_then(|it| example::of_run(it, &*self.is_wanted));
-                take(position, ran, failure)
-            },
-        );
+        let mut look = |position, ran: &Ran| {
+            runs.set(runs.get() + 1);
+            let run = ran.fresh();
+            take(
+                position,
+                ran,
+                run.and_then(|it| example::of_run(it, &*self.is_wanted)),
+            )
+        };
+        let ending = run(&mut self.series, self.until, &mut plans, order, &mut look);
         self.runs = runs.get();
         self.ended = match ending {
             Ok(Ending::Finished) => None,

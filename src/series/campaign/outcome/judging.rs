@@ -6,7 +6,6 @@ use crate::plan::Plan;
 use crate::series::Ending;
 use crate::series::campaign::{Answer, Campaign, Row, is_decided};
 use crate::series::judge::{Gap, Policy, Standing, judge};
-use crate::series::known::Tally;
 use crate::series::record::Record;
 use crate::series::unplanned::Unplanned;
 use crate::text::names::{self, counted};
@@ -44,18 +43,7 @@ impl Campaign {
             ..Policy::default()
         };
         self.judgement = judge(&self.evidence, &policy);
-        let tallies = self
-            .known
-            .0
-            .iter()
-            .zip(&self.judgement.known)
-            .map(|(entry, it)| Tally {
-                runs: it.runs,
-                shown: it.shown,
-                is_gone: it.is_gone,
-                ..Tally::of(entry)
-            });
-        self.tallies = tallies.collect();
+        self.tallies.clone_from(&self.judgement.known);
         self.findings = Findings::of(self);
         self.fill_rows();
         self.recall();

@@ -2,12 +2,13 @@
 
 use super::{Attempt, Search};
 use crate::backend::{self, RunError};
-use crate::plan::{Plan, Setting};
+use crate::plan::Plan;
 use crate::series::campaign::cases::space::REPEAT_FACTOR;
 use crate::series::campaign::outcome::memory::Remembered;
 use crate::series::campaign::{Combination, Space, Strategy};
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Lack, Need, Removal};
+use crate::series::reruns::again;
 use crate::series::reruns::stronger::Shortfall;
 use crate::series::spec::RunSpec;
 use crate::series::unplanned::Unplanned;
@@ -27,22 +28,8 @@ impl Space {
 
 /// The finding's smallest plan, with the files that `spec` names.
 fn smallest(earlier: &Remembered, spec: &RunSpec) -> Option<Plan> {
-    let mut plan = Plan::read(earlier.smallest.as_ref()?.as_bytes()).ok()?;
-    let today = spec.outline(earlier.seed).ok()?.setting;
-    let old = plan.setting;
-    plan.setting = Setting {
-        nodes: old.nodes,
-        network: old.network,
-        nemesis: old.nemesis,
-        bursts: old.bursts,
-        concurrency: old.concurrency,
-        time_limit_ms: old.time_limit_ms,
-        virtual_time: old.virtual_time,
-        origin: old.origin,
-        asked: Vec::new(),
-        ..today
-    };
-    (plan.setting.roles == old.roles && backend::check(&plan).is_ok()).then_some(plan)
+    let plan = Plan::read(earlier.smallest.as_ref()?.as_bytes()).ok()?;
+    again::with_files_of(plan, spec.outline(earlier.seed).ok()?.setting)
 }
 
 impl Search<'_> {

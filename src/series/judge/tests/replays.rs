@@ -182,6 +182,6 @@ fn a_replay_that_shows_another_flaw_or_symptom_has_not_shown_the_finding() {
 #[test]
 fn a_known_finding_is_counted_in_the_runs_with_its_faults_and_a_verdict() {
     let others = ["kill? !lost", "kill !stale", "kill", "kill- !lost"];
-    let tally = replayed(earlier(), lacking(Lack::Calls, 1, "kill"), 1, &others).known[0];
+    let tally = &replayed(earlier(), lacking(Lack::Calls, 1, "kill"), 1, &others).known[0];
     assert_eq!((tally.runs, tally.shown), (3, 1));
 }
