@@ -17,6 +17,7 @@ mod op;
 pub mod origin;
 pub mod portable;
 pub mod program;
+mod restarts;
 pub mod schedule;
 pub mod script;
 mod secrets;
@@ -51,6 +52,7 @@ use images::{Ids, PlannedImage};
 pub use op::PlannedOp;
 use origin::Origin;
 use program::TestProgram;
+pub use restarts::FinalRestart;
 use schedule::{FaultTiming, PlannedFault};
 use script::Script;
 use virtual_time::VirtualTime;
@@ -147,6 +149,10 @@ pub struct Setting {
     /// whether a failure needs them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_restarts: bool,
+    /// The post-recovery check also happens without a crash, and its last restart is one of all
+    /// nodes at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub final_restart: Option<FinalRestart>,
     /// The nodes get virtual disks if the machine has them, and the results have `changed_files`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_changed_files: bool,
@@ -408,9 +414,7 @@ impl Plan {
         if plan.setting.whole_disk {
             plan.setting.disk_model = DiskModel::LATEST;
         }
-        let is_usual = plan.setting.nodes == 1 || plan.records_a_cluster();
-        plan.setting.sequel |= is_usual && plan.may_have_sequel();
-        plan.setting.sequel &= !plan.setting.simulated && !plan.setting.is_maelstrom();
+        plan.decide_restarts();
         plan.validate().map(|()| plan)
     }
 

@@ -222,14 +222,14 @@ pub(super) fn record(
         begun.map_err(|why| format!("crash-states needs a virtual disk: {why}"))?;
     }
     let takes_requests = plan.setting.suite.is_some() && options.in_guest.is_none();
-    let (nodes, setting) = (Arc::clone(&cluster), plan.setting.clone());
+    let (nodes, outline) = (Arc::clone(&cluster), plan.without_calls());
     let run = || drive(&runtime, nodes, plan, Some(&dir.history()), options, stop);
     let driven = if takes_requests { control::beside(&cluster, dir, run)? } else { run() };
     let driven = driven.and_then(|it| cluster.save_requests().map(|()| it));
     cluster.save_advice(dir.path());
     drop(cluster);
     let driven =
-        driven.and_then(|(run, _)| with_reference(run, &setting, &images, dir, options, stop));
+        driven.and_then(|(run, _)| with_reference(run, &outline, &images, dir, options, stop));
     let finished = driven.and_then(|run| match recording {
         None => Ok(run),
         Some(recording) => {
@@ -249,19 +249,22 @@ pub(super) fn record(
 /// Does nothing unless the workload has a grammar.
 fn with_reference(
     mut run: FinishedRun,
-    setting: &Setting,
+    plan: &Plan,
     images: &Images,
     dir: &RunDir,
     options: &Options,
     stop: &Stop,
 ) -> Result<FinishedRun, String> {
-    let generator = setting.grammar_generator().map_err(|it| it.to_string())?;
+    let generator = plan
+        .setting
+        .grammar_generator()
+        .map_err(|it| it.to_string())?;
     let has_run = run.facts.zero.is_some() && run.facts.client_broken.is_none();
     let Some(generator) = generator.filter(|_| has_run && !stop.is_requested()) else {
         return Ok(run);
     };
     (options.progress)().waiting("the reference instance");
-    let setting = reference::setting_of(setting)?;
+    let setting = reference::setting_of(&plan.setting)?;
     let options = Options {
         capture: false,
         ..options.clone()
@@ -273,6 +276,7 @@ fn with_reference(
             .faults
             .iter()
             .any(|it| it.effects().is_after_the_run()),
+        are_faults_between_bursts: plan.has_faults_between_bursts(),
         setting,
         generator,
         images,

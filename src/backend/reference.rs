@@ -1,8 +1,8 @@
 //! Repeats the operations of a workload with a grammar on reference instances, after the run, and
 //! adds their responses to the history.
 //!
-//! The first instance gets every group. The others get the groups that differ, so that the checker
-//! can learn what varies by itself.
+//! The first instance gets every group, or a sample of those in bursts. The others get the groups
+//! that differ, so that the checker can learn what varies by itself.
 
 mod replay;
 
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::Checker;
-use faultbench_checkers::dumps::{self, Dumps, INSTANCES_MIN, Replay};
+use faultbench_checkers::dumps::{self, Dumps, INSTANCES_MIN, Position, Replay};
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::CallId;
 use faultbench_checkers::history::events::HARNESS;
@@ -40,6 +40,8 @@ use crate::verdict::run_dir::{RunDir, cannot_write};
 use replay::{Replaying, Task};
 
 const INSTANCES_MAX: usize = 20;
+/// A sample of the groups has about this many operations.
+const SAMPLED_OPERATIONS: usize = 1_500;
 /// So much of each log is kept of an instance that has failed.
 const LOG_BYTES_MAX: u64 = 1 << 20;
 /// After this time, instances are started only for differences that have had too few. A shrunk
@@ -56,6 +58,8 @@ pub(super) struct Reference<'a> {
     pub stop: &'a Stop,
     /// A crash state may follow any operation, so each needs a dump.
     pub has_crash_states: bool,
+    /// See [`Plan::has_faults_between_bursts`](crate::plan::Plan::has_faults_between_bursts).
+    pub are_faults_between_bursts: bool,
 }
 
 /// The run's history, and a checker that has seen all of it.
@@ -150,6 +154,21 @@ impl Reference<'_> {
         Ok(())
     }
 
+    /// Between bursts, each group is compared with itself across every fault, so a sample is
+    /// enough. That does not hold for another build, nor for an operation of unknown outcome.
+    fn first_groups(&self, made: &Made) -> BTreeMap<Group, Option<Position>> {
+        let setting = &self.setting;
+        let is_sampled = self.are_faults_between_bursts
+            && setting.origin.is_none()
+            && setting.references.is_empty();
+        let operations: usize = made.groups.values().map(|group| group.answered.len()).sum();
+        let step = if is_sampled { operations.div_ceil(SAMPLED_OPERATIONS).max(1) } else { 1 };
+        // The kind of a group depends on its number, which an odd step does not follow.
+        let all = made.groups.iter().enumerate();
+        let sample = all.filter(|(at, (_, made))| at % (step | 1) == 0 || made.unknown.is_some());
+        sample.map(|(_, (group, _))| (*group, None)).collect()
+    }
+
     fn on_instances(
         &self,
         runtime: &Runtime,
@@ -160,7 +179,7 @@ impl Reference<'_> {
         let mut learning = None;
         for number in 0..INSTANCES_MAX {
             let mut task = Task {
-                groups: BTreeMap::from_iter(made.groups.keys().map(|it| (*it, None))),
+                groups: self.first_groups(made),
                 dumps_after_each: self.has_crash_states,
                 dumps_twice: number > 0,
                 lets_time_pass: number == 1,

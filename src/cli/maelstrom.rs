@@ -186,23 +186,27 @@ impl TestOptions {
             disk_model: Default::default(),
             sequel: false,
             skips_restarts: false,
+            final_restart: None,
             lists_changed_files: false,
             bursts: Vec::new(),
             virtual_time: None,
             asked: Vec::new(),
             origin: None,
         };
+        maelstrom::plan(setting, &Timing::Drawn(self.timing()))
+    }
+
+    fn timing(&self) -> FaultTiming {
         // Cap the interval so that even a short run includes a fault.
         let interval = self
             .nemesis_interval
             .min(self.time_limit / 2)
             .max(INTERVAL_MIN);
-        let timing = FaultTiming {
+        FaultTiming {
             fault: interval,
             calm: interval,
             overlap: true,
             mixed: false,
-        };
-        maelstrom::plan(setting, &Timing::Drawn(timing))
+        }
     }
 }

@@ -2,6 +2,7 @@
 //! spans its calls on a machine of any speed.
 
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -71,6 +72,17 @@ impl Setting {
             earliest_ms = burst.at_ms + 1;
         }
         Ok(())
+    }
+
+    /// For each burst, the positions of its calls in the load.
+    pub(super) fn burst_positions(&self) -> Vec<Range<u64>> {
+        let (mut in_bursts, mut positions) = (0, Vec::new());
+        for burst in &self.bursts {
+            let first = in_bursts + burst.at_ms * u64::from(self.rate_per_s) / 1000;
+            positions.push(first..first + burst.calls);
+            in_bursts += burst.calls;
+        }
+        positions
     }
 
     /// When the `n`th call of the load is due.

@@ -55,7 +55,11 @@ fn draw_ops(setting: &Setting, workload: &dyn Workload, first: u64) -> Vec<Plann
 
 /// Assigns each call to the client of its group.
 fn draw_groups(setting: &Setting, generator: &Generator) -> Result<Vec<PlannedOp>, PlanError> {
-    let loads = generator.load(setting.ops(), setting.concurrency);
+    let loads = generator.load_with_bursts(
+        setting.ops(),
+        setting.concurrency,
+        setting.burst_positions(),
+    );
     let tree = loads.new_tree(&mut Seed(setting.seed).runner("grammar", 0));
     let load = tree
         .expect("a grammar uses no filters, so it never rejects")

@@ -63,7 +63,7 @@ pub(crate) fn is_only_hit(plan: &Plan) -> bool {
 
 pub fn with_faults(plan: &Plan, faults: &[PlannedFault]) -> Plan {
     // A rerun has the post-recovery check without the faults that called for it.
-    let keeps_check = !plan.may_have_sequel();
+    let keeps_check = !plan.may_have_sequel() || plan.setting.final_restart.is_some();
     let mut plan = Plan {
         faults: faults.to_vec(),
         ..plan.clone()

@@ -95,6 +95,24 @@ impl Plan {
         !setting.simulated && !setting.is_maelstrom() && self.faults.iter().any(harms)
     }
 
+    pub(crate) fn without_calls(&self) -> Plan {
+        Plan {
+            setting: self.setting.clone(),
+            faults: self.faults.clone(),
+            ops: Vec::new(),
+        }
+    }
+
+    /// Whether it has several bursts, none of which is made under a fault.
+    pub(crate) fn has_faults_between_bursts(&self) -> bool {
+        let bursts = &self.setting.bursts;
+        let spans_burst = |fault: &PlannedFault| {
+            let span = fault.start_ms..fault.end_ms;
+            bursts.iter().any(|burst| span.contains(&burst.at_ms))
+        };
+        bursts.len() > 1 && !self.faults.iter().any(spans_burst)
+    }
+
     /// Whether it has the crash states of several nodes.
     pub(crate) fn records_a_cluster(&self) -> bool {
         let records = |it: &PlannedFault| it.fault.action.crash_states().is_some();

@@ -35,6 +35,7 @@ pub(crate) fn setting() -> Setting {
         disk_model: Default::default(),
         sequel: false,
         skips_restarts: false,
+        final_restart: None,
         lists_changed_files: false,
         bursts: Vec::new(),
         virtual_time: None,

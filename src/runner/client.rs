@@ -205,6 +205,11 @@ pub trait System: Send + Sync {
         true
     }
 
+    /// Whether a process of the node has crashed and is still down, so that waiting is useless.
+    fn is_down_after_crash(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// `None` unless the node runs in real time on this machine.
     fn cpu_use(&self, _node: NodeId) -> Option<CpuUse> {
         None

@@ -58,7 +58,8 @@ pub(super) async fn carry_out(
         let context = Arc::clone(context);
         let past = Arc::clone(&past);
         let table = Arc::clone(table);
-        running.spawn(async move {
+        let (ending, planned_end) = (Arc::clone(&table), context.plan.faults[n].end_ms);
+        let fault = async move {
             let planned = &context.plan.faults[n];
             let stop = &context.stop;
             let times =
@@ -83,6 +84,11 @@ pub(super) async fn carry_out(
                 end.request();
             };
             tokio::join!(run_fault(&context, planned, Until::Told(told), &past), tell).0
+        };
+        running.spawn(async move {
+            let record = fault.await;
+            ending.note_fault_ended(Duration::from_millis(planned_end));
+            record
         });
     }
     let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();

@@ -17,6 +17,7 @@ use crate::topology::node::NodeId;
 
 /// How often the recovery deadline is granted to nodes that get too little CPU time.
 const WAITS_MAX: usize = 3;
+const CRASH_POLL: Duration = Duration::from_millis(200);
 const MAY_BE_FOLLOWER: &str = ". It never served in this run. If it is a follower, `faultbench \
     probe FILE --update` teaches the clients to find the leader";
 const NOT_COMPARED: &str = "it sent reads on to the leader, so its own data was not compared";
@@ -83,7 +84,7 @@ pub(super) async fn wait(context: &Arc<RunContext>, not_joined: Option<String>) 
     let mut all_waits = CpuMeter::start(&*context.system, &context.topology);
     for wait in 1..=WAITS_MAX {
         let meter = CpuMeter::start(&*context.system, &context.topology);
-        let waits = async { tokio::join!(probe(context, start), context.system.settle(within)) };
+        let waits = async { tokio::join!(probe(context, start), settle(context, within)) };
         let poll = || all_waits.poll(&*context.system);
         let (((recovery, passed_over), settled), stalled) =
             overload::with_longest_stall(waits, poll).await;
@@ -114,6 +115,24 @@ pub(super) async fn wait(context: &Arc<RunContext>, not_joined: Option<String>) 
         }
     }
     last
+}
+
+/// Nodes cannot agree while one of them is down after a crash, which fails the run by itself.
+async fn settle(context: &RunContext, within: Duration) -> Result<(), String> {
+    let crashed = async {
+        loop {
+            tokio::time::sleep(CRASH_POLL).await;
+            let mut nodes = context.topology.nodes();
+            if let Some(node) = nodes.find(|node| context.system.is_down_after_crash(*node)) {
+                return format!("{} was down after a crash", context.topology.name(node));
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        settled = context.system.settle(within) => settled,
+        why = crashed => Err(why),
+    }
 }
 
 /// The end of one wait.

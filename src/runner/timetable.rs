@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use faultbench_workloads::Call;
+use faultbench_workloads::grammar::GrammarCall;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -23,15 +25,42 @@ pub(super) struct Halt {
     /// The position of its last call in the plan.
     pub last_call: usize,
     took: watch::Sender<Option<Duration>>,
+    /// The positions of all its calls in the plan, and of those that are steps of the clock.
+    calls: Vec<usize>,
+    clock_steps: Vec<usize>,
+    progress: watch::Sender<Progress>,
+}
+
+/// What the calls of a grammar in a burst wait for.
+struct Progress {
+    /// The faults that should have ended before the burst, and have not.
+    late_faults: usize,
+    ended_calls: usize,
 }
 
 impl Timetable {
     pub fn new(plan: &Plan, start: Instant) -> Timetable {
+        let is_clock_step = |position: &usize| {
+            matches!(&plan.ops[*position].call,
+                Call::Grammar { call } if matches!(**call, GrammarCall::ClockStepMs(_)))
+        };
         let halt = |at_ms: u64| {
+            let is_due = |position: &usize| plan.ops[*position].at_us == at_ms * 1000;
+            let calls = Vec::from_iter((0..plan.ops.len()).filter(is_due));
             Some(Halt {
                 at: Duration::from_millis(at_ms),
-                last_call: plan.ops.iter().rposition(|it| it.at_us == at_ms * 1000)?,
+                last_call: *calls.last()?,
                 took: watch::Sender::default(),
+                clock_steps: calls.iter().copied().filter(is_clock_step).collect(),
+                calls,
+                progress: watch::Sender::new(Progress {
+                    late_faults: plan
+                        .faults
+                        .iter()
+                        .filter(|fault| fault.end_ms < at_ms)
+                        .count(),
+                    ended_calls: 0,
+                }),
             })
         };
         let bursts = plan.setting.bursts.iter();
@@ -74,6 +103,13 @@ impl Timetable {
         })
     }
 
+    pub(super) fn note_fault_ended(&self, planned_end: Duration) {
+        for halt in self.halts.iter().filter(|halt| planned_end < halt.at) {
+            halt.progress
+                .send_modify(|progress| progress.late_faults -= 1);
+        }
+    }
+
     pub(super) fn halts_within(&self, times: &Range<Duration>) -> bool {
         self.halts.iter().any(|it| times.contains(&it.at))
     }
@@ -92,6 +128,30 @@ impl Halt {
         began.elapsed().min(BURST_TIME_MAX)
     }
 
+    /// A grammar's calls wait for the faults before them. A step of the wall clock also waits for
+    /// all earlier calls, whatever their clients, and the later ones wait for the step. `due` is
+    /// when the burst began.
+    pub async fn until_turn_of(&self, position: usize, due: Instant) {
+        let step = self.clock_steps.iter().rfind(|step| **step <= position);
+        let needed = step.map_or(0, |step| {
+            self.calls.partition_point(|call| call < step) + usize::from(position > *step)
+        });
+        let mut progress = self.progress.subscribe();
+        let turn = progress.wait_for(|now| now.late_faults == 0 && now.ended_calls >= needed);
+        // After that time, the caller leaves the call out.
+        let _ = timeout_at(due + BURST_TIME_MAX, turn).await;
+    }
+
+    /// Counts a call of a grammar as ended, and returns whether it was the last one.
+    pub fn count_ended(&self) -> bool {
+        let mut is_last = false;
+        self.progress.send_modify(|progress| {
+            progress.ended_calls += 1;
+            is_last = progress.ended_calls == self.calls.len();
+        });
+        is_last
+    }
+
     /// Lets the clock go on, after it has stood still for so long.
     pub fn end(&self, took: Duration) {
         self.took.send_replace(Some(took));
@@ -100,7 +160,6 @@ impl Halt {
 
 #[cfg(test)]
 mod tests {
-    use faultbench_workloads::Call;
     use tokio::time::sleep;
 
     use super::*;

@@ -41,8 +41,10 @@ pub struct Worker {
     result: Option<Value>,
     /// The next call has this much more time than usual.
     extension: Duration,
-    /// A call in a burst of a shrunk grammar was not served, so the others would only wait in vain.
-    has_given_up: bool,
+    /// The time in the plan of the burst that the next call belongs to.
+    burst: Option<Duration>,
+    /// A grammar's call was not served, so the others up to this time would only wait in vain.
+    given_up_until: Option<Duration>,
 }
 
 /// Why a call did not succeed, as far as is known.
@@ -96,7 +98,8 @@ impl Worker {
             holds: None,
             result: None,
             extension: Duration::ZERO,
-            has_given_up: false,
+            burst: None,
+            given_up_until: None,
         }
     }
 
@@ -253,6 +256,12 @@ impl Worker {
         Err(within)
     }
 
+    /// Whether another try cannot succeed, or could not be recorded.
+    fn waits_in_vain(&self) -> bool {
+        let context = &self.context;
+        context.recorder.has_failed() || context.system.is_down_after_crash(self.caller.node)
+    }
+
     fn must_stop(&self) -> bool {
         self.context.stop.is_requested() || self.context.recorder.has_failed()
     }
@@ -361,7 +370,7 @@ impl Worker {
                     return Err(unserved);
                 }
             }
-            if Instant::now() + RETRY_PAUSE >= deadline || self.context.recorder.has_failed() {
+            if Instant::now() + RETRY_PAUSE >= deadline || self.waits_in_vain() {
                 return Err(self.with_client_errors(unserved));
             }
             tokio::time::sleep(RETRY_PAUSE).await;
@@ -392,7 +401,7 @@ impl Worker {
             let served = self.call(call).await;
             let is_refused =
                 matches!(served, Err(Unserved::Unavailable(_))) && self.caller.process == process;
-            if !is_refused || Instant::now() >= deadline {
+            if !is_refused || Instant::now() >= deadline || self.waits_in_vain() {
                 return served;
             }
             tokio::time::sleep(RETRY_PAUSE).await;

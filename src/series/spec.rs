@@ -49,6 +49,7 @@ pub struct RunSpec {
     pub allow_skips: bool,
     /// A cluster gets the sequel too, as a lone node always does.
     pub sequel: bool,
+    pub final_restart: bool,
     pub fault_duration: Option<Duration>,
     pub fault_gap: Option<Duration>,
     pub time_limit: Option<Duration>,
@@ -161,6 +162,7 @@ impl RunSpec {
             overlap: self.overlap || base.overlap,
             allow_skips: self.allow_skips || base.allow_skips,
             sequel: self.sequel || base.sequel,
+            final_restart: self.final_restart || base.final_restart,
             simulated: self.simulated || base.simulated,
             virtual_time: seeded.or(base.virtual_time).or(self.virtual_time),
             asked: Vec::new(),

@@ -331,9 +331,10 @@ impl Results {
         }
     }
 
-    /// Whether its sequel is that of a recorded cluster, in which all nodes are killed.
+    /// Whether all nodes are killed in its post-recovery check.
     pub(crate) fn restarts_by_killing_all(&self) -> bool {
-        super::disks::records_a_cluster(&self.setting, &self.faults)
+        self.setting.ends_by_killing_all()
+            || super::disks::records_a_cluster(&self.setting, &self.faults)
     }
 
     /// The distinct anomalies found, most significant first.

@@ -1,5 +1,6 @@
 //! Workloads with a grammar, on a small store that has a bug for each kind of comparison.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
@@ -22,6 +23,7 @@ pub const TESTS: &[Test] = tests![
     a_reference_must_replace_a_program_of_the_target,
     a_crash_needs_no_fault => finds(&["--with=bug=crashes"], 3, "cannot lock a note"),
     a_dump_has_a_limit,
+    bursts_are_compared_across_each_kill_and_sampled_for_the_reference,
     released_plans_show_their_bug_until_it_is_fixed,
     [nightly]
     state_that_no_read_shows => finds(&["--with=bug=forgets-locks", KILLS], 1, "is locked"),
@@ -81,6 +83,42 @@ fn a_correct_store_passes_with_its_random_ids_and_orders() -> Outcome {
     for figure in ["compared_with_earlier", "compared_with_reference"] {
         assert!(figures[figure].as_u64() > Some(0), "{figures}");
     }
+    Ok(())
+}
+
+fn bursts_are_compared_across_each_kill_and_sampled_for_the_reference() -> Outcome {
+    let lab = notes(str::to_owned)?;
+    let bursts = [
+        "--rate=1",
+        "--burst=1500@10ms,1500@50ms,1500@90ms",
+        "--schedule=kill at 20ms for 20ms; kill at 60ms for 20ms",
+        "--seed=1",
+    ];
+    let correct = run(&lab, 1, &bursts);
+    expect(&correct, 0, "valid");
+    let figures = &correct.results()["report"]["figures"];
+    let [earlier, reference] =
+        ["compared_with_earlier", "compared_with_reference"].map(|name| figures[name].as_u64());
+    assert!(
+        earlier >= figures["groups"].as_u64() && reference > Some(0),
+        "{figures}"
+    );
+    let history = fs::read_to_string(lab.path("store/latest/history.jsonl")).unwrap();
+    assert!(
+        !history.contains(r#""indefinite""#),
+        "a kill has interrupted a call"
+    );
+    let replays = history
+        .lines()
+        .filter(|line| line.contains(r#""f":"reference""#));
+    let replayed =
+        BTreeSet::from_iter(replays.filter_map(|line| line.split(r#""group":"#).nth(1)?.get(..9)));
+    assert!(
+        Some(2 * replayed.len() as u64) < figures["groups"].as_u64(),
+        "{figures}"
+    );
+    let losing = run(&lab, 1, &[&bursts[..], &["--with=bug=loses-tags"]].concat());
+    expect(&losing, 1, "Changed data");
     Ok(())
 }
 

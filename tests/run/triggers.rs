@@ -20,6 +20,8 @@ pub const TESTS: &[Test] = tests![
     a_failure_in_a_log_fails_the_run,
     a_kill_follows_an_error_before_later_work_repairs_it,
     the_sequel_of_a_cluster_shows_what_a_join_has_left,
+    the_final_restart_shows_a_loss_that_no_fault_has_shown,
+    no_run_waits_for_a_node_that_has_crashed,
     [nightly]
     crash_points_find_a_flaw_and_clear_the_correct_store,
 ];
@@ -127,6 +129,40 @@ fn a_kill_follows_an_error_before_later_work_repairs_it() -> Outcome {
         "{ended}"
     );
     assert!(ended.stdout.contains("snapshot is damaged"), "{ended}");
+    Ok(())
+}
+
+fn the_final_restart_shows_a_loss_that_no_fault_has_shown() -> Outcome {
+    let lab = lab(&["python3", "bash"])?;
+    let line = "write_all(self.descriptor, data)";
+    for (new, more, code) in [
+        ("pass", &[][..], 0),
+        ("pass", &["--final-restart"], 1),
+        ("pass", &["--final-restart", "--nodes=1"], 1),
+        (line, &["--final-restart", "--post-recovery-check"], 0),
+    ] {
+        let ended = run_members(&lab, ["storage.py", line, new], more);
+        assert_eq!(ended.code, Some(code), "{ended}");
+        assert_eq!(ended.results()["restarted_ns"].is_i64(), !more.is_empty());
+    }
+    Ok(())
+}
+
+/// The deadline is far beyond the limit of a test.
+fn no_run_waits_for_a_node_that_has_crashed() -> Outcome {
+    let lab = lab(&["python3", "bash"])?;
+    let failing = [
+        "storage.py",
+        "self.segments[number] = 0",
+        "raise Damaged('no replay')",
+    ];
+    let more = [
+        "--schedule=kill on n1 at 2s for 100ms",
+        "--recovery-deadline=24h",
+    ];
+    let ended = run_members(&lab, failing, &more);
+    assert_eq!(ended.code, Some(3), "{ended}");
+    assert!(ended.stdout.contains("no replay"), "{ended}");
     Ok(())
 }
 

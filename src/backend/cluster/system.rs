@@ -46,6 +46,12 @@ impl System for Cluster {
         self.disks.load_begins();
     }
 
+    fn is_down_after_crash(&self, node: NodeId) -> bool {
+        self.watch();
+        let member = self.members[node.0].lock();
+        member.exit.is_some() && !member.crashes.is_empty()
+    }
+
     fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
         Some(self.members[node.0].lock().cpu_use())
     }

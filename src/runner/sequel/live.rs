@@ -12,6 +12,7 @@ use super::maintenance::{Maintained, Maintenance};
 use super::{LAG_MAX, Sequel, Step, may_lag, reads_after, suits};
 use crate::faults::blocking;
 use crate::faults::testbed::Testbed;
+use crate::plan::FinalRestart;
 use crate::runner::overload::{CpuMeter, Part};
 use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::worker::Worker;
@@ -56,7 +57,8 @@ pub(in crate::runner) fn harmed(
     };
     let mut nodes = Vec::from_iter(context.topology.servers().filter(is_harmed));
     // A plan without such faults has asked for the check, or is the contrast to one that had them.
-    if !context.plan.may_have_sequel() {
+    let has_final_restart = context.plan.setting.final_restart.is_some();
+    if !context.plan.may_have_sequel() || nodes.is_empty() && has_final_restart {
         nodes = context.topology.servers().collect();
     }
     let may_refuse = |node| context.disk_report(node).may_refuse_to_run();
@@ -112,6 +114,7 @@ pub(in crate::runner) async fn take(
         worker: Worker::new(context.first_server(), context),
         nodes,
         crashed_ns: crashes.filter_map(|it| it.begin_ns).max(),
+        has_only_read: true,
         unserved_updates: 0,
         is_refusing: false,
         do_reads_count: true,
@@ -121,9 +124,12 @@ pub(in crate::runner) async fn take(
     };
     // Each state of a recorded cluster gets the sequel. The run only shows that the nodes recover
     // from their own files, which tells the failure of a state from that of a copy.
-    let mut steps = match context.plan.records_a_cluster() {
-        true => vec![Step::Restart, Step::Recovered],
-        false => sequel.steps(),
+    let mut steps = if context.plan.records_a_cluster() {
+        vec![Step::Restart, Step::Recovered]
+    } else if context.plan.setting.final_restart == Some(FinalRestart::AtOnce) {
+        [vec![Step::Restart], sequel.reads()].concat()
+    } else {
+        sequel.steps()
     };
     steps.retain(|it| *it != Step::Restart || !context.plan.setting.skips_restarts);
     let outcome = live.take_all(&steps, facts, issued).await;
@@ -180,6 +186,8 @@ struct Live<'a> {
     nodes: Vec<NodeId>,
     /// When a fault last crashed a node.
     crashed_ns: Option<i64>,
+    /// Nothing has happened to the store since the final reads.
+    has_only_read: bool,
     unserved_updates: u32,
     /// The last update was not served.
     is_refusing: bool,
@@ -205,7 +213,10 @@ impl Live<'_> {
                 return StepOutcome::Interrupted;
             }
             // The restart could cure a store that has recovered only for reads.
-            if *step == Step::Restart && !is_cluster && std::mem::take(&mut self.is_refusing) {
+            let is_in_doubt =
+                context.plan.setting.final_restart.is_some() || !is_cluster && self.is_refusing;
+            if *step == Step::Restart && is_in_doubt {
+                self.is_refusing = false;
                 let accepted = final_updates::until_accepted(context, facts).await;
                 if !accepted.problems().is_empty() {
                     return accepted;
@@ -226,6 +237,12 @@ impl Live<'_> {
                     let reads = reads_after(&steps[at..]);
                     self.do_reads_count = convergence::wait(context, &reads, facts).await;
                     StepOutcome::Done
+                }
+                Step::Restart if self.kills_all(&steps[at + 1..]) => {
+                    let why = self.kill_all().err().map(Unserved::Unavailable);
+                    StepOutcome::of(
+                        why.map(|why| why.as_problem("the restart of all nodes failed")),
+                    )
                 }
                 _ => StepOutcome::of(self.take(step).await.err().map(|why| {
                     let what = match step {
@@ -251,6 +268,7 @@ impl Live<'_> {
         context
             .recorder
             .mark_calls_final(is_final && self.do_reads_count);
+        self.has_only_read &= matches!(step, Step::Recovered | Step::Read(_) | Step::ReadBack(_));
         match step {
             Step::Recovered => {
                 if !context.system.is_library() && may_lag(&context.plan.setting) {
@@ -264,9 +282,6 @@ impl Live<'_> {
             Step::Update(call) => self.update(call).await?,
             Step::Updated => {}
             Step::Maintain(name) => self.maintain(name).await,
-            Step::Restart if context.plan.records_a_cluster() => {
-                self.kill_all().map_err(Unserved::Unavailable)?;
-            }
             Step::Restart => {
                 for node in self.nodes.clone() {
                     self.restart(node).await.map_err(Unserved::Unavailable)?;
@@ -284,6 +299,10 @@ impl Live<'_> {
         let deadline = Instant::now() + self.patience();
         let is_lacking = |it: &Unserved| matches!(it, Unserved::Unsupported(_));
         self.worker.call_until(call, deadline, is_lacking).await?;
+        // The final reads have just dumped every group.
+        if self.has_only_read {
+            return Ok(());
+        }
         self.worker.dump_all(self.patience()).await
     }
 
@@ -328,6 +347,13 @@ impl Live<'_> {
             Maintained::NotRequired | Maintained::Interrupted => {}
         }
         self.maintained.push((work, maintained));
+    }
+
+    /// Whether the restart before these steps is a kill of all nodes.
+    fn kills_all(&self, later: &[Step]) -> bool {
+        let plan = &self.context.plan;
+        plan.records_a_cluster()
+            || plan.setting.ends_by_killing_all() && !later.contains(&Step::Restart)
     }
 
     /// Kills all nodes, and starts them again.

@@ -86,29 +86,56 @@ impl Worker {
                 sleep(groups.generator.settle()).await;
             }
         }
-        let Some((call, earliest)) = groups.prepare(planned).filter(|_| !self.has_given_up) else {
+        if self.given_up_until >= Some(self.burst.unwrap_or(Duration::MAX)) {
+            return tally.note_left_out();
+        }
+        let Some((call, earliest)) = groups.prepare(planned) else {
             return tally.note_left_out();
         };
         if let Some(earliest) = earliest.filter(|it| *it > Instant::now()) {
             sleep_until(earliest).await;
         }
-        // A shrunk plan needs each of its calls.
-        let setting = &self.context.plan.setting;
-        let patience = if setting.origin.is_some() { setting.op_timeout() } else { Duration::ZERO };
-        let is_shrinking = setting.origin.is_some() && !setting.bursts.is_empty();
         let _shared = groups.clock.read().await;
         tally.note_issued();
-        if self
-            .call_once_available(&call.into(), Instant::now() + patience)
-            .await
-            .is_ok()
-        {
-            tally.note_succeeded();
+        let (patience, is_dump) = (self.patience(), matches!(call, GrammarCall::Dump(_)));
+        let (call, deadline) = (Call::from(call), Instant::now() + patience);
+        // A dump can be repeated, as after a restart has broken the connection.
+        let served = if is_dump && self.burst.is_some() && !is_shrunk {
+            self.call_until_ok(&call, deadline).await
         } else {
-            self.has_given_up = is_shrinking;
-            tally.note_missed(is_shrinking);
+            self.call_once_available(&call, deadline).await
+        };
+        if served.is_ok() {
+            tally.note_succeeded();
+        } else if is_shrunk && !self.context.plan.setting.bursts.is_empty() {
+            self.given_up_until = Some(Duration::MAX);
+            tally.note_missed(true);
+        } else if self.burst.is_some()
+            && (Instant::now() + RETRY_PAUSE >= deadline || self.waits_in_vain())
+        {
+            // A store that a fault no longer hinders has had all its time to recover.
+            let has_waited = !patience.is_zero() && !self.waits_in_vain();
+            self.given_up_until = if has_waited { Some(Duration::MAX) } else { self.burst };
         }
         self.replace_if_stuck().await;
+    }
+
+    /// How long a call of the load waits for a store that does not serve. A shrunk plan needs each
+    /// of its calls, and a burst between two faults begins once the store has recovered.
+    fn patience(&self) -> Duration {
+        let plan = &self.context.plan;
+        if plan.setting.origin.is_some() {
+            return plan.setting.op_timeout();
+        }
+        let is_under_fault = |time: Duration| {
+            let at_ms = time.as_millis() as u64;
+            let mut faults = plan.faults.iter();
+            faults.any(|fault| (fault.start_ms..fault.end_ms).contains(&at_ms))
+        };
+        match self.burst {
+            Some(time) if !is_under_fault(time) => plan.setting.recovery_deadline(),
+            _ => Duration::ZERO,
+        }
     }
 
     /// Reads this node's copy of every group. `patience` is for each call.

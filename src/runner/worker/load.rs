@@ -36,22 +36,41 @@ impl Worker {
             if (waits && !self.until(due).await) || (is_late && is_over(self)) {
                 return;
             }
-            if let Some(halt) = table.halt_at(time) {
-                if n == halt.last_call {
-                    let took = Halt::time_since(due);
-                    let took_ms = took.as_millis() as u64;
-                    let event = json!({ "at_ms": planned.at_us / 1000, "took_ms": took_ms });
-                    context.recorder.events().write(burst::EVENT, &event);
-                    // Only now, so that the history has the event before all that waits for it.
-                    halt.end(took);
+            let Some(halt) = table.halt_at(time) else {
+                self.call_in_turn(&planned.call, &mut late, tally).await;
+                continue;
+            };
+            // The groups of a grammar must all be dumped before the next fault begins.
+            let is_of_grammar = context.groups.is_some();
+            if is_of_grammar {
+                tokio::select! {
+                    biased;
+                    () = halt.until_turn_of(n, due) => {}
+                    () = context.stop.requested() => return,
                 }
-                if Halt::is_overdue(due) {
-                    tally.note_left_out();
-                    continue;
-                }
+            } else if n == halt.last_call {
+                self.end_burst(halt, due);
             }
-            self.call_in_turn(&planned.call, &mut late, tally).await;
+            if Halt::is_overdue(due) {
+                tally.note_left_out();
+            } else {
+                self.burst = Some(halt.at);
+                self.call_in_turn(&planned.call, &mut late, tally).await;
+                self.burst = None;
+            }
+            if is_of_grammar && halt.count_ended() {
+                self.end_burst(halt, due);
+            }
         }
+    }
+
+    fn end_burst(&self, halt: &Halt, due: Instant) {
+        let took = Halt::time_since(due);
+        let event =
+            json!({ "at_ms": halt.at.as_millis() as u64, "took_ms": took.as_millis() as u64 });
+        self.context.recorder.events().write(burst::EVENT, &event);
+        // Only now, so that the history has the event before all that waits for it.
+        halt.end(took);
     }
 
     /// Makes the calls of a lane as they arrive, until the load ends.

@@ -253,6 +253,17 @@ pub const OPTIONS: &[RunOption] = &[
         write: |spec| switch(spec.sequel),
     },
     RunOption {
+        name: "final-restart",
+        short: None,
+        takes: Takes::Nothing,
+        help: "After the final reads, restart all nodes at once and read everything back",
+        read: |spec, _| {
+            spec.final_restart = true;
+            Ok(())
+        },
+        write: |spec| switch(spec.final_restart),
+    },
+    RunOption {
         name: "fault-duration",
         short: None,
         takes: Takes::One("TIME"),

@@ -18,7 +18,9 @@ use crate::plan::program::{Device, TestProgram};
 use crate::plan::schedule::FaultTiming;
 use crate::plan::script::Script;
 use crate::plan::virtual_time::DEFAULT_RATE_PER_S;
-use crate::plan::{PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, swarm};
+use crate::plan::{
+    FinalRestart, PLAN_VERSION, Plan, PlanError, Setting, TIME_MS_MAX, Timing, swarm,
+};
 use crate::seed::Seed;
 use crate::targets::{self, description::Description};
 use crate::text::names::{self, same};
@@ -146,6 +148,7 @@ impl RunSpec {
             disk_model: Default::default(),
             sequel: false,
             skips_restarts: description.in_memory,
+            final_restart: None,
             lists_changed_files: false,
             bursts: Vec::new(),
             virtual_time: self.virtual_time.clone(),
@@ -157,12 +160,18 @@ impl RunSpec {
             asked: Vec::new(),
             origin: None,
         };
-        if let Some(generator) = setting.grammar_generator()? {
-            setting.options = generator.options(Seed(seed).runner("options", 0).rng());
-            setting.options.extend(self.options.clone());
-        }
+        self.draw_options(&mut setting)?;
         targets::secrets::hide(&mut setting);
         Ok(setting)
+    }
+
+    /// A grammar draws the target's options that the user has left open.
+    fn draw_options(&self, setting: &mut Setting) -> Result<(), PlanError> {
+        if let Some(generator) = setting.grammar_generator()? {
+            setting.options = generator.options(Seed(setting.seed).runner("options", 0).rng());
+            setting.options.extend(self.options.clone());
+        }
+        Ok(())
     }
 
     /// The user's consistency models go before the target's `stale-reads`.
@@ -333,6 +342,28 @@ impl RunSpec {
         Ok(setting)
     }
 
+    fn final_restart_of(&self, target: &Description) -> Result<Option<FinalRestart>, PlanError> {
+        if !self.final_restart {
+            return Ok(None);
+        }
+        match self.why_no_final_restart(target) {
+            Some(why) => Err(PlanError::Options(format!("{why}; remove --final-restart"))),
+            None => Ok(Some(FinalRestart::AtOnce)),
+        }
+    }
+
+    pub(crate) fn why_no_final_restart(&self, target: &Description) -> Option<&'static str> {
+        if target.in_memory {
+            Some("the store keeps its data only in memory")
+        } else if !target.role.is_empty() {
+            Some("a target with roles has no final restart")
+        } else if self.simulated || target.has_hosts() {
+            Some("a final restart needs real nodes on this machine")
+        } else {
+            None
+        }
+    }
+
     fn drawn(&self, seed: u64, draw: Draw) -> Result<Plan, PlanError> {
         if let Some(file) = &self.file {
             let mut plan = Plan::load(file).map_err(PlanError::Options)?;
@@ -365,6 +396,7 @@ impl RunSpec {
             network: self.network.unwrap_or_default(),
             mixed: mixed || self.allow_skips && !nemesis.is_empty(),
             sequel: self.sequel,
+            final_restart: self.final_restart_of(&target)?,
             bursts: self.bursts.clone(),
             nemesis,
             concurrency: clients.unwrap_or(workload.clients(servers)),

@@ -127,6 +127,7 @@ impl Dice {
                 .map(|it| it.parse().unwrap()),
             allow_skips: self.coin(),
             sequel: self.coin(),
+            final_restart: self.coin(),
             bursts: Vec::from_iter(self.maybe(&["400@1500ms".parse().unwrap()])),
             fault_duration: self.time(),
             fault_gap: self.time(),

@@ -41,6 +41,43 @@ fn operations(fields: Json) -> Vec<Vec<Operation>> {
 }
 
 #[test]
+fn what_a_burst_changes_is_dumped_after_its_clock_step_and_again_before_the_next_change() {
+    let generator = generator(json!({ "clock-steps-ms": [11] })).unwrap();
+    let (mut runner, mut clock_steps) = (TestRunner::deterministic(), 0);
+    for (size, clients) in [(1, 1), (7, 2), (200, 8), (900, 3)] {
+        let bursts = Vec::from_iter((0..4).map(|at| at * size..(at + 1) * size));
+        let loads = generator.load_with_bursts(4 * size, clients, bursts);
+        let load = loads.new_tree(&mut runner).unwrap().current().unwrap();
+        assert_eq!(load.len() as u64, 4 * size);
+        let (mut before_fault, mut owners) = (BTreeSet::new(), BTreeMap::new());
+        for burst in load.chunks(size as usize) {
+            let (mut changed, mut undumped) = (BTreeSet::new(), BTreeSet::new());
+            for (client, call) in burst {
+                match call {
+                    GrammarCall::Op(operation) => {
+                        assert!(before_fault.is_empty());
+                        changed.insert(operation.group);
+                        undumped.insert(operation.group);
+                    }
+                    GrammarCall::Dump(dump) => {
+                        before_fault.remove(&dump.group);
+                        undumped.remove(&dump.group);
+                    }
+                    _ => {
+                        clock_steps += 1;
+                        undumped.clone_from(&changed);
+                    }
+                }
+                assert_eq!(owners.entry(call.group()).or_insert(client), &client);
+            }
+            assert!(undumped.is_empty() && (size < 100 || !changed.is_empty()));
+            before_fault = changed;
+        }
+    }
+    assert!(clock_steps > 0);
+}
+
+#[test]
 fn each_placeholder_gives_the_same_texts_in_operations_and_in_dumps() {
     for (text, expected) in [
         ("x {a}", "x 1|x 2"),
