@@ -23,10 +23,9 @@ use crate::verdict::logs::stamps::{self, Stamp};
 
 /// The pause after each look. It bounds what a flood of lines costs, and how late a stamp is.
 const PAUSE: Duration = Duration::from_millis(1);
-/// The same pause on a host that has run out of inotify instances or watches.
+/// The same pause on a host that has run out of inotify instances or watches, and for nodes that
+/// live so briefly that closing an inotify instance would cost more.
 const POLL_EVERY: Duration = Duration::from_millis(10);
-/// And for nodes that live so briefly that closing an inotify instance would cost more.
-const BRIEF_POLL_EVERY: Duration = Duration::from_millis(2);
 
 /// Watches the logs in the subdirectories of a directory.
 pub struct LogWatch {
@@ -98,11 +97,7 @@ impl LogWatch {
         let watch = move || {
             while !has_ended.load(Ordering::SeqCst) {
                 self.look();
-                thread::sleep(match self.nodes {
-                    Nodes::Brief(_) => BRIEF_POLL_EVERY,
-                    Nodes::AllIn(_) if self.events.is_some() => PAUSE,
-                    Nodes::AllIn(_) => POLL_EVERY,
-                });
+                thread::sleep(if self.events.is_some() { PAUSE } else { POLL_EVERY });
             }
             self.look_at_all();
         };

@@ -34,7 +34,7 @@ use crate::text::names;
 use crate::text::secret::stored;
 use crate::verdict::Exit;
 use crate::verdict::run_dir::RunDir;
-use files::Home;
+use files::{Home, Saving};
 
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -319,6 +319,7 @@ impl CampaignArgs {
         let started = series.options.started;
         let mut status = StatusLine::begin(Some(started + self.time_limit), output.quiet);
         let shrinking = Shrinking::after(&series, output);
+        let mut saving = Saving::default();
         let search = |campaign: &mut Campaign, note: &dyn Fn(&Campaign)| {
             let exploration = Exploration {
                 worker: Worker::new(campaign, &space, start.build),
@@ -331,7 +332,7 @@ impl CampaignArgs {
                 watch: &mut |campaign, run| {
                     status.update(campaign, Some(run).filter(|_| output.verbose > 0));
                     note(campaign);
-                    home.save(campaign, selection)
+                    saving.after_run(campaign, || home.save(campaign, selection))
                 },
                 headroom: is_paced.then(Headroom::default),
                 started,
@@ -400,8 +401,10 @@ impl CampaignArgs {
             return search(campaign, &|_| ());
         }
         let (output, options) = (&self.output.series, &how.options);
+        // The last runs of a search may take some of the time that it has left for shrinking.
+        let overtime = if side_by_side { Duration::ZERO } else { self.time_limit / 10 };
         let shrinker = Shrinker {
-            until: options.started + self.time_limit,
+            until: options.started + self.time_limit + overtime,
             side_by_side,
             announce: &|findings| {
                 if !output.quiet {

@@ -75,7 +75,7 @@ impl Headroom {
                 |it: Memory| it.limit.saturating_sub(it.used) >= it.used / running.max(1) as u64;
             let has_memory = has_spare_memory() && Cgroups::own().memory().is_none_or(fits);
             if has_memory && (idle >= IDLE_MIN || running < cores) {
-                self.runs = 1 + (idle * cores as f64 / 4.0) as usize;
+                self.runs = 1 + (idle * cores as f64 / 2.0).round() as usize;
             }
         }
         self.runs > 0 || running == 0

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,39 @@ pub fn json(value: &impl Serialize) -> Result<String, RunError> {
 fn target_file(selection: &Selection) -> Option<&Path> {
     let target = selection.given.target();
     (!crate::targets::is_built_in(target)).then(|| Path::new(target))
+}
+
+/// A long campaign's report takes a while to write, so not every run updates it.
+#[derive(Default)]
+pub struct Saving {
+    /// The findings that the report has, and how many of them break a promise.
+    findings: (usize, usize),
+    not_before: Option<Instant>,
+}
+
+impl Saving {
+    /// The time between two updates is at least this many times as long as the first has taken.
+    const PAUSE_FACTOR: u32 = 100;
+
+    pub fn after_run(
+        &mut self,
+        campaign: &Campaign,
+        save: impl FnOnce() -> Result<(), RunError>,
+    ) -> Result<(), RunError> {
+        let all = campaign.findings.distinct();
+        let findings = (
+            all.len(),
+            all.iter().filter(|finding| finding.counts()).count(),
+        );
+        let began = Instant::now();
+        if findings == self.findings && Some(began) < self.not_before {
+            return Ok(());
+        }
+        save()?;
+        self.findings = findings;
+        self.not_before = Some(began + began.elapsed() * Saving::PAUSE_FACTOR);
+        Ok(())
+    }
 }
 
 impl Home {

@@ -1,10 +1,10 @@
-//! The ledger of a campaign's runs, and the one rule that picks the next.
+//! The ledger of a campaign's runs, which divides the time among the alternatives of a decision.
 //!
 //! A case is a path of decisions, such as `swarm`, `full disk`, `follower`, `catching up`. At each
 //! step, the alternative with the lowest price wins:
 //!
 //! ```text
-//! price = (its seconds so far + a run's mean seconds) × its waste
+//! price = (its seconds so far + a run's mean seconds) × its waste / its shares
 //! ```
 //!
 //! So alternatives share the time equally, unless their runs are wasted, here or wherever else the
@@ -41,8 +41,8 @@ pub struct Ledger {
 pub struct Offer<T> {
     label: String,
     value: T,
-    tries: u32,
     is_promised: bool,
+    shares: usize,
 }
 
 /// The decisions that have been made for the next run.
@@ -68,15 +68,18 @@ impl<T> Offer<T> {
         Offer {
             label: label.to_string(),
             value,
-            tries: 0,
             is_promised: true,
+            shares: 1,
         }
     }
 
-    /// For an alternative with a limited number of cases: how often the least tried one was tried.
+    /// Gives it as much time as so many others together.
     #[must_use]
-    pub fn tried(self, tries: u32) -> Offer<T> {
-        Offer { tries, ..self }
+    pub fn with_shares(self, shares: usize) -> Offer<T> {
+        Offer {
+            shares: shares.max(1),
+            ..self
+        }
     }
 
     #[must_use]
@@ -157,7 +160,6 @@ impl Ledger {
 struct Rank {
     price: f64,
     is_unpromised: bool,
-    tries: u32,
     /// How many earlier campaigns have tried it.
     earlier: u32,
     price_anywhere: f64,
@@ -173,19 +175,6 @@ impl<'a> Choice<'a> {
         next.path.push(label.clone());
         next.reasons.push(label);
         next
-    }
-
-    /// Counts only the runs of the combinations at some positions.
-    #[must_use]
-    pub fn only(&self, is_meant: impl Fn(usize) -> bool) -> Choice<'a> {
-        let mut next = self.clone();
-        next.below.retain(|it| is_meant(it.at));
-        next
-    }
-
-    /// The time that its runs have had.
-    pub fn seconds(&self) -> f64 {
-        seconds(&self.below)
     }
 
     /// The runs that have begun with these decisions.
@@ -221,9 +210,8 @@ impl<'a> Choice<'a> {
         let waste = if is_spared { 1.0 } else { waste(&next.below) * waste_anywhere };
         let earlier = self.ledger.earlier.get(&next.path.join(" > "));
         Rank {
-            price: (seconds(&next.below) + run_seconds) * waste,
+            price: (seconds(&next.below) + run_seconds) * waste / offer.shares as f64,
             is_unpromised: !offer.is_promised,
-            tries: offer.tries,
             earlier: earlier.copied().unwrap_or_default(),
             price_anywhere: (seconds(&anywhere) + run_seconds) * waste_anywhere,
         }
@@ -295,17 +283,15 @@ mod tests {
     fn alternatives_share_the_time_and_not_the_runs() {
         assert_eq!(runs(|| [offer("a"), offer("b")]), [300, 300]);
         assert_eq!(runs(|| [offer("a"), offer("slow")]), [545, 55]);
+        assert_eq!(runs(|| [offer("a").with_shares(3), offer("b")]), [450, 150]);
     }
 
     #[test]
-    fn what_is_tried_or_not_promised_comes_later_and_gets_as_much() {
-        let later: [fn(Offer<()>) -> Offer<()>; 2] = [|it| it.tried(2), |it| it.promised(false)];
-        for later in later {
-            let offers = || [later(offer("a")), offer("b")];
-            let ledger = Ledger::default();
-            assert_eq!(ledger.choice().among(offers())[0].choice.path, ["b"]);
-            assert_eq!(runs(offers), [300, 300]);
-        }
+    fn what_is_not_promised_comes_later_and_gets_as_much() {
+        let offers = || [offer("a").promised(false), offer("b")];
+        let ledger = Ledger::default();
+        assert_eq!(ledger.choice().among(offers())[0].choice.path, ["b"]);
+        assert_eq!(runs(offers), [300, 300]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Runs what the judge needs and what the ledger picks, while time remains.
+//! Makes the runs that `picking` chooses, while time remains.
 
 mod backlog;
 mod learning;
@@ -17,20 +17,16 @@ use std::time::{Duration, Instant};
 use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 
-use super::cases::crash_points::Rounds;
 use super::cases::space::{Draft, Space};
 use super::ledger::Ledger;
 use super::{Campaign, Strategy};
 use crate::backend::RunError;
-use crate::faults::effects::Data;
-use crate::faults::trigger::Event;
 use crate::host::machine::Headroom;
 use crate::plan::Plan;
-use crate::plan::schedule::PlannedFault;
 use crate::seed::Seed;
 use crate::series::gate::file::Case;
 use crate::series::judge::{Contrast, Need, Removal};
-use crate::series::record::{Record, record_of};
+use crate::series::record::Record;
 use crate::series::reruns::{self, Change};
 use crate::series::{Deadline, Ending, Job, Next, Ran, Series, Source};
 use learning::Seen;
@@ -44,9 +40,6 @@ const FAILED_STARTS_MAX: usize = 3;
 
 /// A campaign stops after this many harness failures in a row, as when the disk is full.
 const BROKEN_RUNS_MAX: usize = 10;
-
-/// A run that wants the machine to itself waits at most this long for the others.
-const DRAINING_MAX: Duration = Duration::from_secs(20);
 
 /// Runs a campaign while time remains.
 pub struct Exploration<'a> {
@@ -77,10 +70,6 @@ struct Attempt {
     case: Case,
     seed: u64,
     is_repeat: bool,
-    is_exclusive: bool,
-    rounds: Option<Rounds>,
-    /// The failed combination from which it takes one crash.
-    part_of: Option<usize>,
     /// Runs in place of the plan that its options make.
     plan: Option<Plan>,
     /// The faults to leave out of either plan.
@@ -96,6 +85,8 @@ pub(super) struct Search<'a> {
     elapsed: Box<dyn Fn() -> Duration + 'a>,
     /// A run was left out for lack of time, so no other is drawn.
     is_time_up: bool,
+    /// Whether a failure waits to be shrunk.
+    has_unshrunk: bool,
     /// Whether this process has begun a run.
     has_begun: bool,
     /// What the judge has asked for, and has got or is about to get.
@@ -105,15 +96,11 @@ pub(super) struct Search<'a> {
     ledger: Ledger,
     /// The single faults that have not had their turn.
     singles: Box<dyn Iterator<Item = Single> + 'a>,
-    /// Those of them that came up while it was the turn of other workloads.
-    passed_over: Vec<Single>,
     /// `None` if the user keeps all data.
     pruning: Option<Pruning>,
-    /// The parts of failed runs, and a run that waits to have the machine to itself.
+    /// The runs that an earlier process has left unfinished.
     due: VecDeque<Attempt>,
     running: Vec<Attempt>,
-    /// When that run began to wait.
-    draining_since: Option<Duration>,
     broken_in_a_row: usize,
     /// How long the campaign had searched before it was resumed.
     earlier_s: f64,
@@ -167,6 +154,7 @@ impl<'a> Exploration<'a> {
         let mut search = Search {
             elapsed: Box::new(elapsed),
             is_time_up: false,
+            has_unshrunk: false,
             has_begun: false,
             met: BTreeSet::new(),
             last: earlier.journal.last().cloned(),
@@ -175,10 +163,8 @@ impl<'a> Exploration<'a> {
             pruning: None,
             of: self,
             singles: Box::new(singles),
-            passed_over: Vec::new(),
             due: VecDeque::new(),
             running: Vec::new(),
-            draining_since: None,
             broken_in_a_row: 0,
         };
         search.go_on_from(earlier);
@@ -290,87 +276,24 @@ impl Search<'_> {
         campaign.shard.position(drawn.count()) + 1
     }
 
-    fn add(&mut self, draft: &Draft, rounds: Option<Rounds>) -> Attempt {
+    fn add(&mut self, draft: &Draft) -> Attempt {
         let seed = self.next_seed();
         let combination = self.of.space.combination(draft, self.next_number(), seed);
         let at = self.of.campaign.combinations.len();
         self.of.campaign.combinations.push(combination);
-        Attempt {
-            is_exclusive: draft.is_exclusive,
-            ..self.attempt(at, seed, rounds)
-        }
+        self.attempt(at, seed)
     }
 
-    fn attempt(&self, at: usize, seed: u64, rounds: Option<Rounds>) -> Attempt {
+    fn attempt(&self, at: usize, seed: u64) -> Attempt {
         Attempt {
             at,
             case: self.of.campaign.combinations[at].case.clone(),
             seed,
             is_repeat: false,
-            is_exclusive: false,
             without: Vec::new(),
             like: Vec::new(),
             contrast: None,
-            part_of: None,
             plan: None,
-            rounds,
-        }
-    }
-
-    /// What the judge needs comes first. Once the time is up, only a contrast run can begin.
-    fn next_attempt(&mut self) -> Option<Attempt> {
-        let left = self.time_left();
-        let is_urgent = |it: &Need| {
-            matches!(
-                it,
-                Need::Contrast {
-                    is_optional: false,
-                    ..
-                }
-            )
-        };
-        let urgent = self.needed(|it| is_urgent(it) && left > TimeLeft::None);
-        let urgent = urgent.or_else(|| self.confirmation(self.is_time_up));
-        if urgent.is_some() || self.is_time_up {
-            return urgent;
-        }
-        // The parts of a run take turns, because one that fails makes the others needless.
-        let is_free = |due: &Attempt| {
-            let mut running = self.running.iter();
-            due.part_of.is_none() || running.all(|it| it.part_of != due.part_of)
-        };
-        let due = self.due.iter().position(is_free);
-        let attempt = self.needed(|_| true).or_else(|| self.due.remove(due?));
-        let attempt = attempt.or_else(|| self.pick())?;
-        self.is_time_up = left < TimeLeft::OneRun;
-        if attempt.is_exclusive && self.of.headroom.is_some() && !self.running.is_empty() {
-            let now = (self.elapsed)();
-            if now - *self.draining_since.get_or_insert(now) < DRAINING_MAX {
-                self.due.push_front(attempt);
-                return None;
-            }
-        }
-        Some(attempt).filter(|_| !self.is_time_up)
-    }
-
-    /// Tries each crash of a failed run by itself, until one of them fails too.
-    fn separate(&mut self, at: usize, rounds: &Rounds, seen: &Seen) {
-        let is_crash = |it: &&PlannedFault| match &it.when {
-            Some(trigger) => trigger.event != Event::Error,
-            None => it.fault.effects().data == Data::PartsOfFiles,
-        };
-        let has_fired = |it| record_of(it, seen.results.as_ref()?).filter(|it| it.was_injected());
-        let crashes = rounds.apart().zip(seen.faults.iter().filter(is_crash));
-        let fired = crashes.filter(|(_, it)| rounds.crashes.len() > 1 && has_fired(it).is_some());
-        for (alone, _) in fired {
-            let draft = Draft {
-                reason: "one of the crashes of a run that has failed".to_owned(),
-                ..alone.written()
-            };
-            let attempt = self.add(&draft, None);
-            let attempt = self.around_findings(attempt);
-            let part_of = Some(at);
-            self.due.push_back(Attempt { part_of, ..attempt });
         }
     }
 }
@@ -378,9 +301,8 @@ impl Search<'_> {
 impl Source for Search<'_> {
     fn next(&mut self) -> Option<Job> {
         let running = self.running.len();
-        let is_taken = self.running.iter().any(|it| it.is_exclusive);
         let headroom = self.of.headroom.as_mut();
-        if headroom.is_some_and(|it| is_taken || !it.has_room(running)) {
+        if headroom.is_some_and(|it| !it.has_room(running)) {
             return None;
         }
         let has_only_reruns = self.running.iter().all(|it| it.contrast.is_some());
@@ -429,16 +351,12 @@ impl Source for Search<'_> {
             campaign: None,
             ..ran.record
         };
-        if run.is_finding() && attempt.part_of.is_some() {
-            self.due.retain(|other| other.part_of != attempt.part_of);
-        }
         self.learn(attempt.at, run.clone(), &seen);
         self.of.campaign.judge();
-        if self.settle(attempt.at, &run, &seen)
-            && let Some(rounds) = &attempt.rounds
-        {
-            self.separate(attempt.at, rounds, &seen);
-        }
+        self.settle(attempt.at, &run, &seen);
+        let campaign = &*self.of.campaign;
+        self.has_unshrunk =
+            !campaign.worth_shrinking().is_empty() || !shrinking::unshrunk(campaign).is_empty();
         self.prune(&run);
         (self.of.watch)(self.of.campaign, &run)?;
         self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);

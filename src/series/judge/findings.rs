@@ -78,6 +78,7 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
             it.is_explained,
             !it.is_main(runs),
             !it.is_confirmed,
+            !runs[it.run].is_shrunk,
             it.failure.flaw.is_none(),
             size,
         )

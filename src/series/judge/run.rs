@@ -29,6 +29,8 @@ pub(crate) struct Run {
     pub choices: Vec<String>,
     pub has_one_node: bool,
     pub bugs: Vec<Bug>,
+    /// Its smallest plan has been found.
+    pub is_shrunk: bool,
 }
 
 /// What shrinking has shown of a symptom in a workload with a grammar. It changes no verdict.

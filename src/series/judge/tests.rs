@@ -126,6 +126,7 @@ fn run(events: &str) -> Run {
         choices: Vec::new(),
         has_one_node: false,
         bugs: Vec::new(),
+        is_shrunk: false,
     };
     for word in events.split_whitespace() {
         let faults = &mut run.facts.faults;

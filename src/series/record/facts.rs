@@ -367,6 +367,7 @@ impl Record {
             choices: Vec::new(),
             has_one_node: false,
             bugs: Vec::new(),
+            is_shrunk: false,
         }
     }
 }

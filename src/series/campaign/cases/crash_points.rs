@@ -11,14 +11,14 @@ mod recording;
 mod rounds;
 mod timing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
-use super::classes::ClassId;
 use super::lessons::Lessons;
 use super::matrix::FIRST_WORKLOADS;
 use super::space::{Draft, Load, Space};
@@ -33,14 +33,13 @@ use phases::{ABSENCE, BUSY_ABSENCE, Phases};
 pub use phases::{Phase, shown_name};
 pub use point::CrashPoint;
 use recording::Recording;
-pub use rounds::Rounds;
+use rounds::Rounds;
 pub(super) use rounds::{AWAY_MS, FIRST_ROUND_MS};
 use timing::Timing;
 
 const WITH_DELETES: &str = "rw-range";
 /// The decision for a tour.
 pub const RECORDING: &str = "recording";
-const OVERLAPS: &str = "overlaps";
 const POINTS: &str = "points";
 
 #[derive(Default, Serialize)]
@@ -60,12 +59,6 @@ pub struct Scope<'a> {
     pub strategy: Strategy,
     /// Whether a point can get another fault.
     pub may_repeat: bool,
-}
-
-/// A run, and its crashes if it is no recording.
-pub struct Drawn {
-    pub draft: Draft,
-    pub rounds: Option<Rounds>,
 }
 
 /// A run that has ended.
@@ -124,134 +117,121 @@ impl CrashPoints {
         (self.all.iter()).any(|it| it.is_untried() && tolerance.0[it.class.0].is_promised)
     }
 
-    /// The positions of the points that can be drawn, the most promising first.
+    /// The positions of the points that can be drawn, the most promising first. None is repeated
+    /// while another has had no try, and none at which the store has failed.
     fn available(&self, scope: &Scope<'_>) -> Vec<usize> {
-        let is_available = |point: &CrashPoint| {
+        let is_open = |at: &usize| {
+            let point = &self.all[*at];
             point.strategy() == scope.strategy
                 && !scope.lessons.closed.contains(&point.class)
-                && (point.is_new() || scope.may_repeat && point.crashes > 0)
                 && (point.beside.is_none() || scope.lessons.absence.is_some())
         };
-        let mut all = Vec::from_iter((0..self.all.len()).filter(|at| is_available(&self.all[*at])));
+        let mut all = Vec::from_iter((0..self.all.len()).filter(is_open));
+        let has_new = all.iter().any(|at| self.all[*at].is_new());
+        all.retain(|at| {
+            let point = &self.all[*at];
+            let may_repeat = scope.may_repeat && point.crashes > 0 && point.failures == 0;
+            if has_new { point.is_new() } else { may_repeat }
+        });
         all.sort_by_cached_key(|at| self.all[*at].order());
         all
     }
 
-    fn fewest_tries(&self, points: &[usize]) -> u32 {
-        let tries = points.iter().map(|at| self.all[*at].tries());
-        tries.min().unwrap_or_default()
-    }
-
-    /// Only the recordings that find the catch-up by snapshot, for a campaign without crash points.
-    pub(crate) fn next_for_phases(&self, space: &Space, choice: &Choice<'_>) -> Option<Draft> {
+    /// Whether a promised point has had no try, or a recording may yet show one. `choice` ends with
+    /// the strategy.
+    pub(crate) fn has_first_tries_left(
+        &self,
+        space: &Space,
+        strategy: Strategy,
+        choice: &Choice<'_>,
+    ) -> bool {
         let touring = choice.with(RECORDING);
-        if touring.runs() > 0 {
-            return self.next_absence(space, choice);
+        let is_due = |point: &CrashPoint| {
+            point.strategy() == strategy && point.is_new() && space.classes[point.class].is_promised
+        };
+        touring.runs() < phases::tours(space, strategy).len()
+            || touring.is_running()
+            || self.all.iter().any(is_due)
+    }
+
+    /// The tours, and then the search for the catch-up by snapshot.
+    fn next_recording(
+        &self,
+        space: &Space,
+        tours: Vec<Draft>,
+        choice: &Choice<'_>,
+    ) -> Option<Draft> {
+        let (touring, searching) = (choice.with(RECORDING), choice.with(ABSENCE));
+        if let Some(tour) = tours.into_iter().nth(touring.runs()) {
+            return Some(tour.picked(&touring));
         }
-        let tours = phases::tours(space, Strategy::CrashPoints);
-        Some(tours.into_iter().next()?.picked(&touring))
+        if searching.is_running() {
+            return None;
+        }
+        Some(self.phases.next_absence(space)?.picked(&searching))
     }
 
-    fn next_absence(&self, space: &Space, choice: &Choice<'_>) -> Option<Draft> {
-        let searching = choice.with(ABSENCE);
-        let draft = self.phases.next_absence(space)?;
-        (!searching.is_running()).then(|| draft.picked(&searching))
+    /// The recordings that a campaign without crash points needs.
+    pub(crate) fn next_for_phases(&self, space: &Space, choice: &Choice<'_>) -> Option<Draft> {
+        let mut tours = phases::tours(space, Strategy::CrashPoints);
+        tours.truncate(1);
+        self.next_recording(space, tours, choice)
     }
 
-    /// The tours come first. `choice` ends with the strategy.
+    /// The recordings come first. `choice` ends with the strategy.
     pub(crate) fn next(
         &mut self,
         scope: &Scope<'_>,
         choice: &Choice<'_>,
         rng: &mut ChaCha8Rng,
-    ) -> Option<Drawn> {
-        let recording = |draft: Draft, choice: &Choice<'_>| Drawn {
-            draft: draft.picked(choice),
-            rounds: None,
-        };
-        let points = self.available(scope);
-        let touring = choice.with(RECORDING);
-        let mut tours = phases::tours(scope.space, scope.strategy);
-        // The last tour of requests is long, and waits until the common ones have had a fault.
-        let has_urgent = points.iter().any(|at| self.all[*at].tries() == 0);
-        if scope.strategy == Strategy::Requests && (touring.is_running() || has_urgent) {
-            tours.pop();
-        }
-        if let Some(tour) = tours.into_iter().nth(touring.runs()) {
-            return Some(recording(tour, &touring));
-        }
-        if scope.strategy == Strategy::Requests {
-            return self.crashes_at(&points, scope, choice.with(POINTS), rng);
-        }
-        // The rarest phase is found first, since many cases wait for it.
-        if let Some(draft) = self.next_absence(scope.space, choice) {
-            return Some(Drawn {
-                draft,
-                rounds: None,
-            });
-        }
-        let overlaps = choice.with(OVERLAPS);
-        let mut held = points.clone();
-        held.retain(|at| {
-            let point = &self.all[*at];
-            point.beside.is_some() && point.needs_absence() && point.tries() == 0
-        });
-        if self.phases.found().is_some()
-            && !held.is_empty()
-            && overlaps.runs() < scope.space.all_maintenance().count()
+    ) -> Option<Draft> {
+        let (space, busy) = (scope.space, choice.with(BUSY_ABSENCE));
+        let tours = phases::tours(space, scope.strategy);
+        let is_of_files = scope.strategy == Strategy::CrashPoints;
+        if (is_of_files || choice.with(RECORDING).runs() < tours.len())
+            && let Some(draft) = self.next_recording(space, tours, choice)
         {
-            return self.crashes_at(&held, scope, overlaps, rng);
+            return Some(draft);
         }
-        let busy = choice.with(BUSY_ABSENCE);
-        match self
-            .phases
-            .busy_absence(scope.space)
-            .filter(|_| busy.runs() == 0)
+        if is_of_files
+            && busy.runs() == 0
+            && let Some(draft) = self.phases.busy_absence(space)
         {
-            Some(draft) => Some(recording(draft, &busy)),
-            None => self.crashes_at(&points, scope, choice.with(POINTS), rng),
+            return Some(draft.picked(&busy));
         }
+        self.crashes_at(&self.available(scope), scope, choice.with(POINTS), rng)
     }
 
-    /// Picks a class and a phase, and fills a run with their points.
+    /// Picks a class and a phase that have one of the most promising points, and fills a run with their points.
     fn crashes_at(
         &mut self,
         points: &[usize],
         scope: &Scope<'_>,
         mut choice: Choice<'_>,
         rng: &mut ChaCha8Rng,
-    ) -> Option<Drawn> {
+    ) -> Option<Draft> {
         let space = scope.space;
-        let mut classes = BTreeMap::<ClassId, Vec<usize>>::new();
-        for &at in points {
-            classes.entry(self.all[at].class).or_default().push(at);
-        }
-        let offer = |(id, own): (&ClassId, &Vec<usize>)| {
-            space.classes.offer(*id).tried(self.fewest_tries(own))
-        };
-        let points = &classes[&choice.pick(classes.iter().map(offer))?];
-        let mut places: Vec<Vec<usize>> = Vec::new();
-        for &at in points {
-            let place = self.all[at].place();
-            match places
-                .iter_mut()
-                .find(|it| self.all[it[0]].place() == place)
-            {
-                Some(known) => known.push(at),
-                None => places.push(vec![at]),
-            }
-        }
-        let offer = |own: Vec<usize>| {
-            let tries = self.fewest_tries(&own);
-            Offer::new(self.all[own[0]].place(), own).tried(tries)
-        };
-        let mut points = choice.pick(places.into_iter().map(offer))?;
-        let first = self.all[points[0]].clone();
+        let fewest = points.iter().map(|at| self.all[*at].tries()).min()?;
+        let mut best = Vec::from_iter(points.iter().map(|at| &self.all[*at]));
+        best.retain(|point| point.tries() == fewest);
+        let classes = BTreeSet::from_iter(best.iter().map(|point| point.class));
+        let class = choice.pick(classes.into_iter().map(|id| space.classes.offer(id)))?;
+        best.retain(|point| point.class == class);
+        let mut places = BTreeSet::new();
+        best.retain(|point| places.insert(point.place()));
+        let first = choice
+            .pick(
+                best.into_iter()
+                    .map(|point| Offer::new(point.place(), point)),
+            )?
+            .clone();
+        let mut points = points.to_vec();
         points.retain(|at| {
             let point = &self.all[*at];
-            let has_setting = point.is_plain == first.is_plain || point.during != LOAD;
-            point.is_new() == first.is_new() && (has_setting || !point.is_new())
+            (point.class, point.place()) == (class, first.place())
+                && is_tried_plain(space, point) == is_tried_plain(space, &first)
         });
+        sort_few(&mut points, |at| self.all[*at].tries());
         let draft = self.draft(&first, scope, rng)?.picked(&choice);
         let rate = space.rate(draft.load, draft.nodes);
         let mut rounds = Rounds::new(space, &self.timing, self.phases.found(), &first, draft);
@@ -262,10 +242,7 @@ impl CrashPoints {
                 break;
             }
         }
-        Some(Drawn {
-            draft: rounds.written(),
-            rounds: Some(rounds),
-        })
+        Some(rounds.written())
     }
 
     /// A point is first tried as recorded, and later with other workloads, loads and settings.
@@ -289,9 +266,7 @@ impl CrashPoints {
         let workloads = own.unwrap_or_else(|| workloads(space, &point.during));
         let workload = *if point.is_new() { workloads.first() } else { workloads.choose(rng) }?;
         let mut draft = Draft::new(scope.strategy, workload, nodes);
-        // Stress can also hide a bug, for example by writing data sooner.
-        let is_plain = point.is_plain && (point.during == LOAD) == (point.misses == 0);
-        if absence.is_some() || point.is_new() && !is_plain {
+        if absence.is_some() || point.is_new() && !is_tried_plain(space, point) {
             draft.settings = space.full_stress(workload);
             // Under load, the next snapshot would cover up the harm before the kill shows it.
             if point.beside.is_some() && point.is_new() {
@@ -384,11 +359,12 @@ impl CrashPoints {
                 was_injected
             };
             // An earlier crash may have kept the node from getting here.
-            let was_kept_away = is_damage || has_any_fired && point.shares_rounds();
+            let was_kept_away =
+                has_any_fired && (is_damage || point.shares_rounds() || run.is_finding());
             if has_fired && is_decided(run) {
                 point.crashes += 1;
                 point.failures += u32::from(run.is_finding());
-            } else if run.is_finding() || was_kept_away && !was_injected && is_decided(run) {
+            } else if was_kept_away && !was_injected && is_decided(run) {
                 point.drawn = point.drawn.saturating_sub(1);
             } else if point.crashes == 0 {
                 point.misses += 1;
@@ -409,6 +385,13 @@ impl CrashPoints {
             point.is_common = point.after_rare.is_none() && of_load.contains(&key(point));
         }
     }
+}
+
+/// Whether the first try of a point has no stress settings. They can hide a bug, for example by
+/// writing the same data again soon. The load and maintenance reach most points without them.
+fn is_tried_plain(space: &Space, point: &CrashPoint) -> bool {
+    let is_asked_for = point.during == LOAD || space.target.maintenance.contains_key(&point.during);
+    is_asked_for && point.is_plain && point.is_new() && point.misses == 0 && point.beside.is_none()
 }
 
 /// One node and the smallest cluster with a minority, as far as the target has them.

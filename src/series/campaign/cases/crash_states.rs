@@ -90,11 +90,6 @@ pub struct CrashStates {
     clusters_took_ms: u64,
     #[serde(skip)]
     rejoins: u64,
-    /// The CPU time of those runs, and that of the cheapest other run of a cluster.
-    #[serde(skip)]
-    clusters_cpu_ms: u64,
-    #[serde(skip)]
-    cheapest_cpu_ms: Option<u64>,
     /// Of any run of a cluster.
     #[serde(skip)]
     fastest_start_ms: Option<u64>,
@@ -127,23 +122,11 @@ impl CrashStates {
         count_in(time, measured_ms.unwrap_or(REJOIN_MS.max(starts_ms)))
     }
 
-    /// The CPU time of one rejoin, with its share of the starts without peers. Until that is
-    /// measured, it is taken to cost as much as two short runs.
-    pub(crate) fn rejoin_cpu_ms(&self) -> Option<u64> {
-        let measured_ms = self.clusters_cpu_ms.checked_div(self.rejoins);
-        measured_ms.or(self.cheapest_cpu_ms.map(|it| 2 * it))
-    }
-
     /// Takes note of any run that has served.
     pub(crate) fn learn_cost(&mut self, results: &Results) {
         let is_cluster = results.setting.nodes > 1;
         let start_ms = results.times_ms.ready.filter(|_| is_cluster);
         self.fastest_start_ms = self.fastest_start_ms.into_iter().chain(start_ms).min();
-        let cpu_ms = results.cpu_ms.filter(|_| is_cluster);
-        match results.crash_states {
-            Some(_) => self.clusters_cpu_ms += cpu_ms.unwrap_or_default(),
-            None => self.cheapest_cpu_ms = self.cheapest_cpu_ms.into_iter().chain(cpu_ms).min(),
-        }
     }
 
     fn learn_of_lone_node(&mut self, more: &StatesTried) {
@@ -222,14 +205,18 @@ impl CrashStates {
             && !space.target.is_library();
         let kinds_max = is_by_kind.then(|| count_in(time, KIND_MS).max(self.states_max(space)));
         let workloads = space.with_crash_states.iter();
-        let workloads = workloads.filter(|it| lessons.workloads.has(space, it));
+        let own = turn.value.classes(space);
+        let workloads =
+            workloads.filter(|name| own.iter().all(|id| lessons.suits(space, *id, name)));
         let workload = turn.choice.pick(workloads.map(|it| Offer::new(it, it)))?;
-        let classes = turn.value.classes(space).into_iter();
         let draft = turn
             .value
             .draft(space, workload, self, seed, kinds_max)
             .picked(&turn.choice);
-        Some(classes.fold(draft, |draft, it| draft.testing(it, space, lessons)))
+        Some(
+            own.iter()
+                .fold(draft, |draft, id| draft.testing(*id, space, lessons)),
+        )
     }
 
     /// Which operation of its commit an error hits. Writes take turns: the last, the first, and
@@ -260,7 +247,6 @@ impl CrashStates {
 fn is_open(space: &Space, lessons: &Lessons, classes: &[ClassId]) -> bool {
     classes.iter().all(|id| {
         !lessons.closed.contains(id)
-            && lessons.suits(space, *id)
             && (space.classes[*id].is_promised || !lessons.broken.contains(id))
     })
 }

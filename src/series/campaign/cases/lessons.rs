@@ -39,43 +39,13 @@ impl Absence {
     }
 }
 
-/// The workloads whose turn it is.
-#[derive(Clone, Default, PartialEq)]
-pub enum Workloads {
-    #[default]
-    All,
-    /// These have had no run.
-    Untried(BTreeSet<String>),
-    WithGrammar,
-    WithoutGrammar,
-}
-
-impl Workloads {
-    pub fn has(&self, space: &Space, name: &str) -> bool {
-        match self {
-            Workloads::All => true,
-            Workloads::Untried(names) => names.contains(name),
-            Workloads::WithGrammar => space.target.has_grammar(name),
-            Workloads::WithoutGrammar => !space.target.has_grammar(name),
-        }
-    }
-
-    pub fn are_untried(&self) -> bool {
-        matches!(self, Workloads::Untried(_))
-    }
-
-    /// Whether they include the first workload, with which phases and crash points are recorded.
-    pub fn may_record(&self) -> bool {
-        matches!(self, Workloads::All | Workloads::WithoutGrammar)
-    }
-}
-
 #[derive(Default)]
 pub struct Lessons {
-    pub workloads: Workloads,
+    /// The workloads that have had no run.
+    pub untried: Vec<String>,
     /// The settings to avoid.
     pub settings: BTreeSet<String>,
-    /// The classes that cannot be tested, or not in the time that is left.
+    /// The classes that cannot be tested, or are not to be tested now.
     pub closed: BTreeSet<ClassId>,
     /// The classes that have no answer yet, the most harmful promised ones first.
     pub untested: Vec<ClassId>,
@@ -94,7 +64,11 @@ impl Lessons {
 
     /// A grammar needs faults that make a store read, copy or rewrite its data. A loss of data
     /// would hide what it is there to find, and a clock fault would rule out its tests of expiry.
-    pub fn suits(&self, space: &Space, id: ClassId) -> bool {
+    pub fn suits(&self, space: &Space, id: ClassId, workload: &str) -> bool {
+        let has_grammar = |name: &str| space.target.has_grammar(name);
+        if !has_grammar(workload) || space.matrix.workloads.iter().all(|name| has_grammar(name)) {
+            return true;
+        }
         let class = &space.classes[id];
         let moves_data = class.name == known::MAINTENANCE
             || class.kinds.iter().any(|it| {
@@ -106,16 +80,14 @@ impl Lessons {
                     || space.target.defines(it.request.family())
             });
         let loses_data = class.effects.can_harm_data() && self.broken.contains(&id);
-        self.workloads != Workloads::WithGrammar || class.is_promised && moves_data && !loses_data
+        class.is_promised && moves_data && !loses_data
     }
 
     /// Whether a run that is about one class may also have the faults of another. A class that is
     /// not promised gets none under which the store has failed, which would hide its result.
     pub fn may_help(&self, space: &Space, helper: ClassId, main: ClassId) -> bool {
         let failing = if space.classes[main].is_promised { &self.avoided } else { &self.broken };
-        !self.closed.contains(&helper)
-            && self.suits(space, helper)
-            && (helper == main || !failing.contains(&helper))
+        !self.closed.contains(&helper) && (helper == main || !failing.contains(&helper))
     }
 
     /// Whether the nodes of a cluster may be restarted in a sequel.

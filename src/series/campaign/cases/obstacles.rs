@@ -7,7 +7,7 @@ use crate::backend::check_faults;
 use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::faults::trigger::START_UP;
-use crate::faults::{POWER, families};
+use crate::faults::{KILL, POWER, RESTART, families};
 use crate::plan::script::{Entry, Script};
 use crate::series::spec::RunSpec;
 
@@ -19,6 +19,18 @@ impl Space {
     /// Power cuts are excluded where there are no virtual disks.
     pub(crate) fn has_disks(&self) -> bool {
         !self.excluded.contains(&POWER.name) && !self.target.in_memory
+    }
+
+    /// Whether all nodes can be killed at once here, and the store promises to lose nothing then.
+    pub(crate) fn survives_restart_of_all(&self) -> bool {
+        let class = &self.classes[self.classes.named(known::KILL)];
+        class.is_promised
+            && class.caveat.is_none()
+            && class.obstacle.is_none()
+            && [KILL.name, RESTART.name]
+                .iter()
+                .all(|family| self.allows(family))
+            && self.given.why_no_final_restart(&self.target).is_none()
     }
 
     /// Whether the nodes have no disks, and the fault needs one or may leave no copy of the data.

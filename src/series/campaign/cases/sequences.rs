@@ -72,10 +72,6 @@ impl Sequences<'_> {
         }
     }
 
-    fn is_due(&self, workload: &str) -> bool {
-        self.lessons.workloads.has(self.space, workload)
-    }
-
     fn rng(&self, stream: u64) -> ChaCha8Rng {
         Seed(self.seed).stream("campaign", stream)
     }
@@ -98,12 +94,11 @@ impl Sequences<'_> {
             };
         }
         // Only the best workload will do for a fault that can lose data.
-        let most = if space.classes[class].effects.can_harm_data() { 1 } else { usize::MAX };
-        let workload = self
-            .workloads(class)
-            .into_iter()
-            .take(most)
-            .find(|it| self.is_due(it))?;
+        let mut workloads = self.workloads(class);
+        if !space.classes[class].effects.can_harm_data() {
+            sort_few(&mut workloads, |name| !self.lessons.untried.contains(name));
+        }
+        let workload = *workloads.first()?;
         let mut schedule = Schedule::new(space, nodes, rng);
         schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(tries_before));
         schedule.add(&episode);
@@ -121,7 +116,6 @@ impl Sequences<'_> {
         let is_calm = |id: ClassId| [known::LOAD, known::MAINTENANCE].contains(&classes[id].name);
         let open = classes.ids().filter(|it| !self.lessons.closed.contains(it));
         let open = open.filter(|it| is_calm(*it) || classes[*it].is_drawn());
-        let open = open.filter(|it| self.lessons.suits(self.space, *it));
         let offers = open.map(|it| classes.offer(it));
         choice.among(offers).into_iter().find_map(|class| {
             let is_new = class.choice.runs() == 0 && self.lessons.untested.contains(&class.value);
@@ -136,29 +130,29 @@ impl Sequences<'_> {
     /// As many calls as the store can take, or frequent maintenance.
     fn calm(&self, class: ClassId, mut choice: Choice<'_>) -> Option<Draft> {
         let space = self.space;
+        let is_of_load = space.classes[class].name == known::LOAD;
+        let mut workloads = self.workloads(class);
+        workloads.retain(|it| is_of_load || !space.maintenance(it, space.sizes()[0]).is_empty());
+        // Races show best in transactions, and maintenance in what a watch gets.
+        let best = if is_of_load { "list-append" } else { "watch" };
+        sort_few(&mut workloads, |it| *it != best);
+        workloads.truncate(if choice.runs() == 0 { 1 } else { usize::MAX });
+        let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
+        self.calm_with(class, workload, &choice)
+    }
+
+    /// `choice` ends with the workload.
+    pub fn calm_with(&self, class: ClassId, workload: &str, choice: &Choice<'_>) -> Option<Draft> {
+        let space = self.space;
         let rng = &mut self.rng(0);
         let runs = choice.runs() as u64;
         let is_of_load = space.classes[class].name == known::LOAD;
         let nodes = space.sizes()[0];
-        let mut workloads = Vec::from_iter(&space.matrix.workloads);
-        workloads.retain(|it| is_of_load || !space.maintenance(it, nodes).is_empty());
-        // Races show best in transactions, and maintenance in what a watch gets.
-        let best = if is_of_load { "list-append" } else { "watch" };
-        sort_few(&mut workloads, |it| *it != best);
-        workloads.retain(|it| self.lessons.workloads.are_untried() || self.is_due(it));
-        workloads.truncate(if runs == 0 { 1 } else { usize::MAX });
-        workloads.retain(|it| self.is_due(it));
-        let workload = choice.pick(workloads.into_iter().map(|it| Offer::new(it, it)))?;
         // Stress slows a store down.
         let stress = if is_of_load && runs == 0 { Stress::None } else { Stress::Some };
         let draft = Draft {
             settings: self.settings(workload, stress, rng),
             load: if is_of_load { Load::Saturating } else { *LOADS.choose(rng)? },
-            // Some races need calls that really run at the same time. One such run is affordable.
-            is_exclusive: is_of_load
-                && runs == 0
-                && !space.target.is_library()
-                && !space.target.has_grammar(workload),
             ..Draft::new(Strategy::Swarm, workload, nodes)
         };
         let mut schedule = Schedule::new(space, nodes, rng);
@@ -166,7 +160,7 @@ impl Sequences<'_> {
         if !is_of_load {
             schedule.maintain(workload, 1.0);
         }
-        Some(self.finish(draft, class, schedule, &choice))
+        Some(self.finish(draft, class, schedule, choice))
     }
 
     fn of_faults(&self, class: ClassId, mut choice: Choice<'_>) -> Option<Draft> {
@@ -183,10 +177,7 @@ impl Sequences<'_> {
         let nodes = choice.pick(sizes.iter().map(|it| Offer::new(counted(*it, "node"), *it)))?;
         let stage = self.stage(class, nodes);
         let episode = stage.chosen(&victim, &mut choice, rng)?;
-        let workloads = self
-            .workloads(class)
-            .into_iter()
-            .filter(|it| self.is_due(it));
+        let workloads = self.workloads(class).into_iter();
         let workload = choice.pick(workloads.map(|it| Offer::new(it, it)))?;
         // A node needs a copy of the data only after a snapshot.
         let absence = (self.lessons.absence).filter(|_| episode.situation == Situation::FarBehind);
@@ -213,6 +204,7 @@ impl Sequences<'_> {
     /// which the order of updates matters.
     fn workloads(&self, class: ClassId) -> Vec<&String> {
         let all = self.space.matrix.workloads.iter();
+        let all = all.filter(|workload| self.lessons.suits(self.space, class, workload));
         let class = &self.space.classes[class];
         let suits = |it: &&String| {
             if class.effects.device == Some(Device::Clock) {

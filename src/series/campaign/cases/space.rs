@@ -17,7 +17,7 @@ use crate::faults::places::Places;
 use crate::faults::request::Request;
 use crate::plan::TIME_MS_MAX;
 use crate::plan::burst::Burst;
-use crate::plan::script::Script;
+use crate::plan::script::{Entry, Script};
 use crate::plan::virtual_time::VirtualTime;
 use crate::series::campaign::ledger::Choice;
 use crate::series::campaign::{Combination, Strategy};
@@ -93,8 +93,6 @@ pub struct Draft {
     pub fault: String,
     pub during: Option<String>,
     pub length_ms: u64,
-    /// Whether it needs the machine to itself.
-    pub is_exclusive: bool,
     pub has_sequel: bool,
     /// The decisions that led to it, and why they were made.
     pub path: Vec<String>,
@@ -116,7 +114,6 @@ impl Draft {
             fault: String::new(),
             during: None,
             length_ms: 0,
-            is_exclusive: false,
             has_sequel: false,
             path: Vec::new(),
             reason: String::new(),
@@ -419,18 +416,19 @@ impl Space {
             kernel_seed: can_share.then_some((number / RUNS_PER_KERNEL_SEED) as u64),
             ..VirtualTime::default()
         };
+        let is_only_bursts = own.is_some() && draft.load == Load::Idle && !bursts.is_empty();
+        let harms = |entry: &Entry| {
+            let effects = entry.request.effects();
+            effects.needs_post_recovery_check() || effects.is_disk_fault()
+        };
         let chosen = RunSpec {
             virtual_time: self.given.virtual_time.as_ref().map(|_| shared),
             nodes: Some(draft.nodes),
-            rate: Some(pace(draft.load).rate_per_s),
+            rate: Some(if is_only_bursts { 1 } else { pace(draft.load).rate_per_s }),
             bursts,
             concurrency: Some(Concurrency::Clients(pace(busiest).clients)),
             network: draft.network,
-            sequel: draft.has_sequel
-                && draft.schedule.entries.iter().any(|it| {
-                    let effects = it.request.effects();
-                    effects.needs_post_recovery_check() || effects.is_disk_fault()
-                }),
+            sequel: draft.has_sequel && draft.schedule.entries.iter().any(harms),
             allow_skips: !draft.schedule.entries.is_empty(),
             ..self.chosen(
                 &draft.workload,

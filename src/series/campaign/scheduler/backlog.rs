@@ -1,15 +1,33 @@
-//! The failures of workloads with a grammar that wait to be shrunk. They are shrunk during the
-//! search, because their operations tell the search what to go around.
+//! The failures that wait to be shrunk. The shrunk operations of a grammar also tell the search
+//! what to go around.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::series::campaign::outcome::operations::Failed;
+use crate::verdict::Symptom;
 
 /// The most failures that are tried of those that resemble each other, in one run, and in all.
 const ALIKE_MAX: usize = 4;
 const PER_RUN_MAX: usize = 8;
 const TRIES_MAX: usize = 60;
 
+/// The best run of a finding without a grammar.
+#[derive(Clone)]
+pub(super) struct FailedRun {
+    pub symptom: Symptom,
+    pub dir: String,
+    pub took: Duration,
+}
+
 #[derive(Default)]
 pub(super) struct Backlog {
+    /// The smallest first.
+    pub runs: Vec<FailedRun>,
+    /// One run is shrunk for each symptom.
+    symptoms_taken: BTreeSet<Symptom>,
+    /// The directory of each run that was taken, with the reason why it could not be shrunk.
+    pub ended_runs: Vec<(String, Option<String>)>,
     pub failures: Vec<Failed>,
     /// The search will add no more.
     pub is_complete: bool,
@@ -19,6 +37,16 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
+    /// Takes a run only if it can be made again in the time that is `left`.
+    pub fn take_run(&mut self, left: Duration) -> Option<FailedRun> {
+        let mut fitting = self.runs.iter().filter(|run| 2 * run.took < left);
+        let next = fitting
+            .find(|run| !self.symptoms_taken.contains(&run.symptom))?
+            .clone();
+        self.symptoms_taken.insert(next.symptom.clone());
+        Some(next)
+    }
+
     /// Takes the failure that is most likely to be a new bug, and of those the smallest.
     pub fn take(&mut self) -> Option<Failed> {
         let tried = self.ended.iter().map(|it| &it.0);

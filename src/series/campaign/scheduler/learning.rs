@@ -206,9 +206,8 @@ impl Search<'_> {
         });
     }
 
-    /// Enters a run that the judge has seen in the ledger. Returns whether a symptom that counts
-    /// has shown in a new phase.
-    pub(super) fn settle(&mut self, at: usize, run: &Record, seen: &Seen) -> bool {
+    /// Enters a run that the judge has seen in the ledger.
+    pub(super) fn settle(&mut self, at: usize, run: &Record, seen: &Seen) {
         let campaign = &*self.of.campaign;
         let combination = &campaign.combinations[at];
         let key = run.key();
@@ -240,7 +239,6 @@ impl Search<'_> {
         let least_s = run.seconds / RUNS_PER_CORE_MAX as f64;
         let seconds = cpu_ms.map_or(run.seconds, |it| least_s.max(it as f64 / 1000.0));
         self.ledger.end(at, seconds, is_wasted);
-        is_new
     }
 
     /// Gives each fault its class, and returns the run as the judge sees it.

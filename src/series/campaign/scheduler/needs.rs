@@ -82,7 +82,7 @@ impl Search<'_> {
         let campaign = &*self.of.campaign;
         let account = &campaign.accounts[run];
         let record = &account.record;
-        let mut attempt = self.attempt(account.combination, record.seed, None);
+        let mut attempt = self.attempt(account.combination, record.seed);
         if attempt.case.args != record.args {
             let spec = RunSpec::parse(&record.args).ok()?;
             attempt.case = Case::new(record.case.clone(), spec, &[record.seed]);
@@ -203,7 +203,7 @@ impl Search<'_> {
             plan,
             without,
             like,
-            ..self.attempt(position, seed, None)
+            ..self.attempt(position, seed)
         })
     }
 }

@@ -1,29 +1,36 @@
-//! Picks the next case: a workload without a run, a promised class without an answer, or else what
-//! the ledger's rule says.
+//! The rule for the next run. It is the first of these that exists:
+//!
+//! 1. A rerun that the judge needs. Replays of earlier findings keep to a share of the time.
+//! 2. The first run of a promised class of faults, and the first of a workload.
+//! 3. A run of the strategy that has had the least of its share of the time. Below the strategy,
+//!    the `ledger` decides in the same way.
+//!
+//! Faults that are not promised wait until each promised class and crash point has had a try.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
-
-use faultbench_checkers::history::sorting::sort_few;
 
 use super::time::TimeLeft;
 use super::{Attempt, Search};
 use crate::seed::Seed;
-use crate::series::campaign::cases::classes::ClassId;
-use crate::series::campaign::cases::crash_points::{Drawn, Scope};
+use crate::series::campaign::cases::bursts;
+use crate::series::campaign::cases::classes::{ClassId, known};
+use crate::series::campaign::cases::crash_points::Scope;
 use crate::series::campaign::cases::crash_states::{Lone, Tours};
-use crate::series::campaign::cases::lessons::{Lessons, Workloads};
+use crate::series::campaign::cases::lessons::Lessons;
 use crate::series::campaign::cases::sequences::{FIRST_CASE, Sequences};
 use crate::series::campaign::cases::space::Draft;
-use crate::series::campaign::ledger::{Choice, Ledger, Offer};
-use crate::series::campaign::{Answer, Strategy, cores};
+use crate::series::campaign::ledger::{Choice, Offer};
+use crate::series::campaign::{Answer, Combination, Strategy};
 use crate::series::gate::file::Case;
-use crate::series::judge::Gap;
+use crate::series::judge::{Gap, Need};
+use crate::series::unplanned::Unplanned;
 
 /// The most sequences that are written for one run, to find one whose faults fit together.
 const DRAWS_MAX: u64 = 8;
 /// The most first cases of a class.
 const FIRST_CASES_MAX: usize = 3;
+/// Crash points that have had no try get so many times the time of another strategy.
+const FIRST_TRIES_SHARES: usize = 12;
 /// The decisions for the crash states of a cluster, and of one node.
 const CLUSTER: &str = "cluster";
 const ALONE: &str = "alone";
@@ -36,123 +43,200 @@ pub struct Single {
     pub seed: u64,
 }
 
-impl<'s> Search<'s> {
-    pub(super) fn pick(&mut self) -> Option<Attempt> {
-        let lessons = self.lessons();
-        let ledger = std::mem::take(&mut self.ledger);
-        let attempt = self.pick_from(&ledger, lessons);
-        self.ledger = ledger;
-        attempt.map(|it| self.around_findings(it))
+/// What the time is divided among.
+#[derive(Clone, Copy)]
+enum Part {
+    Strategy(Strategy),
+    Bursts { has_grammar: bool },
+}
+
+impl Search<'_> {
+    /// Once the time is up, only a rerun without a fault can begin.
+    pub(super) fn next_attempt(&mut self) -> Option<Attempt> {
+        let left = self.time_left();
+        let is_urgent = |need: &Need| {
+            matches!(
+                need,
+                Need::Contrast {
+                    is_optional: false,
+                    ..
+                }
+            )
+        };
+        let urgent = self.needed(|need| is_urgent(need) && left > TimeLeft::None);
+        let urgent = urgent.or_else(|| self.confirmation(self.is_time_up));
+        if urgent.is_some() || self.is_time_up {
+            return urgent;
+        }
+        let may_replay = self.has_time_to_replay();
+        let attempt = self
+            .needed(|need| may_replay || !matches!(need, Need::Replay { .. }))
+            .or_else(|| self.due.pop_front())
+            .or_else(|| self.pick())
+            .or_else(|| self.needed(|_| true))?;
+        self.is_time_up = left < TimeLeft::OneRun;
+        if self.is_time_up { None } else { Some(attempt) }
     }
 
-    /// Leaves out some of the operations that have failed, and what fails without any fault, in the
-    /// options of the run.
-    pub(super) fn around_findings(&self, mut attempt: Attempt) -> Attempt {
-        let campaign = &*self.of.campaign;
-        if campaign.combinations[attempt.at].strategy != Strategy::Control
-            && let Some(spec) = campaign.weakened(&attempt.case.spec, &self.of.space.target)
-        {
-            attempt.case = Case::new(attempt.case.name, spec.spelled(), &[attempt.seed]);
+    fn pick(&mut self) -> Option<Attempt> {
+        let mut lessons = self.lessons();
+        let ledger = std::mem::take(&mut self.ledger);
+        let root = ledger.choice();
+        let mut attempt;
+        if let Some(draft) = self.first_run(&root, &lessons) {
+            attempt = Some(self.add(&draft));
+        } else if self.has_first_tries_left(&root) {
+            let (classes, closed) = (&self.of.space.classes, lessons.closed.clone());
+            lessons
+                .closed
+                .extend(classes.ids().filter(|id| !classes[*id].is_promised));
+            attempt = self.by_shares(&root, &lessons, true);
+            lessons.closed = closed;
+            // A recording in progress may yet show promised crash points.
+            if attempt.is_none() && self.running.is_empty() {
+                attempt = self.by_shares(&root, &lessons, false);
+            }
+        } else {
+            attempt = self.by_shares(&root, &lessons, false);
         }
-        let workload = &campaign.combinations[attempt.at].workload;
-        let skipped = campaign.operations_to_skip(workload, self.next_seed() + attempt.at as u64);
-        if !skipped.is_empty() {
-            let mut spec = attempt.case.spec;
-            spec.skipped_ops.extend(skipped);
+        self.ledger = ledger;
+        attempt.map(|attempt| self.adjusted(attempt))
+    }
+
+    fn has(&self, strategy: Strategy) -> bool {
+        self.of.strategies.contains(&strategy)
+    }
+
+    /// A kill and a partition come first, then the workloads, and then the other classes.
+    fn first_run(&self, root: &Choice<'_>, lessons: &Lessons) -> Option<Draft> {
+        let (campaign, classes) = (&*self.of.campaign, &self.of.space.classes);
+        let is_required = |id: &ClassId| {
+            let mut families = campaign.required.iter();
+            families.any(|family| classes.of_family(family) == *id)
+        };
+        self.first_case(root, lessons, is_required)
+            .or_else(|| self.first_of_workload(root, lessons))
+            .or_else(|| self.first_case(root, lessons, |id| classes[*id].is_promised))
+    }
+
+    /// The first case of a wanted class that has no answer, and no run in progress.
+    fn first_case(
+        &self,
+        root: &Choice<'_>,
+        lessons: &Lessons,
+        is_wanted: impl Fn(&ClassId) -> bool,
+    ) -> Option<Draft> {
+        let sequences = self.sequences(lessons, 0);
+        let due = lessons.untested.iter().filter(|id| {
+            is_wanted(id)
+                && self.has(Strategy::Swarm)
+                && self.of.campaign.shard.has(id.0)
+                && !lessons.closed.contains(id)
+        });
+        due.copied().find_map(|id| {
+            let choice = root.with(Strategy::Swarm);
+            let choice = choice.with(&self.of.space.classes[id].title);
+            if choice.is_running() || choice.runs_with(FIRST_CASE) >= FIRST_CASES_MAX {
+                return None;
+            }
+            sequences.first_case(id, &choice)
+        })
+    }
+
+    /// Bursts, or else a load without faults. The last workloads, those with a grammar, have the
+    /// most to find here, and the others are the first choice of the other strategies.
+    fn first_of_workload(&self, root: &Choice<'_>, lessons: &Lessons) -> Option<Draft> {
+        let (campaign, space) = (&*self.of.campaign, self.of.space);
+        let mut workloads = space.matrix.workloads.iter().enumerate();
+        let (_, workload) = workloads.rfind(|(at, workload)| {
+            self.has(Strategy::Swarm)
+                && campaign.shard.has(*at)
+                && lessons.untried.contains(workload)
+        })?;
+        if bursts::suit(space, lessons, workload) {
+            let choice = root.with(bursts::label(space.target.has_grammar(workload)));
+            return Some(self.bursts_of(workload, lessons, &choice.with(workload)));
+        }
+        let load = space.classes.named(known::LOAD);
+        let choice = root.with(Strategy::Swarm).with(&space.classes[load].title);
+        self.sequences(lessons, 0)
+            .calm_with(load, workload, &choice.with(workload))
+    }
+
+    fn has_first_tries_left(&self, root: &Choice<'_>) -> bool {
+        let points = &self.of.campaign.crash_points;
+        let mut strategies = self.of.strategies.iter().filter(|own| own.has_points());
+        strategies.any(|own| points.has_first_tries_left(self.of.space, *own, &root.with(own)))
+    }
+
+    /// The strategies and the bursts have equal shares, unless crash points have `first_tries`
+    /// left. The bursts of a grammar get as much as all the rest.
+    fn by_shares(
+        &mut self,
+        root: &Choice<'_>,
+        lessons: &Lessons,
+        first_tries: bool,
+    ) -> Option<Attempt> {
+        let (mut offers, mut all_shares) = (Vec::new(), 1);
+        for strategy in self.of.strategies {
+            let shares = if first_tries && strategy.has_points() { FIRST_TRIES_SHARES } else { 1 };
+            offers.push(Offer::new(strategy, Part::Strategy(*strategy)).with_shares(shares));
+            all_shares += shares;
+        }
+        if self.has(Strategy::Swarm) {
+            let offer =
+                |has_grammar| Offer::new(bursts::label(has_grammar), Part::Bursts { has_grammar });
+            offers.extend([offer(false), offer(true).with_shares(all_shares)]);
+        }
+        root.among(offers).into_iter().find_map(|picked| {
+            let choice = &picked.choice;
+            let draft = match picked.value {
+                Part::Bursts { has_grammar } => self.bursts(has_grammar, lessons, choice),
+                Part::Strategy(Strategy::Single) => return self.single(choice),
+                Part::Strategy(Strategy::Swarm) => self.sequence(root, lessons, choice),
+                Part::Strategy(Strategy::CrashStates) => self.states(lessons, choice),
+                Part::Strategy(strategy) => self.crashes(strategy, lessons, choice),
+            };
+            Some(self.add(&draft?))
+        })
+    }
+
+    /// Ends the run with a restart of all nodes, and goes around what has already failed.
+    fn adjusted(&self, mut attempt: Attempt) -> Attempt {
+        let campaign = &*self.of.campaign;
+        let combination = &campaign.combinations[attempt.at];
+        let mut spec = attempt.case.spec.clone();
+        if combination.strategy != Strategy::Control {
+            spec = campaign
+                .weakened(&spec, &self.of.space.target)
+                .unwrap_or(spec);
+        }
+        let seed = self.next_seed() + attempt.at as u64;
+        spec.skipped_ops
+            .extend(campaign.operations_to_skip(&combination.workload, seed));
+        spec.final_restart |= self.ends_with_restart(combination);
+        if spec != attempt.case.spec {
             attempt.case = Case::new(attempt.case.name, spec.spelled(), &[attempt.seed]);
         }
         attempt
     }
 
-    /// Each workload gets a run before any gets a second.
-    fn pick_from(&mut self, ledger: &Ledger, mut lessons: Lessons) -> Option<Attempt> {
-        let (root, space) = (ledger.choice(), self.of.space);
-        let all = &self.of.campaign.combinations;
-        let tests = root.only(|at| all[at].strategy != Strategy::Control);
-        let is_untried = |name: &&String| tests.only(|at| all[at].workload == **name).runs() == 0;
-        let untried =
-            BTreeSet::from_iter(space.matrix.workloads.iter().filter(is_untried).cloned());
-        if !untried.is_empty() && tests.runs() > 0 {
-            lessons.workloads = Workloads::Untried(untried);
-            let first = self.urgent(&root, &lessons);
-            if let Some(attempt) = first.or_else(|| self.cheapest(&root, &root, &lessons)) {
-                return Some(attempt);
-            }
-            lessons.workloads = Workloads::All;
-        }
-        self.urgent(&root, &lessons).or_else(|| {
-            self.shares(&root)
-                .into_iter()
-                .find_map(|(workloads, share)| {
-                    lessons.workloads = workloads;
-                    self.cheapest(&root, &share, &lessons)
-                })
-        })
-    }
-
-    /// The workloads with a grammar get half of the time. The half that has had less comes first.
-    fn shares<'a>(&self, root: &Choice<'a>) -> Vec<(Workloads, Choice<'a>)> {
-        let space = self.of.space;
-        let kinds = space
-            .matrix
-            .workloads
-            .iter()
-            .map(|it| space.target.has_grammar(it));
-        if BTreeSet::from_iter(kinds).len() < 2 {
-            return vec![(Workloads::All, root.clone())];
-        }
-        // Recordings choose their own workloads.
-        let is_of_grammar = |at: usize| {
-            let it = &self.of.campaign.combinations[at];
-            space.target.has_grammar(&it.workload)
-                && !it.strategy.has_points()
-                && !it.picked.iter().any(|it| it == CLUSTER)
-        };
-        let mut both = vec![
-            (Workloads::WithGrammar, root.only(is_of_grammar)),
-            (
-                Workloads::WithoutGrammar,
-                root.only(|at| !is_of_grammar(at)),
-            ),
-        ];
-        if both[0].1.seconds() > both[1].1.seconds() {
-            both.reverse();
-        }
-        both
-    }
-
-    fn urgent(&mut self, root: &Choice<'_>, lessons: &Lessons) -> Option<Attempt> {
-        let is_promised = |it: &ClassId| self.of.space.classes[*it].is_promised;
-        let draft = self.first_case(root, lessons, is_promised).or_else(|| {
-            let clusters = root.with(Strategy::CrashStates).with(CLUSTER);
-            let is_wanted = self.of.strategies.contains(&Strategy::CrashStates)
-                && lessons.workloads.may_record();
-            is_wanted.then(|| self.tours(lessons).first_snapshot(&clusters))?
-        })?;
-        Some(self.add(&draft, None))
-    }
-
-    /// `share` has the runs of the workloads whose turn it is.
-    fn cheapest(
-        &mut self,
-        root: &Choice<'_>,
-        share: &Choice<'_>,
-        lessons: &Lessons,
-    ) -> Option<Attempt> {
-        let strategies = share.among(self.of.strategies.iter().map(|it| Offer::new(it, *it)));
-        strategies.into_iter().find_map(|it| {
-            let draft = match it.value {
-                Strategy::Single => return self.single(&lessons.workloads, &it.choice),
-                Strategy::Swarm => self.sequence(root, lessons, &it.choice),
-                Strategy::CrashStates => self.states(lessons, &it.choice),
-                _ if !lessons.workloads.may_record() => None,
-                strategy => {
-                    let Drawn { draft, rounds } = self.crashes(strategy, lessons, &it.choice)?;
-                    return Some(self.add(&draft, rounds));
-                }
-            };
-            Some(self.add(&draft?, None))
-        })
+    /// A restart that fails most runs would hide what their own faults do. With a grammar, it
+    /// spoils only some key groups.
+    fn ends_with_restart(&self, next: &Combination) -> bool {
+        let (campaign, space) = (&*self.of.campaign, self.of.space);
+        let restart = Unplanned::SequelRestart.id();
+        let facts = campaign.evidence.iter().map(|run| &run.facts);
+        let restarted = facts.filter(|run| run.faults.iter().any(|fault| fault.id == restart));
+        let failed = restarted.clone().filter(|run| {
+            let mut failures = run.failures.iter();
+            failures.any(|failure| failure.after.contains(&restart))
+        });
+        let fails_mostly = 2 * failed.count() > 1 + restarted.count();
+        space.survives_restart_of_all()
+            && ![Strategy::Control, Strategy::CrashStates].contains(&next.strategy)
+            && !campaign.has_named_faults
+            && (!fails_mostly || space.target.has_grammar(&next.workload))
     }
 
     fn lessons(&self) -> Lessons {
@@ -161,27 +245,35 @@ impl<'s> Search<'s> {
         let row = |id: &ClassId| &campaign.tolerance.0[id.0];
         let has_failed =
             |id: &ClassId| [Answer::Fails, Answer::Hidden, Answer::Open].contains(&row(id).answer);
+        let is_avoided =
+            |id: &ClassId| has_failed(id) && self.ledger.is_wasteful(&classes[*id].title);
         let is_last_run = self.time_left() == TimeLeft::OneRun;
         let is_closed = |id: &ClassId| {
             let is_spare = match self.of.passes {
                 // A pass need not go on with what the store is known not to survive.
                 Some(_) => !row(id).is_promised && has_failed(id),
                 // No time would be left for a contrast run.
-                None => is_last_run && (!row(id).is_promised || has_failed(id)),
+                None if is_last_run => !row(id).is_promised || has_failed(id),
+                None => !row(id).is_promised && is_avoided(id),
             };
             row(id).obstacle.is_some() || is_spare
         };
-        let broken = BTreeSet::from_iter(classes.ids().filter(has_failed));
-        let is_wasteful = |id: &&ClassId| self.ledger.is_wasteful(&classes[**id].title);
-        let measures = self.of.strategies.contains(&Strategy::CrashPoints);
+        let is_tried = |workload: &String| {
+            let mut own = campaign.tests().filter(|own| own.workload == *workload);
+            own.any(|own| !own.picked.is_empty() || !own.runs.is_empty())
+        };
+        let workloads = self.of.space.matrix.workloads.iter();
         Lessons {
-            workloads: Workloads::All,
+            untried: workloads.filter(|name| !is_tried(name)).cloned().collect(),
             settings: campaign.settings_to_avoid(),
             closed: classes.ids().filter(is_closed).collect(),
             untested: self.untested(),
-            avoided: broken.iter().filter(is_wasteful).copied().collect(),
-            broken,
-            absence: campaign.crash_points.phases.absence(measures),
+            broken: classes.ids().filter(has_failed).collect(),
+            avoided: classes.ids().filter(is_avoided).collect(),
+            absence: campaign
+                .crash_points
+                .phases
+                .absence(self.has(Strategy::CrashPoints)),
         }
     }
 
@@ -202,60 +294,47 @@ impl<'s> Search<'s> {
         all
     }
 
-    fn single(&mut self, workloads: &Workloads, choice: &Choice<'_>) -> Option<Attempt> {
+    fn single(&mut self, choice: &Choice<'_>) -> Option<Attempt> {
         let campaign = &mut *self.of.campaign;
-        let is_open = |it: &Single| {
-            let next = &campaign.combinations[it.at];
-            next.case.seeds.has(it.seed)
-                && next.runs.iter().all(|run| run.seed != it.seed)
+        let Single { at, seed } = self.singles.find(|single| {
+            let next = &campaign.combinations[single.at];
+            let mut unfinished = campaign.unfinished.iter();
+            next.case.seeds.has(single.seed)
+                && next.runs.iter().all(|run| run.seed != single.seed)
                 && !campaign.is_settled(next)
-                && !campaign
-                    .unfinished
-                    .iter()
-                    .any(|run| run.is(&next.case.name, it.seed))
-        };
-        let is_due = |it: &Single| {
-            let next = &campaign.combinations[it.at];
-            workloads.has(self.of.space, &next.workload)
-                && !(workloads.are_untried() && next.strategy == Strategy::Control)
-        };
-        let earlier = self
-            .passed_over
-            .extract_if(.., |it| is_due(it))
-            .find(is_open);
-        let Single { at, seed } = earlier.or_else(|| {
-            self.singles.find(|it| {
-                self.passed_over.extend((!is_due(it)).then_some(*it));
-                is_due(it) && is_open(it)
-            })
+                && !unfinished.any(|run| run.is(&next.case.name, single.seed))
         })?;
         let combination = &mut campaign.combinations[at];
         combination.picked.clone_from(&choice.path);
         combination.reason = choice.reason();
-        Some(self.attempt(at, seed, None))
+        Some(self.attempt(at, seed))
     }
 
-    /// The first case of a wanted class that has no answer, and no run in progress.
-    fn first_case(
-        &self,
-        root: &Choice<'_>,
-        lessons: &Lessons,
-        is_wanted: impl Fn(&ClassId) -> bool,
-    ) -> Option<Draft> {
-        let sequences = self.sequences(lessons, 0);
-        let due = lessons.untested.iter().filter(|it| {
-            is_wanted(it)
-                && self.of.strategies.contains(&Strategy::Swarm)
-                && self.of.campaign.shard.has(it.0)
-                && !lessons.closed.contains(it)
-        });
-        due.copied().find_map(|id| {
-            let choice = root
-                .with(Strategy::Swarm)
-                .with(&self.of.space.classes[id].title);
-            let is_due = !choice.is_running() && choice.runs_with(FIRST_CASE) < FIRST_CASES_MAX;
-            is_due.then(|| sequences.first_case(id, &choice))?
-        })
+    /// A pass has one run of each workload.
+    fn bursts(&self, has_grammar: bool, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        let space = self.of.space;
+        let suits = |name: &&String| {
+            space.target.has_grammar(name) == has_grammar && bursts::suit(space, lessons, name)
+        };
+        let offers = space
+            .matrix
+            .workloads
+            .iter()
+            .filter(suits)
+            .map(|name| Offer::new(name, name));
+        let mut all = choice.among(offers).into_iter();
+        let next = all.find(|own| {
+            self.of
+                .passes
+                .is_none_or(|passes| own.choice.runs() < passes)
+        })?;
+        Some(self.bursts_of(next.value, lessons, &next.choice))
+    }
+
+    fn bursts_of(&self, workload: &str, lessons: &Lessons, choice: &Choice<'_>) -> Draft {
+        let mut earlier = self.of.campaign.combinations.iter();
+        let last = earlier.rfind(|own| own.picked == choice.path && !own.runs.is_empty());
+        bursts::draft(self.of.space, lessons, workload, last, self.next_seed()).picked(choice)
     }
 
     fn sequences<'a>(&'a self, lessons: &'a Lessons, draw: u64) -> Sequences<'a> {
@@ -294,7 +373,6 @@ impl<'s> Search<'s> {
             lessons,
             absence: campaign.crash_points.phases.found(),
             rejoins_max: campaign.crash_states.rejoins_in(self.time_for_states()),
-            rejoin_cpu_ms: campaign.crash_states.rejoin_cpu_ms(),
             passes: self.of.passes,
         }
     }
@@ -308,72 +386,31 @@ impl<'s> Search<'s> {
             ..self.tours(&lessons)
         };
         let states = self.ledger.choice().with(Strategy::CrashStates);
-        self.of.strategies.contains(&Strategy::CrashStates)
-            && tours.next(&states.with(CLUSTER)).is_some()
+        self.has(Strategy::CrashStates) && tours.next(&states.with(CLUSTER)).is_some()
     }
 
     fn states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
-        if !self.has_room_for_states() {
-            return None;
-        } else if !self.of.space.has_cluster_states {
-            return self.lone_states(lessons, choice);
-        } else if !lessons.workloads.may_record() {
-            return self.lone_states(lessons, &choice.with(ALONE));
-        }
-        let points = &self.of.campaign.crash_points;
-        if !self.of.strategies.contains(&Strategy::CrashPoints)
-            && let Some(draft) = points.next_for_phases(self.of.space, choice)
-        {
-            return Some(draft);
-        }
-        let tours = self.tours(lessons);
-        let mut sizes = choice.among([Offer::new(CLUSTER, true), Offer::new(ALONE, false)]);
-        // A lone node is so much cheaper that it would get many runs before each phase has had one.
-        if tours.has_untried(&choice.with(CLUSTER)) && choice.with(ALONE).runs() > 0 {
-            sort_few(&mut sizes, |it| !it.value);
-        }
-        sizes.into_iter().find_map(|it| match it.value {
-            true => tours.next(&it.choice),
-            false => self.lone_states(lessons, &it.choice),
-        })
-    }
-
-    /// Such runs are long, and each keeps one core busy. Those of a library never wait, so they
-    /// leave half of the cores to the others.
-    fn has_room_for_states(&self) -> bool {
-        let strategy = |it: &Attempt| self.of.campaign.combinations[it.at].strategy;
-        let running = (self.running.iter()).filter(|it| strategy(it) == Strategy::CrashStates);
-        let own = if self.of.space.target.is_library() { cores().div_ceil(2) } else { cores() };
-        running.count() < own + if self.of.strategies.len() > 1 { 0 } else { cores() }
-    }
-
-    fn lone_states(&self, lessons: &Lessons, choice: &Choice<'_>) -> Option<Draft> {
+        let (campaign, space) = (&*self.of.campaign, self.of.space);
         let lone = Lone {
-            space: self.of.space,
+            space,
             lessons,
             passes: self.of.passes,
             seed: self.next_seed(),
             time: self.time_for_states(),
         };
-        self.of.campaign.crash_states.next(&lone, choice)
-    }
-
-    fn scope<'a>(&self, strategy: Strategy, lessons: &'a Lessons) -> Scope<'a>
-    where
-        's: 'a,
-    {
-        let campaign = &*self.of.campaign;
-        let points = &campaign.crash_points;
-        // A shard cannot see whether the others still have untried points.
-        let has_tried_all = campaign.shard.count() == 1
-            || campaign.memory.has_tried_all_points && points.untried(&campaign.tolerance) == 0;
-        let is_in_pass = |passes| points.crashes() < points.tried() * passes;
-        Scope {
-            space: self.of.space,
-            lessons,
-            strategy,
-            may_repeat: has_tried_all && self.of.passes.is_none_or(is_in_pass),
+        if !space.has_cluster_states {
+            return campaign.crash_states.next(&lone, choice);
         }
+        if !self.has(Strategy::CrashPoints)
+            && let Some(draft) = campaign.crash_points.next_for_phases(space, choice)
+        {
+            return Some(draft);
+        }
+        let sizes = choice.among([Offer::new(CLUSTER, true), Offer::new(ALONE, false)]);
+        sizes.into_iter().find_map(|size| match size.value {
+            true => self.tours(lessons).next(&size.choice),
+            false => campaign.crash_states.next(&lone, &size.choice),
+        })
     }
 
     fn crashes(
@@ -381,9 +418,22 @@ impl<'s> Search<'s> {
         strategy: Strategy,
         lessons: &Lessons,
         choice: &Choice<'_>,
-    ) -> Option<Drawn> {
+    ) -> Option<Draft> {
         let rng = &mut Seed(self.next_seed()).stream("campaign", 0);
-        let scope = self.scope(strategy, lessons);
-        self.of.campaign.crash_points.next(&scope, choice, rng)
+        let (campaign, space) = (&mut *self.of.campaign, self.of.space);
+        let points = &mut campaign.crash_points;
+        // A shard cannot see whether the others still have untried points.
+        let has_tried_all = campaign.shard.count() == 1
+            || campaign.memory.has_tried_all_points && points.untried(&campaign.tolerance) == 0;
+        let is_in_pass = |passes| points.crashes() < points.tried() * passes;
+        let scope = Scope {
+            space,
+            lessons,
+            strategy,
+            may_repeat: has_tried_all
+                && self.of.passes.is_none_or(is_in_pass)
+                && !points.has_first_tries_left(space, strategy, choice),
+        };
+        points.next(&scope, choice, rng)
     }
 }

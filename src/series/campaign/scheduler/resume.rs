@@ -252,8 +252,12 @@ fn place(
     if let Some(at) = position {
         let own = &campaign.combinations[at];
         let may_differ = own.is_drawn() || has_failure(run);
+        let planned = RunSpec {
+            final_restart: own.case.spec.final_restart,
+            ..spec.clone()
+        };
         return position
-            .filter(|_| spec == own.case.spec || may_differ && could_draw(space, own, &spec));
+            .filter(|_| planned == own.case.spec || may_differ && could_draw(space, own, &spec));
     }
     let case = Case::new(run.case.clone(), spec, &[run.seed]);
     let mut own = match told {
@@ -340,6 +344,7 @@ fn could_draw(space: &Space, drawn: &Combination, stored: &RunSpec) -> bool {
         schedule: stored.schedule.clone(),
         allow_skips: stored.allow_skips,
         sequel: stored.sequel,
+        final_restart: stored.final_restart,
         network: stored.network.filter(|it| *it == slow_network()),
         recovery_deadline: stored.recovery_deadline.filter(|it| *it == of_repeat),
         virtual_time: space

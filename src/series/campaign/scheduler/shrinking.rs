@@ -1,7 +1,6 @@
-//! Divides the rest of a campaign's time among its findings, to shrink one run of each.
+//! Shrinks one run of each finding, beside the search if the machine allows that.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::thread;
@@ -10,9 +9,9 @@ use std::time::{Duration, Instant};
 use faultbench_checkers::history::sorting::sort_few;
 use parking_lot::Mutex;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, FailedRun};
 use crate::backend::RunError;
-use crate::series::campaign::{Campaign, cores};
+use crate::series::campaign::{Campaign, Finding, cores};
 use crate::series::shrink::of_run::ShrinkError;
 use crate::series::{Ending, signals};
 use crate::text::shell::{quote, typed_path};
@@ -20,11 +19,13 @@ use crate::verdict::run_dir::RunDir;
 
 /// Shrinking does not watch how busy the machine is, and so starts fewer runs than the search.
 const RUNS_PER_CORE: usize = 4;
-/// The number of findings that are shrunk at once.
-const FINDINGS_PER_CORE: usize = 2;
+/// The number of failures that are shrunk at once after the search. Beside it, one is for each core.
+const FAILURES_PER_CORE: usize = 2;
 
-/// A failure of a grammar gets this long, or a quarter of the time that is left if that is more.
+/// A failure gets this long, or a quarter of the time that is left if that is more.
 const TURN_MIN: Duration = Duration::from_secs(60);
+/// No shrinking begins with less time left.
+const LEFT_MIN: Duration = Duration::from_secs(3);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// A campaign's search. It calls its second argument after each run.
@@ -52,34 +53,45 @@ pub struct Shrinker<'a> {
     pub shrink: Shrink<'a>,
 }
 
-/// Shrinks failures of grammars until none is left, or no time.
+/// Shrinks failures until none is left, or no time.
 fn work_off(backlog: &Mutex<Backlog>, shrink: Shrink<'_>, until: Instant, jobs: Option<usize>) {
-    while Instant::now() < until && signals::interrupts().is_ok_and(|it| !it.is_requested()) {
+    while signals::interrupts().is_ok_and(|stop| !stop.is_requested()) {
+        let left = until.saturating_duration_since(Instant::now());
+        if left < LEFT_MIN {
+            return;
+        }
+        let problem_of = |dir: &str, symptom: usize, share: Duration| {
+            let turn = Turn {
+                symptom,
+                within: TURN_MIN.max(share).min(left),
+                shared_jobs: jobs,
+            };
+            shrink(Path::new(dir), turn)
+                .err()
+                .map(|error| error.to_string())
+        };
         let mut locked = backlog.lock();
-        let (next, may_grow) = (locked.take(), locked.may_grow());
-        drop(locked);
-        match next {
-            Some(failed) => {
-                let left = until.saturating_duration_since(Instant::now());
-                let turn = Turn {
-                    symptom: failed.position,
-                    within: TURN_MIN.max(left / 4).min(left),
-                    shared_jobs: jobs,
-                };
-                let error = failed
-                    .dir
-                    .as_ref()
-                    .and_then(|it| shrink(Path::new(it), turn).err());
-                backlog.lock().end(failed, error.map(|it| it.to_string()));
-            }
-            None if may_grow => thread::sleep(POLL_EVERY),
-            None => return,
+        if let Some(run) = locked.take_run(left) {
+            let share = if locked.is_complete { left * 3 / 4 } else { left / 4 };
+            drop(locked);
+            let problem = problem_of(&run.dir, 0, share);
+            backlog.lock().ended_runs.push((run.dir, problem));
+        } else if let Some(failed) = locked.take() {
+            drop(locked);
+            let dir = failed.dir.as_deref();
+            let problem = dir.and_then(|dir| problem_of(dir, failed.position, left / 4));
+            backlog.lock().end(failed, problem);
+        } else if locked.may_grow() {
+            drop(locked);
+            thread::sleep(POLL_EVERY);
+        } else {
+            return;
         }
     }
 }
 
 impl Shrinker<'_> {
-    /// Searches, and shrinks the findings. Those of a grammar need not wait for the search to end.
+    /// Searches, and shrinks the findings. With `side_by_side`, each is shrunk as soon as it is found.
     pub fn around(
         &self,
         campaign: &mut Campaign,
@@ -89,9 +101,11 @@ impl Shrinker<'_> {
         let ending = thread::scope(|scope| {
             let workers = Cell::new(0);
             let note = |campaign: &Campaign, per_core: usize| {
-                let failures = campaign.worth_shrinking();
-                let wanted = failures.len().min(per_core * cores());
-                backlog.lock().failures = failures;
+                let (failures, runs) = (campaign.worth_shrinking(), unshrunk(campaign));
+                let wanted = (failures.len() + runs.len()).min(per_core * cores());
+                let mut locked = backlog.lock();
+                (locked.failures, locked.runs) = (failures, runs);
+                drop(locked);
                 while self.side_by_side && workers.get() < wanted {
                     workers.set(workers.get() + 1);
                     scope.spawn(|| work_off(&backlog, shrink, until, Some(RUNS_PER_CORE)));
@@ -101,21 +115,35 @@ impl Shrinker<'_> {
             let ending = catch_unwind(AssertUnwindSafe(|| search(campaign, &|it| note(it, 1))));
             let goes_on = matches!(ending, Ok(Ok(Ending::Finished | Ending::TimeIsUp)));
             if goes_on {
-                note(campaign, FINDINGS_PER_CORE);
+                note(campaign, FAILURES_PER_CORE);
+                let runs = backlog.lock().runs.len();
+                if self.side_by_side && runs > 0 && Instant::now() + LEFT_MIN < until {
+                    (self.announce)(runs);
+                }
             } else {
-                backlog.lock().failures.clear();
+                let mut locked = backlog.lock();
+                locked.failures.clear();
+                locked.runs.clear();
             }
             backlog.lock().is_complete = true;
             if !self.side_by_side {
                 work_off(&backlog, shrink, until, None);
             }
-            if goes_on {
-                self.carry_out(campaign);
-            }
             ending.unwrap_or_else(|panic| resume_unwind(panic))
         })?;
+        let backlog = backlog.into_inner();
+        for (dir, problem) in backlog.ended_runs {
+            if let Some(problem) = problem {
+                campaign
+                    .notes
+                    .insert(format!("faultbench shrink {}: {problem}", typed_path(&dir)));
+            }
+        }
+        for (run, account) in campaign.evidence.iter_mut().zip(&campaign.accounts) {
+            run.is_shrunk = account.record.dir.as_deref().is_some_and(is_shrunk);
+        }
         campaign.judge();
-        for (failed, problem) in backlog.into_inner().ended {
+        for (failed, problem) in backlog.ended {
             let mut shown = campaign.findings.0.iter().map(|it| &it.runs[0]);
             let is_shown =
                 shown.any(|it| it.dir == failed.dir && it.position == Some(failed.position));
@@ -131,51 +159,28 @@ impl Shrinker<'_> {
 
     /// Notes in the campaign why a finding could not be shrunk.
     pub fn carry_out(&self, campaign: &mut Campaign) {
-        let dirs = unshrunk(campaign);
-        let at_once = if self.side_by_side { FINDINGS_PER_CORE * cores() } else { 1 };
-        let sharing = dirs.len().min(at_once);
-        let shared_jobs = (sharing > 1).then(|| RUNS_PER_CORE * cores() / sharing + 1);
-        if shared_jobs.is_some() {
-            (self.announce)(dirs.len());
-        }
-        for (done, some) in dirs.chunks(at_once).enumerate() {
-            let left = self.until.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return;
-            }
-            // The larger runs, which come later, are less likely to shrink in time.
-            let is_last = (done + 1) * at_once >= dirs.len();
-            let within = if is_last { left } else { left * 3 / 4 };
-            let turn = Turn {
-                symptom: 0,
-                within,
-                shared_jobs,
-            };
-            let shrink = self.shrink;
-            let note = move |dir: &String| {
-                let error = shrink(Path::new(dir), turn).err()?;
-                Some(format!("faultbench shrink {}: {error}", typed_path(dir)))
-            };
-            thread::scope(|scope| {
-                for thread in Vec::from_iter(some.iter().map(|dir| scope.spawn(move || note(dir))))
-                {
-                    let note = thread.join().unwrap_or_else(|panic| resume_unwind(panic));
-                    campaign.notes.extend(note);
-                }
-            });
-        }
+        // No search, no error.
+        let _ = self.around(campaign, Box::new(|_, _| Ok(Ending::Finished)));
     }
 }
 
-/// For each symptom that counts, the directory of its best run, the smallest first.
-fn unshrunk(campaign: &Campaign) -> Vec<String> {
-    let mut symptoms = BTreeSet::new();
+fn is_shrunk(dir: &str) -> bool {
+    RunDir::open(Path::new(dir)).smallest().exists()
+}
+
+/// For each finding without a grammar that counts, its best run, the smallest first.
+pub(super) fn unshrunk(campaign: &Campaign) -> Vec<FailedRun> {
     let mut findings = campaign.findings.distinct();
-    findings.retain(|it| it.runs[0].position.is_none());
-    findings.retain(|it| it.counts() && it.runs[0].is_main && symptoms.insert(&it.symptom));
-    let mut best = Vec::from_iter(findings.into_iter().map(|it| &it.runs[0]));
-    sort_few(&mut best, |run| run.calls);
-    let mut dirs = Vec::from_iter(best.into_iter().filter_map(|run| run.dir.clone()));
-    dirs.retain(|dir| !RunDir::open(Path::new(dir)).smallest().exists());
-    dirs
+    findings.retain(|it| it.runs[0].position.is_none() && it.counts() && it.runs[0].is_main);
+    sort_few(&mut findings, |finding| finding.runs[0].calls);
+    let failed_run = |finding: &Finding| {
+        let dir = finding.runs[0].dir.clone().filter(|dir| !is_shrunk(dir))?;
+        let record = campaign.runs().find(|run| run.dir.as_ref() == Some(&dir))?;
+        Some(FailedRun {
+            symptom: finding.symptom.clone(),
+            took: Duration::try_from_secs_f64(record.seconds).unwrap_or_default(),
+            dir,
+        })
+    };
+    findings.into_iter().filter_map(failed_run).collect()
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::Search;
 use crate::series::Deadline;
+use crate::series::campaign::Combination;
 use crate::verdict::Exit;
 
-/// After the first finding, this share of the time limit is reserved for shrinking.
+/// If failures cannot be shrunk beside the search, they get this share of the time limit after it.
 pub const SHRINKING_SHARE: f64 = 0.2;
 /// A run that fails may take much longer than planned, and the verdict needs its reruns. They can
 /// go on for this long after the time limit and a tenth of it. The rest of a minute is for ending
@@ -17,6 +18,9 @@ const OVERTIME: Duration = Duration::from_secs(45);
 const RERUNS_SHARE_MAX: f64 = 1.0 / 3.0;
 /// The same, if the failure in doubt is a lost write or a wrong answer.
 const RERUNS_SHARE_FOR_DATA_MAX: f64 = 0.5;
+
+/// The share of the runs' time for the replays of earlier findings.
+const REPLAYS_SHARE_MAX: f64 = 0.2;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimeLeft {
@@ -30,7 +34,7 @@ pub enum TimeLeft {
 
 impl Search<'_> {
     pub(super) fn will_shrink(&self) -> bool {
-        self.of.shrinks && self.of.campaign.findings.has_promised()
+        self.of.shrinks && self.of.headroom.is_none() && self.has_unshrunk
     }
 
     pub(super) fn after_s(&self) -> f64 {
@@ -78,6 +82,26 @@ impl Search<'_> {
         (is_idle || reruns_s < share_max * all_s)
             && self.time_left() > TimeLeft::None
             && (self.elapsed)() < 2 * self.of.time_limit
+    }
+
+    /// A campaign cannot pass without its replays. If it may still pass, they therefore get all
+    /// that they need in the second half of its time.
+    pub(super) fn has_time_to_replay(&self) -> bool {
+        let campaign = &*self.of.campaign;
+        let seconds = |own: &Combination| own.runs.iter().map(|run| run.seconds).sum::<f64>();
+        let all = campaign.combinations.iter();
+        let replays_s: f64 = all
+            .clone()
+            .filter(|own| own.replays.is_some())
+            .map(seconds)
+            .sum();
+        let is_replaying = self
+            .running
+            .iter()
+            .any(|run| campaign.combinations[run.at].replays.is_some());
+        let is_needed =
+            !campaign.findings.has_promised() && 2 * (self.elapsed)() >= self.of.time_limit;
+        is_needed || !is_replaying && replays_s <= REPLAYS_SHARE_MAX * all.map(seconds).sum::<f64>()
     }
 
     /// Assumes that the next run takes no longer than nine in ten of those that passed.

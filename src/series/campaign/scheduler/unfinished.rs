@@ -113,7 +113,7 @@ impl Search<'_> {
                     });
                     Some(all.len() - 1)
                 });
-            let attempt = at.map(|at| self.attempt(at, run.seed, None));
+            let attempt = at.map(|at| self.attempt(at, run.seed));
             self.due.extend(attempt);
         }
     }

@@ -1,10 +1,11 @@
 //! How a campaign on the model store divides its time, and which phases it finds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::night::{Night, Process};
 use super::{expect, loss};
-use crate::series::campaign::{Campaign, Strategy};
+use crate::series::campaign::{Campaign, Combination, Status, Strategy};
+use crate::series::record::Record;
 use crate::series::spec::RunSpec;
 use crate::series::tests::model::{Store, known};
 use crate::verdict::Exit;
@@ -44,9 +45,9 @@ fn endless_strategies_share_the_time_and_say_why() {
     let last = campaign
         .combinations
         .iter()
-        .rfind(|it| it.strategy == Strategy::Swarm);
+        .rfind(|it| it.picked.first().is_some_and(|first| first == "swarm"));
     let line = crate::report::campaign::ended(&campaign, &last.unwrap().runs[0]);
-    assert!(line.contains("\n  picked: swarm (1 of 4, had "), "{line}");
+    assert!(line.contains("\n  picked: swarm (1 of 6, had "), "{line}");
 }
 
 #[test]
@@ -194,7 +195,7 @@ proptest::proptest! {
         }
         let later = runs[WORKLOADS.len()..].iter().map(|it| it.1);
         let of_api = Vec::from_iter(later.filter(|it| it.workload == "api" && it.is_drawn()));
-        assert!(!of_api.is_empty() && of_api.iter().all(|it| !it.has_family("clock")));
+        assert!(!of_api.is_empty() && of_api.iter().all(|it| it.picked.get(1).is_none_or(|class| class != "clock faults")));
         let seconds = |is_api: bool| {
             let own = runs.iter().filter(|it| (it.1.workload == "api") == is_api);
             own.map(|it| it.0.seconds).sum::<f64>()
@@ -202,6 +203,78 @@ proptest::proptest! {
         let share = seconds(true) / (seconds(true) + seconds(false));
         assert!((0.35..0.65).contains(&share), "{share}");
     }
+}
+
+proptest::proptest! {
+    #![proptest_config(crate::series::tests::model::config(4))]
+
+    /// The store fails under a fault that it need not survive, which must not draw the search.
+    #[test]
+    fn breadth_comes_first_and_each_run_ends_with_a_restart(
+        nodes in proptest::sample::select(vec![1, 3]),
+        jobs in 1..4_usize,
+        campaigns in 0..99_u32,
+    ) {
+        let mut night = Night::new(nodes, &[]);
+        night.selection.memory.campaigns = campaigns;
+        let store = Store::new(vec![loss(&["power"])], 0.0, 1);
+        let campaign = night.search(&store, Process { jobs, ..for_seconds(500 / jobs as u64) });
+        let drawn = Vec::from_iter(campaign.combinations.iter().filter(|own| own.is_drawn()));
+        let is_at_points = |own: &&Combination| own.picked.get(1).is_some_and(|it| it == "points");
+        let unpromised = drawn.iter().position(|own| !own.is_promised).unwrap();
+        let mut tried = BTreeSet::new();
+        for own in drawn[..unpromised].iter().copied().filter(is_at_points) {
+            let faults = own.case.outline().unwrap().faults;
+            let aimed = faults.iter().filter_map(|fault| Some((fault.fault.family(), fault.when.as_ref()?)));
+            for (family, trigger) in aimed {
+                let point = format!("{family} {} {:?}", trigger.event, own.during);
+                assert!(tried.insert(point), "repeated too early: {}", own.case.name);
+            }
+        }
+        let points = campaign.crash_points.all.iter();
+        let promised = points.clone().filter(|point| campaign.tolerance.0[point.class.0].is_promised);
+        assert_eq!(tried.len(), promised.count());
+        assert!(points.clone().all(|point| point.failures <= 1 || jobs > 1));
+        let failed = campaign.runs().filter(|run| run.is_finding()).count();
+        assert!(5 * failed < campaign.runs().count(), "{failed} runs have failed");
+        for own in campaign.tests().filter(|own| own.strategy != Strategy::CrashStates) {
+            let restarts = |run: &Record| run.args.iter().any(|word| word == "--final-restart");
+            assert!(own.strategy == Strategy::Contrast || own.runs.iter().all(restarts), "{}", own.case.name);
+        }
+    }
+}
+
+#[test]
+fn replays_leave_most_of_the_time_to_the_search() {
+    let faults = ["kill", "pause", "partition", "clock"];
+    let mut night = Night::new(3, &[]);
+    night.search(
+        &Store::new(faults.map(|fault| loss(&[fault])).into(), 0.0, 1),
+        for_seconds(200),
+    );
+    assert!(night.saved.findings.len() >= 3);
+    let saved = night.saved.clone();
+    let replays_s = |campaign: &Campaign| {
+        let replays = campaign.tests().filter(|own| own.replays.is_some());
+        replays
+            .flat_map(|own| &own.runs)
+            .map(|run| run.seconds)
+            .sum::<f64>()
+    };
+    night.begin_next();
+    let failing = night.search(&Store::new(vec![loss(&["kill"])], 0.0, 1), for_seconds(100));
+    let all_s: f64 = failing.runs().map(|run| run.seconds).sum();
+    assert!(replays_s(&failing) > 0.0 && replays_s(&failing) < all_s / 3.0);
+    night.saved = saved;
+    night.begin_next();
+    let mended = night.search(&correct(), for_seconds(200));
+    assert_eq!(mended.exit(), Exit::Valid);
+    assert!(
+        mended
+            .earlier
+            .iter()
+            .all(|earlier| earlier.status == Status::Gone)
+    );
 }
 
 #[test]

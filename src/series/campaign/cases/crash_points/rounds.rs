@@ -13,6 +13,7 @@ use crate::faults::trigger::{Event, LOAD, START_UP, Side, Trigger};
 use crate::faults::{KILL, PAUSE, POWER, POWER_CLEAN, STRICT_POWER};
 use crate::plan::burst::Burst;
 use crate::plan::script::{Entry, Script};
+use crate::series::campaign::Strategy;
 use crate::series::campaign::cases::classes::{Hit, NODES_WITH_COPIES};
 use crate::series::campaign::cases::lessons::Absence;
 use crate::series::campaign::cases::space::{Draft, Space};
@@ -44,6 +45,8 @@ const OVERLAP_MS_MAX: u64 = 8_000;
 const RETRY_MS: u64 = 600;
 /// A sender that has lost an answer tries again after its own timeout, which is often five seconds.
 const LOST_ANSWER_MS_MIN: u64 = 6_000;
+/// The burst before a round of maintenance.
+const MAINTAINED_CALLS: u64 = 300;
 const MAINTENANCE_GAP_MS: u64 = 400;
 
 /// A run that repeats one phase, with crashes in each round.
@@ -65,7 +68,7 @@ pub struct Rounds {
     length_ms_max: u64,
     /// Set if the faults are on requests.
     requests: Option<Requests>,
-    /// Its time counts from the start of a round.
+    /// Its time counts from just before the start of a round.
     burst: Option<Burst>,
     /// The fault that cuts a node off.
     absence: Request,
@@ -254,15 +257,24 @@ impl Rounds {
         let per_round = if point.shares_rounds() { SHARED_ROUND_MAX } else { 1 };
         let recoveries_ms = recovery_ms * per_round.div_ceil(2) as u64;
         let restart = after_error(space, point, draft.nodes);
+        let is_plain = draft.settings.is_empty()
+            && point.is_new()
+            && point.strategy() == Strategy::CrashPoints;
         draft.fault = name(point, &cause);
         draft.during = Some(point.phase());
         Rounds {
             draft,
             restart,
             requests: Requests::of(space, point),
-            burst: absence
-                .filter(|_| point.needs_absence())
-                .map(|it| it.burst(space.felt_ms())),
+            burst: match &cause {
+                _ if point.needs_absence() => absence.map(|it| it.burst(space.felt_ms())),
+                // Without stress settings, maintenance has work only after many writes.
+                Cause::Maintenance(_) if is_plain => Some(Burst {
+                    at_ms: 0,
+                    calls: MAINTAINED_CALLS,
+                }),
+                _ => None,
+            },
             absence: Absence::fault(space),
             crashes: Vec::new(),
             victims,
@@ -357,14 +369,6 @@ impl Rounds {
         LAST_CALM_MS.max(self.duty().map_or(0, |it| it.lasts.as_millis() as u64))
     }
 
-    /// A run for each crash by itself.
-    pub fn apart(&self) -> impl Iterator<Item = Rounds> {
-        self.crashes.iter().map(|crash| Rounds {
-            crashes: vec![crash.clone()],
-            ..self.clone()
-        })
-    }
-
     /// The draft with its schedule.
     pub fn written(&self) -> Draft {
         let first = self.crashes.first().map_or(0, |it| usize::from(it.node));
@@ -393,7 +397,7 @@ impl Rounds {
             }
             entries.extend(self.causes(node, at));
             bursts.extend(self.burst.map(|it| Burst {
-                at_ms: at + it.at_ms,
+                at_ms: at + it.at_ms - 1,
                 ..it
             }));
         }

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use faultbench_checkers::history::sorting::sort_few;
-
 use super::{MAINTENANCE_MS, classes_of, is_open};
 use crate::faults::choice::ALL;
 use crate::faults::crash_states::{STARTS_PER_REJOIN, Variant};
@@ -19,15 +17,11 @@ use crate::series::campaign::cases::space::{Draft, Load, Space};
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::node::NodeId;
 
-/// The rejoins of a tour's first run. Its second tries each kind, which for all tours can take half
-/// of a campaign on a small machine. Later runs have twice as many rejoins each time.
-const FIRST_REJOINS: u32 = 16;
-/// A first run has fewer rejoins if they would take more CPU time, as where each start is a JVM's.
-const FIRST_CPU_MS: u64 = 75_000;
+/// The rejoins of a tour's first run. Its second tries each kind of state, and later runs have
+/// twice as many rejoins each time.
+const FIRST_REJOINS: u32 = 8;
 const REJOINS_MIN: u32 = 4;
 const REJOINS_MAX: u32 = 128;
-const SNAPSHOT: &str = "a snapshot";
-const JOIN: &str = "a join";
 
 /// What the generator knows beyond the lessons.
 pub struct Tours<'a> {
@@ -37,43 +31,12 @@ pub struct Tours<'a> {
     pub absence: Option<Absence>,
     /// The rejoins for which there is time.
     pub rejoins_max: u32,
-    pub rejoin_cpu_ms: Option<u64>,
     pub passes: Option<usize>,
 }
 
 impl Tours<'_> {
     /// `choice` ends with the size of the run.
     pub fn next(&self, choice: &Choice<'_>) -> Option<Draft> {
-        self.next_of(choice, |_, _| true)
-    }
-
-    /// The first run of the snapshot's tour. That phase is found late, when the other tours have
-    /// used up their share of the time. A join has much the same states, and costs less.
-    pub fn first_snapshot(&self, choice: &Choice<'_>) -> Option<Draft> {
-        let is_due = self.absence.is_some()
-            && choice.runs_with(SNAPSHOT) == 0
-            && self.all().iter().all(|it| it.name != JOIN);
-        is_due.then(|| {
-            self.next_of(choice, |tour, is_promised| {
-                is_promised && tour.name == SNAPSHOT
-            })
-        })?
-    }
-
-    /// Whether there have been fewer runs than one of each tour, and one that is not promised.
-    pub fn has_untried(&self, choice: &Choice<'_>) -> bool {
-        choice.runs() <= self.all().len()
-    }
-
-    fn all(&self) -> Vec<Tour> {
-        size(self.space).map_or(Vec::new(), |nodes| all(self.space, nodes, self.absence))
-    }
-
-    fn next_of(
-        &self,
-        choice: &Choice<'_>,
-        is_wanted: impl Fn(&Tour, bool) -> bool,
-    ) -> Option<Draft> {
         let space = self.space;
         let nodes = size(space).filter(|_| space.has_cluster_states)?;
         let classes = |variant: Variant| classes_of(space, [variant.power_cut()], nodes);
@@ -86,17 +49,8 @@ impl Tours<'_> {
         let offers = variants
             .filter(|it| self.rejoins_max >= REJOINS_MIN && is_open(*it))
             .map(|it| Offer::new(it.power_cut().family(), it).promised(is_promised(it)));
-        let mut variants = choice.among(offers);
-        // A variant that is not promised gets one run, and then waits until each phase has had one.
-        if self.has_untried(choice) {
-            sort_few(&mut variants, |it| {
-                !is_promised(it.value) && it.choice.runs() > 0
-            });
-        }
-        variants.into_iter().find_map(|variant| {
-            let is_promised = is_promised(variant.value);
-            let mut tours = self.all();
-            tours.retain(|it| is_wanted(it, is_promised));
+        choice.among(offers).into_iter().find_map(|variant| {
+            let tours = all(space, nodes, self.absence);
             // Each variant begins with the first phase, whatever the others have tried.
             let strict = if variant.value == Variant::Strict { " with names" } else { "" };
             let offer = |it: Tour| Offer::new(format!("{}{strict}", it.name), it);
@@ -105,24 +59,16 @@ impl Tours<'_> {
                 !it.choice.is_running()
                     && self.passes.is_none_or(|passes| it.choice.runs() < passes)
             })?;
-            let states = self.states(&tour.value, variant.value, tour.choice.runs());
+            let states = self.states(variant.value, tour.choice.runs());
             let draft = tour.value.with(variant.value, states).picked(&tour.choice);
             let classes = classes(variant.value).into_iter();
             Some(classes.fold(draft, |draft, it| draft.testing(it, space, self.lessons)))
         })
     }
 
-    fn states(&self, tour: &Tour, variant: Variant, runs: usize) -> Arc<dyn Action> {
+    fn states(&self, variant: Variant, runs: usize) -> Arc<dyn Action> {
         let most = self.rejoins_max.min(REJOINS_MAX);
-        // After a burst, each rejoin has far more data to go through.
-        let first = FIRST_REJOINS / if tour.draft.bursts.is_empty() { 1 } else { 2 };
-        let affordable = self
-            .rejoin_cpu_ms
-            .and_then(|it| FIRST_CPU_MS.checked_div(it));
-        let first = affordable.map_or(first, |it| {
-            it.clamp(REJOINS_MIN.into(), first.into()) as u32
-        });
-        let wanted = first.saturating_mul(2u32.saturating_pow(runs as u32));
+        let wanted = FIRST_REJOINS.saturating_mul(2u32.saturating_pow(runs as u32));
         match runs == 1 {
             true => variant.by_kind(most),
             false => variant.action(wanted.min(most) * STARTS_PER_REJOIN),
@@ -202,7 +148,7 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
     let group = space.target.topology(nodes);
     for renewal in space.renewals() {
         if !renewal.effects().loses_disk() && renewal.may_hit(&group, NodeId(nodes - 1)) {
-            let name = if renewal.effects().is_upgrade() { "an upgrade" } else { JOIN };
+            let name = if renewal.effects().is_upgrade() { "an upgrade" } else { "a join" };
             let mut tour = tour(name);
             // A new member should have something to copy.
             tour.draft.length_ms += FIRST_ROUND_MS;
@@ -223,7 +169,7 @@ fn all(space: &Space, nodes: usize, absence: Option<Absence>) -> Vec<Tour> {
             .map(|it| maintenance("all maintenance", it)),
     );
     if let Some(absence) = absence {
-        let mut tour = tour(SNAPSHOT);
+        let mut tour = tour("a snapshot");
         tour.draft.bursts = vec![absence.burst(tour.draft.length_ms + felt_ms)];
         let away_ms = felt_ms + Absence::REST_MS;
         all.push(tour.then(Absence::fault(space), away_ms, 2 * felt_ms));
@@ -249,15 +195,6 @@ mod tests {
     use crate::series::campaign::ledger::Ledger;
 
     fn drafts(target: &str, rejoins_max: u32, count: usize) -> Vec<Draft> {
-        drafts_at(None, target, rejoins_max, count)
-    }
-
-    fn drafts_at(
-        rejoin_cpu_ms: Option<u64>,
-        target: &str,
-        rejoins_max: u32,
-        count: usize,
-    ) -> Vec<Draft> {
         let mut space = Space::of_built_in(target);
         space.has_cluster_states = true;
         let tours = Tours {
@@ -265,7 +202,6 @@ mod tests {
             lessons: &Lessons::default(),
             absence: Some(Absence { calls: 400 }),
             rejoins_max,
-            rejoin_cpu_ms,
             passes: None,
         };
         let mut ledger = Ledger::default();
@@ -284,97 +220,29 @@ mod tests {
     }
 
     #[test]
-    fn each_phase_has_its_promised_states_before_any_has_more() {
-        let all = drafts("etcd", u32::MAX, 11);
+    fn each_phase_has_a_sample_of_its_states_before_any_has_more() {
+        let mut all = drafts("etcd", u32::MAX, 11);
+        all.retain(|draft| draft.path[0] == "power");
         assert_eq!(
-            Vec::from_iter(all[..6].iter().map(|it| it.path.join(", "))),
+            Vec::from_iter(all[..5].iter().map(|draft| &draft.path[1])),
             [
-                "power, a join",
-                "strict-power, a join with names",
-                "power, all maintenance",
-                "power, a snapshot",
-                "power, maintenance without stress",
-                "power, a recovery",
+                "a join",
+                "all maintenance",
+                "a snapshot",
+                "maintenance without stress",
+                "a recovery"
             ]
         );
-        assert!(
-            all[0]
-                .schedule
-                .to_string()
-                .starts_with("crash-states=128:n3")
-        );
-        assert!(
-            all[10]
-                .schedule
-                .to_string()
-                .starts_with("crash-states=128kinds:n3")
-        );
-        assert_eq!(all[2].workload, "rw-range", "only deletes can come back");
-        assert!(all[4].workload == "set" && all[4].settings.is_empty());
-    }
-
-    #[test]
-    fn a_snapshot_is_tried_at_once_unless_a_join_has_its_states() {
-        let first = |target: &str, ledger: &Ledger| {
-            let mut space = Space::of_built_in(target);
-            space.has_cluster_states = true;
-            let tours = Tours {
-                space: &space,
-                lessons: &Lessons::default(),
-                absence: Some(Absence { calls: 400 }),
-                rejoins_max: u32::MAX,
-                rejoin_cpu_ms: None,
-                passes: None,
-            };
-            tours.first_snapshot(&ledger.choice()).map(|it| it.path)
-        };
-        let mut ledger = Ledger::default();
-        assert_eq!(first("etcd", &ledger), None);
-        let path = first("redis-sentinel", &ledger).unwrap();
-        assert_eq!(path, ["kill", SNAPSHOT]);
-        ledger.begin(0, &path);
-        assert_eq!(first("redis-sentinel", &ledger), None);
-    }
-
-    #[test]
-    fn tours_are_untried_until_each_has_had_its_promised_states() {
-        let mut space = Space::of_built_in("etcd");
-        space.has_cluster_states = true;
-        let tours = Tours {
-            space: &space,
-            lessons: &Lessons::default(),
-            absence: Some(Absence { calls: 400 }),
-            rejoins_max: u32::MAX,
-            rejoin_cpu_ms: None,
-            passes: None,
-        };
-        let mut ledger = Ledger::default();
-        let mut left = Vec::from_iter(tours.all().iter().map(|it| ["power", it.name]));
-        left.push(["strict-power", "a join with names"]);
-        for at in 0..2 * left.len() {
-            assert_eq!(tours.has_untried(&ledger.choice()), !left.is_empty());
-            let path = tours.next(&ledger.choice()).unwrap().path;
-            left.retain(|it| path != *it);
-            ledger.begin(at, &path);
-            ledger.end(at, 10.0, false);
-        }
+        let schedule = |at: usize| all[at].schedule.to_string();
+        assert!(schedule(0).starts_with("crash-states=64:n3"));
+        assert!(schedule(5).starts_with("crash-states=128kinds:n3"));
+        assert_eq!(all[1].workload, "rw-range", "only deletes can come back");
+        assert!(all[3].workload == "set" && all[3].settings.is_empty());
     }
 
     #[test]
     fn a_store_that_promises_no_power_cut_gets_kills_first() {
         assert_eq!(drafts("redis-sentinel", u32::MAX, 1)[0].path[0], "kill");
-    }
-
-    #[test]
-    fn a_store_that_starts_slowly_gets_a_smaller_sample() {
-        for (cpu_ms, states) in [(0, 128), (2_000, 128), (12_000, 48), (90_000, 32)] {
-            let first = &drafts_at(Some(cpu_ms), "etcd", u32::MAX, 1)[0];
-            let expected = format!("crash-states={states}:");
-            assert!(
-                first.schedule.to_string().starts_with(&expected),
-                "{cpu_ms}"
-            );
-        }
     }
 
     #[test]

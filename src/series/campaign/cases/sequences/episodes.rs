@@ -19,9 +19,6 @@ use crate::series::campaign::ledger::SINGLE_NODE;
 use crate::series::campaign::ledger::{Choice, Offer};
 use crate::topology::Topology;
 
-/// The fewest nodes of which two can be behind while a majority goes on.
-const NODES_WITH_STRAGGLERS: usize = 5;
-
 /// Whom a fault hits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Victim {
@@ -159,13 +156,10 @@ impl Stage<'_> {
         Some(episode)
     }
 
-    fn situations(&self, victim: &Victim, group: &Topology) -> Vec<Situation> {
-        let effects = self.space.classes[self.main].effects;
+    fn situations(&self, victim: &Victim) -> Vec<Situation> {
         let is_possible = |it: &Situation| match it {
-            Situation::Restarting => effects.is_instant() && !effects.can_destroy_node(),
             _ if victim.leads.is_none() => *it == Situation::Leading,
             Situation::FarBehind => self.lessons.absence.is_some(),
-            Situation::Straggling => group.size() >= NODES_WITH_STRAGGLERS,
             _ => true,
         };
         let all = Situation::ALL.into_iter().filter(is_possible);
@@ -187,12 +181,8 @@ impl Stage<'_> {
         let mut kinds = self.kinds(self.main);
         kinds.retain(|it| group_of(it).is_some());
         let group = group_of(kinds.first()?)?;
-        let situations = self.situations(victim, &group).into_iter();
+        let situations = self.situations(victim).into_iter();
         let situation = choice.pick(situations.map(|it| Offer::new(it.name(), it)))?;
-        let is_repeatable = |it: &&Kind| it.request.places().is_none() || victim.leads.is_none();
-        if situation == Situation::Restarting && kinds.iter().any(is_repeatable) {
-            kinds.retain(is_repeatable);
-        }
         let kind = choice.pick(kinds.into_iter().map(|it| Offer::new(&it.request, it)))?;
         let episode = Episode {
             situation,

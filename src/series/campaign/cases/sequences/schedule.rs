@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use faultbench_checkers::history::sorting::sort_few;
 use rand::Rng;
-use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
+use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_chacha::ChaCha8Rng;
 
 use super::states::{Duty, PARTS, Situation, States, Step};
@@ -31,9 +31,6 @@ use crate::topology::Topology;
 
 /// The first fault comes after the store has some data.
 const FIRST_FAULT_MS: u64 = 1_000;
-/// A node that is struck again and again gets this many faults, this far apart.
-const REPEATS: usize = 12;
-const REPEAT_MS: u64 = 1_000;
 const BRIEF_MS: Range<u64> = 100..600;
 /// The time between two faults that must come in order.
 const STEP_MS: u64 = 50;
@@ -141,13 +138,7 @@ impl<'a> Schedule<'a> {
             self.at_ms += 2 * FIRST_FAULT_MS;
         }
         let began_ms = self.at_ms;
-        if episode.situation == Situation::Straggling {
-            return self.straggle(episode);
-        }
         self.approach(&mut scene);
-        if episode.situation == Situation::Restarting {
-            self.repeat(&scene);
-        }
         self.strike(&mut scene, strike, began_ms);
         self.reunite(&mut scene);
         if spreads(strike) && scene.has_parts() {
@@ -158,50 +149,6 @@ impl<'a> Schedule<'a> {
             }
         }
         self.states.insert(scene.role, scene.states);
-    }
-
-    /// Without a majority beside it, the victim must have time to serve between two faults.
-    fn repeat(&mut self, scene: &Scene<'_>) {
-        let felt_ms = self.space.felt_ms();
-        let every_ms = if scene.has_parts() { REPEAT_MS } else { REPEAT_MS.max(felt_ms) };
-        for _ in 1..REPEATS {
-            let request = self.aimed(scene, &scene.episode.strike, scene.victim);
-            self.push(request, BRIEF_MS.start);
-            self.at_ms += self.rng.random_range(every_ms * 3 / 4..every_ms * 5 / 4);
-        }
-    }
-
-    /// Three nodes leave one after the other, and return as two others leave. The last of them is
-    /// struck while it brings the first two up to date.
-    fn straggle(&mut self, episode: &Episode) {
-        let felt_ms = self.space.felt_ms();
-        let mut nodes = Vec::from_iter(episode.group.nodes().map(|it| self.space.place(it)));
-        nodes.shuffle(self.rng);
-        let back_ms = self.at_ms + 3 * felt_ms;
-        let mut outages = episode
-            .outages
-            .iter()
-            .cycle()
-            .skip(self.rng.random_range(0..8));
-        for (at, node) in nodes.iter().enumerate().take(5) {
-            let lasts_ms = if at < 3 { back_ms + STEP_MS - self.at_ms } else { 3 * felt_ms };
-            if let Some(outage) = outages.next() {
-                self.push(outage.clone().on(node.clone()), lasts_ms);
-            }
-            self.at_ms = back_ms.min(self.at_ms + felt_ms);
-        }
-        self.at_ms += self.rng.random_range(2 * STEP_MS..felt_ms.max(3 * STEP_MS));
-        let strike = &episode.strike;
-        let request = strike.request.clone();
-        let is_aimed = request.places().is_some()
-            || request.effects().adds_a_member()
-            || self.space.target.defines(request.family());
-        let request = if is_aimed { request } else { request.on(nodes[2].clone()) };
-        self.push(
-            request,
-            if strike.effects.is_instant() { BRIEF_MS.start } else { felt_ms },
-        );
-        self.at_ms = back_ms + 4 * felt_ms;
     }
 
     /// Chooses the victim that has the shortest way to the situation, and takes that way.

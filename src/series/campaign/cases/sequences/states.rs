@@ -52,10 +52,6 @@ pub enum Situation {
     FarBehind,
     /// It leads, and another node is catching up from it.
     Feeding,
-    /// It has just started after the same fault, again and again.
-    Restarting,
-    /// It is behind, and two others are behind by more, each by another amount.
-    Straggling,
 }
 
 /// How the cluster depends on the victim afterwards. A hidden loss shows only then.
@@ -69,7 +65,7 @@ pub enum Duty {
 }
 
 impl Situation {
-    pub const ALL: [Situation; 10] = [
+    pub const ALL: [Situation; 8] = [
         Situation::Needed,
         Situation::Succeeding,
         Situation::CatchingUp,
@@ -78,8 +74,6 @@ impl Situation {
         Situation::Following,
         Situation::Leading,
         Situation::FarBehind,
-        Situation::Restarting,
-        Situation::Straggling,
     ];
     /// Those that a few steps reach, under any load.
     pub const BRIEF: &[Situation] = Situation::ALL.split_at(7).0;
@@ -97,8 +91,6 @@ impl Situation {
             Situation::CatchingUp => "catching up",
             Situation::FarBehind => "far behind",
             Situation::Feeding => "feeding another",
-            Situation::Restarting => "again and again",
-            Situation::Straggling => "one of several behind",
         }
     }
 }
@@ -165,9 +157,7 @@ impl States {
             && self.absent().any(|it| self.lag[it] == Lag::Behind);
         let leads = self.leader == Some(victim);
         match situation {
-            Situation::Following | Situation::Restarting | Situation::Straggling => {
-                is_calm && !leads
-            }
+            Situation::Following => is_calm && !leads,
             Situation::Leading => is_calm && leads,
             Situation::Needed => is_bare && self.leader.is_some() && !leads,
             Situation::NeededToLead => is_bare && leads,

@@ -324,56 +324,6 @@ fn each_class_hits_each_victim_before_any_twice() {
     }
 }
 
-/// The first run of kills on this many nodes that the ledger picks for a situation.
-fn kills_in(situation: Situation, nodes: &str) -> Plan {
-    let space = Space::of_options(&["--target=etcd", "--nodes", nodes], &[]);
-    let kill = space.classes.named(known::KILL);
-    let partition = space.classes.named(known::PARTITION);
-    let lessons = Lessons {
-        closed: BTreeSet::from_iter(
-            space
-                .classes
-                .ids()
-                .filter(|it| ![kill, partition].contains(it)),
-        ),
-        ..lessons(&space)
-    };
-    let is_it =
-        |it: &Draft| it.path[0] == space.classes[kill].title && it.path[3] == situation.name();
-    let (seed, draft) = (0..200)
-        .zip(picked(&space, &lessons))
-        .find(|(_, it)| is_it(it))
-        .unwrap();
-    draft.outline(&space, seed)
-}
-
-#[test]
-fn a_node_is_struck_about_every_second() {
-    let plan = kills_in(Situation::Restarting, "3");
-    let brief = plan
-        .faults
-        .iter()
-        .filter(|it| it.end_ms - it.start_ms == 100);
-    let starts = Vec::from_iter(brief.map(|it| it.start_ms));
-    assert!(
-        starts.len() >= 9 && starts[8] - starts[0] < 12_000,
-        "{starts:?}"
-    );
-}
-
-#[test]
-fn several_nodes_fall_behind_by_different_amounts() {
-    let plan = kills_in(Situation::Straggling, "5");
-    let mut starts = BTreeMap::<u64, BTreeSet<u64>>::new();
-    for fault in &plan.faults {
-        starts
-            .entry(fault.end_ms)
-            .or_default()
-            .insert(fault.start_ms);
-    }
-    assert!(starts.values().any(|it| it.len() == 3), "{starts:?}");
-}
-
 #[test]
 fn a_class_that_keeps_failing_stays_out_of_the_runs_of_others() {
     let space = Space::of_built_in("etcd");
@@ -413,13 +363,6 @@ fn sequences_reach_every_role() {
     let kills = faults.filter(|it| it.fault.family() == "kill");
     let roles = BTreeSet::from_iter(kills.filter_map(|it| it.fault.on.within()));
     assert_eq!(roles, ["filer", "master", "volume"].into());
-}
-
-#[test]
-fn only_the_first_run_has_the_machine_to_itself() {
-    let space = Space::of_built_in("raft");
-    let drafts = drafts(&space, 20);
-    assert!(drafts[0].is_exclusive && drafts[1..].iter().all(|it| !it.is_exclusive));
 }
 
 #[test]
