@@ -19,6 +19,7 @@ use faultbench_workloads::grammar::{Generator, GrammarCall};
 
 use crate::faults::trigger::Event;
 use crate::plan::origin::{AssignedClient, Origin};
+use crate::plan::schedule::PlannedFault;
 use crate::plan::{Plan, PlannedOp};
 use crate::plan::{burst, edit};
 use crate::topology::Topology;
@@ -27,8 +28,11 @@ use crate::topology::node::NodeId;
 /// How many findings to try, one at a time. Some findings reproduce more reliably than others.
 const FINDINGS_TRIED_MAX: usize = 4;
 
+/// The number of faults to try individually, each with a sample of calls.
+const FAULTS_TRIED_MAX: usize = 3;
 /// The number of calls that are tried alone, because a trigger may have fired on them.
 const HITS_TRIED_MAX: usize = 3;
+const SAMPLED_CALLS: usize = 50;
 /// A call is considered related to a fault if it starts within this margin of the fault.
 const FAULT_MARGIN_NS: i64 = 300_000_000;
 
@@ -276,6 +280,8 @@ impl Recorded {
         }
         let first = findings.first().map(|first| self.excerpt(first));
         starts.extend(first.map(|first| self.after_faults(&self.on_its_keys(&first))));
+        let faults = self.plan.faults.iter().take(FAULTS_TRIED_MAX);
+        starts.extend(faults.map(|fault| self.after_faults(&self.sample_around(fault))));
         starts.retain(|plan| !plan.ops.is_empty());
         starts.push(self.plan.clone());
         starts.dedup();
@@ -347,6 +353,24 @@ impl Recorded {
             calls: (0..self.calls.len()).filter(is_part).collect(),
             begin,
             end: excerpt.end,
+        }
+    }
+
+    /// Samples the calls around a fault. A few calls are enough to show the fault's direct effect.
+    /// Failures that need many concurrent calls are usually races and rarely reproduce.
+    fn sample_around(&self, fault: &PlannedFault) -> Excerpt {
+        let begin = self.time(fault.start_ms) - FAULT_MARGIN_NS;
+        let end = self.time(fault.end_ms) + FAULT_MARGIN_NS;
+        let calls = 0..self.calls.len();
+        let calls = calls.filter(|n| (begin..end).contains(&self.calls[*n].begin));
+        let all: Vec<usize> = calls.collect();
+        let some = 0..all.len().min(SAMPLED_CALLS);
+        Excerpt {
+            calls: some
+                .map(|n| all[n * all.len() / all.len().min(SAMPLED_CALLS)])
+                .collect(),
+            begin,
+            end,
         }
     }
 
