@@ -26,8 +26,7 @@ pub const OPEN: &str = "needs a rerun";
 pub fn text(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
     let main = group.main;
     let best = &main.runs[0];
-    let remarks = remarks(campaign, main);
-    let _ = writeln!(out, "\nFinding {}: {}{remarks}", group.number, main.title);
+    let _ = writeln!(out, "\nFinding {}: {}", group.number, title(campaign, main));
     // The title has the one line of the quoted log that matters.
     for line in best.text.lines().filter(|it| !it.starts_with(' ')) {
         let _ = writeln!(out, "{line}");
@@ -42,6 +41,9 @@ pub fn text(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
         } else {
             field(out, "seen", &seen(group));
         }
+    }
+    if main.is_in_doubt() {
+        field(out, "cause", &cause(main));
     }
     let others = BTreeSet::from_iter(group.others.iter().map(|it| in_brief(campaign, it)));
     if !others.is_empty() {

@@ -135,9 +135,17 @@ fn settings(campaign: &Campaign, chosen: Option<&str>) -> String {
 fn finding(campaign: &Campaign, group: &Group<'_>) -> Markup {
     let (number, finding) = (group.number, group.main);
     let best = &finding.runs[0];
+    let others = group.all().flat_map(|it| &it.runs).skip(1);
+    let variants = Vec::from_iter(others.filter_map(|it| it.requests.as_ref()));
     let story = html! {
         (said(&best.text))
         (requests::section(best.requests.as_ref()))
+        @if !variants.is_empty() {
+            details {
+                summary { "Other requests that show it" }
+                @for variant in variants { (requests::section(Some(variant))) }
+            }
+        }
         dl {
             dt { "Cause" } dd { (cause(finding)) }
             @for other in &group.others {

@@ -113,14 +113,15 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
             }),
         }
     }
-    sort_few(&mut findings, |it| {
+    sort_few(&mut findings, |finding| {
+        let (best, bug) = (finding.best(), finding.best().bug(runs));
         (
-            it.best().standing,
-            !runs[it.best().run].has_served(),
-            it.best().harm(runs),
-            it.best()
-                .bug(runs)
-                .is_none_or(|it| it.shrunk_lines.is_none()),
+            best.standing,
+            !runs[best.run].has_served(),
+            best.harm(runs),
+            bug.is_none_or(|it| it.shrunk_lines.is_none()),
+            // A bug that shows after several faults is named after the mildest.
+            bug.map(|_| best.class()),
         )
     });
     with_implied_last(findings, runs)

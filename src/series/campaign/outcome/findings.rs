@@ -157,7 +157,7 @@ pub struct Sighting {
     /// In a workload with a grammar, the symptom's position in the run's results.
     #[serde(skip)]
     pub(crate) position: Option<usize>,
-    /// Those of its smallest plan, or else those of its key group.
+    /// Those of its smallest plan, or else, for a finding's first run, those of its key group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) requests: Option<Requests>,
 }
@@ -210,12 +210,9 @@ impl Finding {
         let (symptom, account) = (&judged.symptom, &campaign.accounts[best.run]);
         let mut runs = Vec::from_iter(judged.sightings.iter().map(|it| Sighting::of(it, campaign)));
         let failed = account.failed(&best.failure);
-        runs[0].requests = failed.map(|it| {
-            it.shrunk
-                .as_ref()
-                .map_or(&it.requests, |it| &it.requests)
-                .clone()
-        });
+        if runs[0].requests.is_none() {
+            runs[0].requests = failed.map(|it| it.requests.clone());
+        }
         let message = Message::of(symptom, &runs[0].text);
         let is_a_stop = message.as_ref().is_some_and(|it| it.is_of_a_stop);
         let errors = runs.iter().filter_map(|it| Message::of(symptom, &it.text));
@@ -233,7 +230,10 @@ impl Finding {
             number: 0,
             symptom: symptom.clone(),
             signature: symptom.to_string(),
-            title: format!("{short_title}{details}{}", title::operations(failed)),
+            title: format!(
+                "{short_title}{details}{}",
+                title::operations(failed, judged.flaw())
+            ),
             early_title: what + &details,
             harm,
             is_a_stop,
@@ -299,7 +299,7 @@ impl Sighting {
         Sighting {
             failure: failure.unwrap_or_default(),
             position: failed.map(|it| it.position),
-            requests: None,
+            requests: failed.and_then(|it| Some(it.shrunk.as_ref()?.requests.clone())),
             text: text.cloned().unwrap_or_default(),
             circumstances: format!("{}, {}", account.workload, account.faults),
             workload: account.workload.clone(),

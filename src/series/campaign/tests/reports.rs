@@ -158,6 +158,17 @@ fn an_outage_without_a_reason_is_told_with_all_its_faults_and_the_repeated_warni
 }
 
 #[test]
+fn an_entry_that_fits_two_findings_is_printed_once() {
+    let mut campaign = search(&mut Night::new(1, &[]), &[loss(&["kill"])]);
+    let mut other = campaign.findings.0[0].clone();
+    other.number = 2;
+    campaign.findings.0.push(other);
+    let page = page(&campaign);
+    assert_eq!(page.matches("[[known]]").count(), 1);
+    assert!(page.contains("also accepts finding 2") && page.contains("entry of finding 1"));
+}
+
+#[test]
 fn a_refusal_is_no_crash_and_comes_before_the_table() {
     let campaign = crashing(&["power"], &[("power", "Bad log; run the repair tool")]);
     let report = text(&campaign, "".as_ref());

@@ -78,8 +78,11 @@ pub(super) fn details(symptom: &Symptom, flaw: Option<&Flaw>, message: Option<&M
     text
 }
 
-/// The end of the title, if the operations of a grammar were shrunk.
-pub(super) fn operations(failed: Option<&Failed>) -> String {
+/// The end of the title, if the operations of a grammar were shrunk. Any would do to lose a file.
+pub(super) fn operations(failed: Option<&Failed>, flaw: Option<&Flaw>) -> String {
+    if flaw.is_some_and(|it| *it != Flaw::Kill) {
+        return String::new();
+    }
     let needed = failed.into_iter().flat_map(Failed::needed);
     let names = BTreeSet::from_iter(needed.map(String::as_str));
     joined(&Vec::from_iter(names)).map_or(String::new(), |it| {
