@@ -132,6 +132,12 @@ impl Failed {
         }
     }
 
+    /// A difference whose shrinking was cut short still has operations that mean nothing.
+    pub fn is_shrunk(&self) -> bool {
+        let is_enough = |it: &Summary| it.is_least || self.symptom.is_outage();
+        self.shrunk.as_ref().is_some_and(is_enough)
+    }
+
     fn needs_fault(&self) -> bool {
         self.shrunk.as_ref().is_some_and(|it| it.faults > 0)
     }
@@ -222,7 +228,7 @@ impl Failed {
 /// For each failure, the position of the one that stands for its cause. An outage has none until
 /// one like it is shrunk.
 fn causes(all: &[&Failed]) -> Vec<Option<usize>> {
-    let mut shrunk = Vec::from_iter((0..all.len()).filter(|at| all[*at].shrunk.is_some()));
+    let mut shrunk = Vec::from_iter((0..all.len()).filter(|at| all[*at].is_shrunk()));
     // A bare response fits several causes, and must not join them.
     sort_few(&mut shrunk, |at| {
         let failed = all[*at];
@@ -245,7 +251,7 @@ fn causes(all: &[&Failed]) -> Vec<Option<usize>> {
         causes[at] = same.map_or(Some(at), |other| causes[*other]);
     }
     let mut by_field = BTreeMap::new();
-    for (at, own) in all.iter().enumerate().filter(|it| it.1.shrunk.is_none()) {
+    for (at, own) in all.iter().enumerate().filter(|it| !it.1.is_shrunk()) {
         let alike = shrunk.iter().filter(|other| own.resembles(all[**other]));
         if let Some(closest) = alike.min_by_key(|other| !own.includes(all[**other])) {
             causes[at] = causes[*closest];

@@ -83,7 +83,10 @@ pub(super) fn operations(failed: Option<&Failed>, flaw: Option<&Flaw>) -> String
     if flaw.is_some_and(|it| *it != Flaw::Kill) {
         return String::new();
     }
-    let needed = failed.into_iter().flat_map(Failed::needed);
+    let needed = failed
+        .into_iter()
+        .filter(|it| it.is_shrunk())
+        .flat_map(Failed::needed);
     let names = BTreeSet::from_iter(needed.map(String::as_str));
     joined(&Vec::from_iter(names)).map_or(String::new(), |it| {
         format!(", with {}", clipped(&it, QUOTE_CHARS_MAX))

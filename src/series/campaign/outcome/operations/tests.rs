@@ -48,6 +48,7 @@ fn shrunk(subject: &str, operations: &str) -> Failed {
                 .cloned(),
             requests: requests.clone(),
             faults: 1,
+            is_least: true,
             ..Summary::default()
         }),
         requests,
@@ -109,6 +110,13 @@ fn without_shrinking_the_field_decides_and_common_operations_do_not() {
         others,
     ];
     assert_eq!(joined(&all.concat()), [false, true, false]);
+}
+
+#[test]
+fn shrinking_that_was_cut_short_makes_no_new_finding() {
+    let mut partly = shrunk("GET", "PUT TAG PING");
+    partly.shrunk.as_mut().unwrap().is_least = false;
+    assert_eq!(joined(&[shrunk("GET", "PUT TAG"), partly]), [true]);
 }
 
 #[test]
