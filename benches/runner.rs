@@ -73,6 +73,7 @@ fn plan() -> Plan {
         whole_disk: false,
         disk_model: Default::default(),
         sequel: false,
+        final_restart: None,
         skips_restarts: false,
         lists_changed_files: false,
         bursts: Vec::new(),

@@ -52,10 +52,13 @@ impl Service {
     pub(crate) fn of_run(results: &Results) -> Option<Service> {
         let statistics = results.statistics.as_ref()?;
         let has_faults = !statistics.windows.is_empty();
-        Some(Service {
-            recovery_ms: results.times_ms.recovery.filter(|_| has_faults),
-            ..Service::of(statistics)
-        })
+        let mut service = Service::of(statistics);
+        service.recovery_ms = results.times_ms.recovery.filter(|_| has_faults);
+        // A burst may well be more than the store can serve in time.
+        if !results.setting.bursts.is_empty() {
+            service.undisturbed = Undisturbed::default();
+        }
+        Some(service)
     }
 
     /// Formats the statistics: `served 93.1 % of the time, longest outage 1240 ms, led by n3, n1`.

@@ -141,6 +141,8 @@ impl Drawing<'_> {
         let mut load = Vec::from_iter(self.changed.iter().map(dump).take(count / 2));
         self.changed.clear();
         let operations_max = (count / clients.len() / 2).clamp(2, OPERATIONS_PER_VISIT_MAX);
+        // Later operations can hide a wrong one, so no group is visited twice before a fault.
+        let mut visited = Vec::new();
         // A visit may have nothing but dumps, so the number of turns has a limit.
         for at in (0..clients.len()).cycle().take(8 * count) {
             let room = count - load.len() - self.changed.len();
@@ -148,11 +150,15 @@ impl Drawing<'_> {
                 break;
             }
             if clients[at].due.is_empty() {
-                self.visit(
-                    &mut clients[at],
-                    NEW_GROUPS_IN_BURST_PERCENT,
-                    operations_max,
+                let client = &mut clients[at];
+                let is_changed = |open: &mut OpenGroup| self.changed.contains_key(&open.group);
+                visited.extend(
+                    client
+                        .open
+                        .extract_if(.., is_changed)
+                        .map(|open| (at, open)),
                 );
+                self.visit(client, NEW_GROUPS_IN_BURST_PERCENT, operations_max);
             }
             match clients[at].due.pop_front() {
                 Some(GrammarCall::Op(operation)) => {
@@ -162,6 +168,9 @@ impl Drawing<'_> {
                 Some(admin @ GrammarCall::Admin(_)) => load.push((at, admin)),
                 _ => {}
             }
+        }
+        for (at, open) in visited {
+            clients[at].open.push(open);
         }
         let has_clock = !self.generator.grammar.clock_steps_ms.is_empty();
         if has_clock && self.rng.random_ratio(BURSTS_WITH_CLOCK_STEP_PERCENT, 100) {

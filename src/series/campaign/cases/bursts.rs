@@ -12,7 +12,6 @@ use crate::faults::choice::ALL;
 use crate::faults::request::Request;
 use crate::plan::burst::Burst;
 use crate::plan::script::Entry;
-use crate::runner::sequel;
 use crate::seed::Seed;
 use crate::series::campaign::{Combination, Strategy};
 
@@ -21,6 +20,15 @@ pub fn label(has_grammar: bool) -> &'static str {
     if has_grammar { "bursts of a grammar" } else { "bursts" }
 }
 
+/// Those whose final reads show a loss, and whose updates seldom conflict.
+const WORKLOADS: [&str; 6] = [
+    "set",
+    "broadcast",
+    "register",
+    "last-write",
+    "list-append",
+    "key-value",
+];
 /// The calls in a workload's first run, and in its largest.
 const FIRST_CALLS: u64 = 600;
 const CALLS_MAX: u64 = 4_000;
@@ -41,11 +49,10 @@ pub fn suit(space: &Space, lessons: &Lessons, workload: &str) -> bool {
     let class = &space.classes[kill];
     let is_kill_of_all = |request: &Request| *request == Request::of(&KILL).on(&ALL);
     let mut kinds = class.kinds.iter();
-    let own = space.target.workload_named(workload);
     class.is_promised
         && kinds.any(|kind| kind.is_possible && is_kill_of_all(&kind.request))
         && !lessons.closed.contains(&kill)
-        && own.is_ok_and(|own| sequel::suits(&*own))
+        && (WORKLOADS.contains(&workload) || space.target.has_grammar(workload))
 }
 
 /// The calls of the next run, which follow from how long the `last` one has taken.

@@ -202,7 +202,7 @@ impl CrashPoints {
         self.crashes_at(&self.available(scope), scope, choice.with(POINTS), rng)
     }
 
-    /// Picks a class and a phase that have one of the most promising points, and fills a run with their points.
+    /// Picks the class and the phase of a most promising point, and fills a run with their points.
     fn crashes_at(
         &mut self,
         points: &[usize],

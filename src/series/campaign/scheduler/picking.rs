@@ -107,16 +107,20 @@ impl Search<'_> {
         self.of.strategies.contains(&strategy)
     }
 
-    /// A kill and a partition come first, then the workloads, and then the other classes.
+    /// A kill and a partition come first, and then the grammars, which have the most to find. The
+    /// other promised classes take up some of the other workloads.
     fn first_run(&self, root: &Choice<'_>, lessons: &Lessons) -> Option<Draft> {
-        let (campaign, classes) = (&*self.of.campaign, &self.of.space.classes);
+        let (campaign, space) = (&*self.of.campaign, self.of.space);
         let is_required = |id: &ClassId| {
             let mut families = campaign.required.iter();
-            families.any(|family| classes.of_family(family) == *id)
+            families.any(|family| space.classes.of_family(family) == *id)
         };
         self.first_case(root, lessons, is_required)
-            .or_else(|| self.first_of_workload(root, lessons))
-            .or_else(|| self.first_case(root, lessons, |id| classes[*id].is_promised))
+            .or_else(|| {
+                self.first_of_workload(root, lessons, |name| space.target.has_grammar(name))
+            })
+            .or_else(|| self.first_case(root, lessons, |id| space.classes[*id].is_promised))
+            .or_else(|| self.first_of_workload(root, lessons, |_| true))
     }
 
     /// The first case of a wanted class that has no answer, and no run in progress.
@@ -143,15 +147,20 @@ impl Search<'_> {
         })
     }
 
-    /// Bursts, or else a load without faults. The last workloads, those with a grammar, have the
-    /// most to find here, and the others are the first choice of the other strategies.
-    fn first_of_workload(&self, root: &Choice<'_>, lessons: &Lessons) -> Option<Draft> {
+    /// Bursts, or else a load without faults.
+    fn first_of_workload(
+        &self,
+        root: &Choice<'_>,
+        lessons: &Lessons,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Option<Draft> {
         let (campaign, space) = (&*self.of.campaign, self.of.space);
         let mut workloads = space.matrix.workloads.iter().enumerate();
-        let (_, workload) = workloads.rfind(|(at, workload)| {
+        let (_, workload) = workloads.find(|(at, workload)| {
             self.has(Strategy::Swarm)
                 && campaign.shard.has(*at)
                 && lessons.untried.contains(workload)
+                && is_wanted(workload)
         })?;
         if bursts::suit(space, lessons, workload) {
             let choice = root.with(bursts::label(space.target.has_grammar(workload)));

@@ -19,7 +19,7 @@ use crate::verdict::run_dir::RunDir;
 
 /// Shrinking does not watch how busy the machine is, and so starts fewer runs than the search.
 const RUNS_PER_CORE: usize = 4;
-/// The number of failures that are shrunk at once after the search. Beside it, one is for each core.
+/// The number of failures that are shrunk at once after the search. Beside it, that is one.
 const FAILURES_PER_CORE: usize = 2;
 
 /// A failure gets this long, or a quarter of the time that is left if that is more.
@@ -91,7 +91,7 @@ fn work_off(backlog: &Mutex<Backlog>, shrink: Shrink<'_>, until: Instant, jobs: 
 }
 
 impl Shrinker<'_> {
-    /// Searches, and shrinks the findings. With `side_by_side`, each is shrunk as soon as it is found.
+    /// Searches, and shrinks the findings. With `side_by_side`, that begins during the search.
     pub fn around(
         &self,
         campaign: &mut Campaign,

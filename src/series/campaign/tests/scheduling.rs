@@ -185,9 +185,12 @@ proptest::proptest! {
         let all = campaign.combinations.iter();
         let mut runs = Vec::from_iter(all.flat_map(|it| it.runs.iter().map(move |run| (run, it))));
         runs.sort_by_key(|it| &it.0.started);
-        let mut first = Vec::from_iter(runs[..WORKLOADS.len()].iter().map(|it| &*it.1.workload));
-        first.sort_unstable();
-        assert_eq!(first, WORKLOADS);
+        let is_first_try = |own: &Combination| {
+            own.picked.last().is_some_and(|last| last == "first case") || own.picked[0].starts_with("bursts")
+        };
+        let first = runs.iter().map(|it| it.1).take_while(|own| is_first_try(own));
+        let first = BTreeSet::from_iter(first.map(|own| &*own.workload));
+        assert_eq!(first, WORKLOADS.into());
         // The first run may have both faults.
         for (at, fault) in campaign.required.iter().enumerate() {
             let so_far = Vec::from_iter(runs[..=at].iter().flat_map(|it| &it.0.faults));

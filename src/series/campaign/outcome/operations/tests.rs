@@ -5,8 +5,8 @@ use proptest::sample::subsequence;
 
 use super::*;
 
-/// The ways in which each bug shows: a subject, and the operations that it is shrunk to. Only `INFO`
-/// comes after the fault.
+/// The ways in which each bug shows: a subject, and the operations that it is shrunk to. Only
+/// `INFO` comes after the fault.
 const BUGS: [&[(&str, &str)]; 6] = [
     &[
         ("GET", "PUT TAG"),
