@@ -121,13 +121,16 @@ impl Target {
         let place = self.place(location.node, &addresses, Path::new("."));
         let render = |text: &Template| self.render(text, &place);
         let session = || self.shared.new_session();
+        let rules = || Arc::clone(&self.shared.rules);
         Ok(match &self.description.client {
             ClientKind::Command(argv) => {
                 Box::new(stdio::Program::new(location, self.command(argv, &place)?))
             }
-            ClientKind::Resp => Box::new(RespClient::new(location.server(), location)),
+            ClientKind::Resp => {
+                Box::new(RespClient::new(location.server(), location).with_rules(rules()))
+            }
             ClientKind::Redis(url) => {
-                Box::new(RespClient::new(resp::server(&render(url))?, location))
+                Box::new(RespClient::new(resp::server(&render(url))?, location).with_rules(rules()))
             }
             ClientKind::Http(api) => {
                 Box::new(http_kv::HttpClient::new(location, api, session(), render)?)

@@ -223,11 +223,13 @@ impl Routed {
 
     /// Corrects the outcome of a client that has not applied the rules itself.
     fn refused(&self, call: &Call, outcome: Outcome, refusal: &Response) -> Outcome {
+        // The requests before the refused one may have taken effect.
+        let has_several = matches!(call, Call::Grammar { call } if call.requests().len() > 1);
         let why = match outcome {
             Outcome::Fail(failure) if refusal.ending == Ending::Error => {
                 failure.reason().to_owned()
             }
-            Outcome::Info(why) if refusal.ending == Ending::Error => why,
+            Outcome::Info(why) if refusal.ending == Ending::Error && !has_several => why,
             outcome => return outcome,
         };
         if self.rules.says_unavailable(call, refusal) {

@@ -1,5 +1,7 @@
 //! Translates operations to Redis commands.
 
+use std::sync::Arc;
+
 use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome, Step, ints};
 
@@ -86,7 +88,9 @@ async fn make(redis: &mut Wire, call: &Call) -> Result<Outcome, WireError> {
             Some(ints(&elements))
         }
         Call::Grammar { call: drawn } => {
-            return match requests::ask(redis, &drawn.requests()).await {
+            let rules = &Arc::clone(&redis.rules);
+            let declared = requests::Declared { rules, call };
+            return match requests::ask(redis, &drawn.requests(), declared).await {
                 Ok(responses) => Ok(answered(responses)),
                 Err(NoResponse::NoEffect(why)) => Err(WireError::Refused(why)),
                 Err(NoResponse::InDoubt(why)) if call.is_read() => Err(WireError::Refused(why)),

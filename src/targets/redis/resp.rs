@@ -1,6 +1,7 @@
 //! A client for any store that speaks the Redis protocol. It talks to one node.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
@@ -10,6 +11,7 @@ use super::wire::Wire;
 use crate::runner::client::Client;
 use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{declined, unavailable};
+use crate::targets::reading::Rules;
 use crate::targets::session::NodeClient;
 use crate::topology::node::NodeId;
 
@@ -28,6 +30,7 @@ pub struct RespClient {
     location: ClientLocation,
     server: SocketAddr,
     open: Option<Wire>,
+    rules: Arc<Rules>,
 }
 
 impl RespClient {
@@ -36,7 +39,12 @@ impl RespClient {
             location,
             server,
             open: None,
+            rules: Arc::default(),
         }
+    }
+
+    pub(crate) fn with_rules(self, rules: Arc<Rules>) -> RespClient {
+        RespClient { rules, ..self }
     }
 
     async fn make(&mut self, call: &Call) -> Outcome {
@@ -47,7 +55,10 @@ impl RespClient {
         let mut connection = match self.open.take() {
             Some(connection) => connection,
             None => match Wire::open(&self.location, self.server).await {
-                Ok(connection) => connection,
+                Ok(connection) => Wire {
+                    rules: Arc::clone(&self.rules),
+                    ..connection
+                },
                 Err(reason) => return unavailable(reason),
             },
         };

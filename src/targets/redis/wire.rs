@@ -5,12 +5,14 @@
 
 use std::fmt::Display;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 
 use crate::targets::access::{Login, Stream};
 use crate::targets::location::{ClientLocation, connected};
+use crate::targets::reading::Rules;
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// The limit for single-line replies, such as errors and integers.
@@ -46,6 +48,8 @@ pub struct Wire {
     pub prefix: String,
     /// Whether the server knows `ECHO`; `None` until the first request of a grammar.
     pub echoes: Option<bool>,
+    /// They say which errors for a grammar's requests are not responses.
+    pub(super) rules: Arc<Rules>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -108,6 +112,7 @@ impl Wire {
             server,
             prefix: prefix.to_owned(),
             echoes: None,
+            rules: Arc::default(),
         }
     }
 
@@ -308,6 +313,7 @@ mod tests {
                 server,
                 prefix: String::new(),
                 echoes: None,
+                rules: Arc::default(),
             }
         };
         let ask = async {
