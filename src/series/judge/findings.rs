@@ -129,9 +129,11 @@ pub(super) fn group(runs: &[Run], sightings: &[Sighting]) -> Vec<Finding> {
 
 fn with_implied_last(mut findings: Vec<Finding>, runs: &[Run]) -> Vec<Finding> {
     let implying = |all: &[Finding], own: &Finding| {
-        // A failure of one key group says nothing about the others.
+        // A failure of one key group says nothing about the others, and wrong data does not explain
+        // a crash.
         let implies = |it: &Finding| {
             !it.symptom.is_of_dumps()
+                && (own.symptom.harm() != Harm::Crash || it.symptom.is_outage())
                 && it.best().is_main(runs)
                 && it.best().is_ruled_like(own.best())
                 && it.flaw() == own.flaw()

@@ -33,6 +33,16 @@ fn a_failed_start_is_listed_after_the_failures_of_a_store_that_served() {
 }
 
 #[test]
+fn wrong_data_does_not_hide_a_crash_that_always_came_with_it() {
+    let all = runs(&["partition !stale !crash:a", "partition !stale !crash:a"]);
+    let findings = judge(&all, &promising(&[])).findings;
+    assert_eq!(
+        Vec::from_iter(findings.iter().map(|own| own.implied_by)),
+        [None, None]
+    );
+}
+
+#[test]
 fn a_frequent_anomaly_does_not_hide_a_rare_one() {
     let all = runs(&[
         "!lost !stale",
