@@ -9,16 +9,17 @@ use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Seen, Start};
 use super::recorded::Recorded;
+use super::search::Found;
 use crate::backend::lifecycle::Judged;
+use crate::faults::effects::Milder;
 use crate::plan::Plan;
 use crate::series::reruns::runner::{Order, Reruns, Wanted};
 use crate::text::file::replace;
 use crate::text::json;
-use crate::verdict::Symptom;
-use crate::verdict::explanation::Explanation;
 use crate::verdict::requests::{Requests, Sent};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
+use crate::verdict::{Exit, Symptom};
 
 /// In the search for a hang or a crash, the store gets this long to serve, or this many times as
 /// long as its start took.
@@ -36,10 +37,13 @@ pub(crate) struct Summary {
     pub faults: usize,
     /// The plan has passed without each of its faults and operations.
     pub is_least: bool,
+    /// See [`lacks_sync`].
+    pub lacks_sync: bool,
 }
 
 impl Summary {
-    pub(super) fn of(plan: &Plan, example: &Explanation, is_least: bool) -> Summary {
+    pub(super) fn of(plan: &Plan, found: &Found) -> Summary {
+        let example = &found.example;
         let mut operations = plan.ops.iter().filter_map(|op| match &op.call {
             Call::Grammar { call } => match &**call {
                 GrammarCall::Op(it) => Some((op.at_us, it.name)),
@@ -54,7 +58,8 @@ impl Summary {
             requests: example.requests.clone().unwrap_or_default(),
             decisive: before.or(operations.next_back()).map(|it| it.1.to_owned()),
             faults: plan.faults.len(),
-            is_least,
+            is_least: found.is_least,
+            lacks_sync: found.lacks_sync,
         }
     }
 
@@ -120,6 +125,30 @@ pub(super) fn search(
         }
         Some(seen)
     })
+}
+
+/// Whether a plan that fails with power cuts passes with kills in their place. The store has then
+/// left out a sync, whichever operations show that.
+pub(super) fn lacks_sync(plan: &Plan, reruns: &mut Reruns<'_>) -> bool {
+    let mut with_kills = plan.clone();
+    for planned in &mut with_kills.faults {
+        let action = &mut planned.fault.action;
+        if action.effects().is_power_cut() && !action.effects().is_after_the_run() {
+            *action = action.reduced_to(Milder::Kill);
+            planned.kind = None;
+        }
+    }
+    if with_kills.faults == plan.faults {
+        return false;
+    }
+    with_kills.setting.nemesis.clear();
+    let mut has_passed = false;
+    let plans = &mut [with_kills].into_iter();
+    reruns.each(plans, Order::AsStarted, &mut |_, ran, _| {
+        has_passed = ran.record.exit() == Exit::Valid;
+        true
+    });
+    has_passed
 }
 
 fn seen_in(run: &Judged, plan: &Plan, is_wanted: &Wanted<'_>) -> Seen {

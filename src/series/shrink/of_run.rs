@@ -114,12 +114,13 @@ pub(crate) fn shrink_symptom(
     let found = search(&failed, &plan, reruns)?;
     // Do not renumber clients in virtual time, where any change may hide the failure.
     let is_virtual = found.plan.setting.virtual_time.is_some();
-    let plan = if is_virtual { found.plan } else { with_clients_from_one(found.plan) };
+    let plan = found.plan.clone();
+    let plan = if is_virtual { plan } else { with_clients_from_one(plan) };
     let file = plan
         .save_beside_edits(&run.smallest_of(position))
         .map_err(ShrinkError::Broken)?;
     if found.is_one_group {
-        Summary::of(&plan, &found.example, found.is_least)
+        Summary::of(&plan, &found)
             .write(run, position)
             .map_err(ShrinkError::Broken)?;
     }

@@ -58,6 +58,7 @@ pub(super) struct Found {
     pub variations: Vec<Variation>,
     pub is_least: bool,
     pub is_one_group: bool,
+    pub lacks_sync: bool,
     pub runs: usize,
 }
 
@@ -102,7 +103,10 @@ pub(super) fn search(
         reproduction.runs += searched.start.runs;
     }
     let (plan, example) = reruns.failed[best].clone();
+    let is_loss =
+        of_group.is_some() && symptom.is_difference() && reproduction.rate().is_reliable();
     Ok(Found {
+        lacks_sync: is_loss && of_grammar::lacks_sync(&plan, &mut reruns),
         is_one_group: of_group.is_some(),
         is_least: searched.is_least && best + 1 == reruns.failed.len(),
         variations: searched.variations,

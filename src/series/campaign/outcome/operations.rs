@@ -122,10 +122,15 @@ impl Failed {
         all.filter(move |name| !self.first.contains(name) && !reveals(name))
     }
 
+    /// Whether any other write would have been lost too.
+    fn spares_no_write(&self) -> bool {
+        self.is_general_loss || self.shrunk.as_ref().is_some_and(|own| own.lacks_sync)
+    }
+
     /// The last operation that it needs before its fault, or else the one that got no response.
     fn decisive(&self) -> Option<&String> {
         match &self.shrunk {
-            _ if self.is_general_loss => None,
+            _ if self.spares_no_write() => None,
             Some(shrunk) => shrunk.decisive.as_ref(),
             None if self.symptom.is_outage() => self.requests.operations.last(),
             None => None,
@@ -197,7 +202,10 @@ impl Failed {
         let has_same_operations = own == others && !own.is_empty();
         let has_same_last = self.decisive() == other.decisive();
         let is_outage = self.symptom.is_outage();
-        if self.is_general_loss || other.is_general_loss || is_outage && self.needs_fault() {
+        if self.spares_no_write() || other.spares_no_write() {
+            return self.spares_no_write() == other.spares_no_write();
+        }
+        if is_outage && self.needs_fault() {
             return self.resembles(other);
         }
         if is_outage || other.symptom.is_outage() {

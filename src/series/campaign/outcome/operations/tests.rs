@@ -132,6 +132,16 @@ fn a_general_loss_is_shrunk_once_and_hides_no_other_bug() {
 }
 
 #[test]
+fn the_losses_that_need_a_power_cut_are_one_bug() {
+    let mut all = [("GET", "PUT"), ("GET", "PUT"), ("LIST", "TAG")]
+        .map(|(read, needed)| shrunk(read, needed));
+    for at in [0, 2] {
+        all[at].shrunk.as_mut().unwrap().lacks_sync = true;
+    }
+    assert_eq!(joined(&all), [false, true]);
+}
+
+#[test]
 fn a_loss_of_any_write_is_one_bug() {
     let all = ["A", "B", "C", "A E", "D"].map(|it| shrunk("GET", it));
     assert_eq!(joined(&all[..4]), [false; 3]);
