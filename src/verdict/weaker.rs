@@ -58,11 +58,12 @@ pub(crate) fn strongest_names(models: ModelSet) -> Vec<String> {
     strongest.map(|model| model.name().to_owned()).collect()
 }
 
-/// Advice for a user's own store whose read was stale before the first fault.
+/// Advice for a user's own store whose read was stale before the first fault or restart.
 pub(crate) fn advice(results: &Results) -> Option<String> {
     let weaker = Weaker::of(results)?;
     let shown_ns = results.report.as_ref()?.findings.first()?.time?;
-    let mut starts = results.faults.iter().filter_map(|fault| fault.begin_ns);
+    let starts = results.faults.iter().filter_map(|fault| fault.begin_ns);
+    let mut starts = starts.chain(results.restarted_ns);
     if weaker != Weaker::StaleReads
         || starts.any(|begin_ns| begin_ns <= shown_ns)
         || crate::targets::is_built_in(&results.setting.target)

@@ -8,7 +8,7 @@ use super::{NAMED_MAX, first_few, replay};
 use crate::report::layout::{Text, counted, field};
 use crate::report::next_steps::gate_add;
 use crate::report::requests;
-use crate::series::campaign::{Campaign, Finding, Group, Status};
+use crate::series::campaign::{Campaign, Finding, Group, Sighting, Status};
 use crate::text::clip::{clipped, escaped};
 use crate::text::names::joined;
 use crate::text::shell::typed_path;
@@ -45,7 +45,8 @@ pub fn text(out: &mut Text, campaign: &Campaign, group: &Group<'_>) {
     if main.is_in_doubt() {
         field(out, "cause", &cause(main));
     }
-    let others = BTreeSet::from_iter(group.others.iter().map(|it| in_brief(campaign, it)));
+    let mut others = BTreeSet::from_iter(group.others.iter().map(|it| in_brief(campaign, it)));
+    others.remove(&in_brief(campaign, main));
     if !others.is_empty() {
         field(out, "also", &first_few(&others, NAMED_MAX).join("; "));
     }
@@ -143,15 +144,21 @@ pub fn remarks(campaign: &Campaign, finding: &Finding) -> String {
     if all.is_empty() { String::new() } else { format!(" ({})", all.join("; ")) }
 }
 
+/// The run that confirms a finding's cause may come after the one that was shrunk.
+fn shortest_run(finding: &Finding) -> &Sighting {
+    let shrunk = finding.runs.iter().find(|run| run.smallest().is_some());
+    shrunk.unwrap_or(&finding.runs[0])
+}
+
 /// The shortest command that shows the finding again.
 pub fn again(finding: &Finding) -> String {
-    let best = &finding.runs[0];
+    let best = shortest_run(finding);
     let saved = best.smallest().or(best.dir.as_ref().map(Into::into));
     saved.map_or_else(|| best.command.clone(), replay)
 }
 
 pub fn as_a_test(finding: &Finding) -> Option<String> {
-    let best = &finding.runs[0];
+    let best = shortest_run(finding);
     Some(gate_add(
         best.dir.as_ref()?,
         (best.position > Some(0)).then_some(&finding.symptom),
