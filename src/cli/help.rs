@@ -87,7 +87,7 @@ const OPTIONS: [(&str, &str); 9] = [
     ),
     (
         "Faults",
-        "nemesis nemesis-interval schedule network overlap allow-skips post-recovery-check without fault-duration fault-gap latency latency-dist",
+        "nemesis nemesis-interval schedule network overlap allow-skips post-recovery-check final-restart without fault-duration fault-gap latency latency-dist",
     ),
     (
         "Runs",

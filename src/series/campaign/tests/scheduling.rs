@@ -57,11 +57,12 @@ fn a_known_finding_takes_time_from_its_class() {
         let mut night = Night::new(1, &[]);
         night.selection.strategies = vec![Strategy::Swarm];
         night.selection.known = known(&bugs);
-        let campaign = night.search(&Store::new(bugs, 0.0, 1), for_seconds(400));
+        let campaign = night.search(&Store::new(bugs, 0.0, 1), for_seconds(1000));
         assert_eq!(campaign.exit(), Exit::Valid);
         seconds(&campaign, &["swarm"])["clock faults"]
     };
-    assert!(3.0 * clock(vec![loss(&["clock"])]) < clock(Vec::new()));
+    let (known, correct) = (clock(vec![loss(&["clock"])]), clock(Vec::new()));
+    assert!(3.0 * known < correct, "{known} s against {correct} s");
 }
 
 #[test]
