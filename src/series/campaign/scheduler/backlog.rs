@@ -91,6 +91,16 @@ impl Backlog {
         self.ended.push((failed, problem));
     }
 
+    /// The directory of a run that waits, unless shrinking has ever begun.
+    pub fn first_if_none_was_tried(&self) -> Option<&str> {
+        let has_shrunk = self.failures.iter().any(|own| own.shrunk.is_some());
+        if has_shrunk || !self.ended.is_empty() || !self.ended_runs.is_empty() {
+            return None;
+        }
+        let mut dirs = self.failures.iter().filter_map(|own| own.dir.as_deref());
+        dirs.next().or(self.runs.first().map(|run| &*run.dir))
+    }
+
     /// Whether [`Backlog::take`] can return more later, if it has just returned nothing.
     pub fn may_grow(&self) -> bool {
         !self.is_complete || !self.running.is_empty()

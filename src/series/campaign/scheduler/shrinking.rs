@@ -132,6 +132,11 @@ impl Shrinker<'_> {
             ending.unwrap_or_else(|panic| resume_unwind(panic))
         })?;
         let backlog = backlog.into_inner();
+        if let Some(dir) = backlog.first_if_none_was_tried() {
+            let dir = typed_path(dir);
+            let note = format!("faultbench shrink {dir}: --time-limit left no time for shrinking");
+            campaign.notes.insert(note);
+        }
         for (dir, problem) in backlog.ended_runs {
             if let Some(problem) = problem {
                 campaign
