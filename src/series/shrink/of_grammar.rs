@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Seen, Start};
 use super::recorded::Recorded;
-use super::search::Found;
 use crate::backend::lifecycle::Judged;
 use crate::faults::effects::Milder;
 use crate::plan::Plan;
 use crate::series::reruns::runner::{Order, Reruns, Wanted};
 use crate::text::file::replace;
 use crate::text::json;
+use crate::verdict::explanation::Explanation;
 use crate::verdict::requests::{Requests, Sent};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
@@ -42,8 +42,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    pub(super) fn of(plan: &Plan, found: &Found) -> Summary {
-        let example = &found.example;
+    pub(super) fn of(plan: &Plan, example: &Explanation, is_least: bool) -> Summary {
         let mut operations = plan.ops.iter().filter_map(|op| match &op.call {
             Call::Grammar { call } => match &**call {
                 GrammarCall::Op(it) => Some((op.at_us, it.name)),
@@ -58,8 +57,8 @@ impl Summary {
             requests: example.requests.clone().unwrap_or_default(),
             decisive: before.or(operations.next_back()).map(|it| it.1.to_owned()),
             faults: plan.faults.len(),
-            is_least: found.is_least,
-            lacks_sync: found.lacks_sync,
+            is_least,
+            lacks_sync: false,
         }
     }
 

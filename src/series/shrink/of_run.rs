@@ -120,9 +120,11 @@ pub(crate) fn shrink_symptom(
         .save_beside_edits(&run.smallest_of(position))
         .map_err(ShrinkError::Broken)?;
     if found.is_one_group {
-        Summary::of(&plan, &found)
-            .write(run, position)
-            .map_err(ShrinkError::Broken)?;
+        let summary = Summary {
+            lacks_sync: found.lacks_sync,
+            ..Summary::of(&plan, &found.example, found.is_least)
+        };
+        summary.write(run, position).map_err(ShrinkError::Broken)?;
     }
     let Failed {
         recorded,
