@@ -9,7 +9,6 @@ use faultbench_checkers::check::report::{Report, Validity};
 use serde::Serialize;
 
 use super::label::Violation;
-use super::of_grammar::Summary;
 use super::recorded::Recorded;
 pub use super::search::ShrinkError;
 use super::search::{Failed, search};
@@ -120,11 +119,10 @@ pub(crate) fn shrink_symptom(
         .save_beside_edits(&run.smallest_of(position))
         .map_err(ShrinkError::Broken)?;
     if found.is_one_group {
-        let summary = Summary {
-            lacks_sync: found.lacks_sync,
-            ..Summary::of(&plan, &found.example, found.is_least)
-        };
-        summary.write(run, position).map_err(ShrinkError::Broken)?;
+        found
+            .summary(&plan)
+            .write(run, position)
+            .map_err(ShrinkError::Broken)?;
     }
     let Failed {
         recorded,

@@ -62,6 +62,16 @@ pub(super) struct Found {
     pub runs: usize,
 }
 
+impl Found {
+    /// `plan` is its own, as it is saved.
+    pub fn summary(&self, plan: &Plan) -> of_grammar::Summary {
+        of_grammar::Summary {
+            lacks_sync: self.lacks_sync,
+            ..of_grammar::Summary::of(plan, &self.example, self.is_least)
+        }
+    }
+}
+
 /// What a search has left in the failing plans of its reruns.
 #[derive(Default)]
 struct Searched {
