@@ -18,6 +18,8 @@ const OVERTIME: Duration = Duration::from_secs(45);
 const RERUNS_SHARE_MAX: f64 = 1.0 / 3.0;
 /// The same, if the failure in doubt is a lost write or a wrong answer.
 const RERUNS_SHARE_FOR_DATA_MAX: f64 = 0.5;
+/// The same, once another failure counts. The reruns can then no longer prevent a wrong pass.
+const RERUNS_SHARE_AFTER_A_FINDING_MAX: f64 = 0.1;
 
 /// The share of the runs' time for the replays of earlier findings.
 const REPLAYS_SHARE_MAX: f64 = 0.2;
@@ -75,9 +77,12 @@ impl Search<'_> {
             .map(|it| it.seconds)
             .sum();
         let mut doubts = self.of.campaign.judgement.unconfirmed();
-        let share_max = match doubts.all(|it| it.symptom.is_outage()) {
-            true => RERUNS_SHARE_MAX,
-            false => RERUNS_SHARE_FOR_DATA_MAX,
+        let share_max = if self.of.campaign.findings.has_promised() {
+            RERUNS_SHARE_AFTER_A_FINDING_MAX
+        } else if doubts.all(|finding| finding.symptom.is_outage()) {
+            RERUNS_SHARE_MAX
+        } else {
+            RERUNS_SHARE_FOR_DATA_MAX
         };
         (is_idle || reruns_s < share_max * all_s)
             && self.time_left() > TimeLeft::None

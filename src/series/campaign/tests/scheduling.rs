@@ -310,3 +310,23 @@ fn an_expected_loss_is_one_finding_in_however_many_reads_it_shows() {
     );
     assert_eq!(campaign.findings.groups().len(), 1);
 }
+
+#[test]
+fn a_rare_expected_failure_gets_few_reruns_once_another_failure_counts() {
+    let share_of_reruns = |others: &[_]| {
+        let mut rare = loss(&["power"]);
+        rare.odds = 0.15;
+        let store = Store::new([&[rare], others].concat(), 0.0, 1);
+        let mut night = Night::new(1, &[]);
+        night.selection.strategies = vec![Strategy::Swarm];
+        let campaign = night.search(&store, for_seconds(400));
+        let searched = campaign.accounts.iter().filter(|own| own.after_s < 350.0);
+        let runs = Vec::from_iter(searched.map(|account| &account.record));
+        let reruns = runs.iter().filter(|run| run.contrast.is_some());
+        reruns.map(|run| run.seconds).sum::<f64>() / runs.iter().map(|run| run.seconds).sum::<f64>()
+    };
+    let mut crash = loss(&["clock"]);
+    crash.symptom = crate::verdict::Symptom::Crash { reason: None };
+    let (alone, beside) = (share_of_reruns(&[]), share_of_reruns(&[crash]));
+    assert!(beside < 0.15 && 0.2 < alone, "{beside} against {alone}");
+}
