@@ -85,7 +85,7 @@ pub(super) struct Search<'a> {
     elapsed: Box<dyn Fn() -> Duration + 'a>,
     /// A run was left out for lack of time, so no other is drawn.
     is_time_up: bool,
-    /// Whether a failure waits to be shrunk.
+    /// Whether a failure waits to be shrunk, and the time for shrinking could be enough.
     has_unshrunk: bool,
     /// Whether this process has begun a run.
     has_begun: bool,
@@ -355,8 +355,10 @@ impl Source for Search<'_> {
         self.of.campaign.judge();
         self.settle(attempt.at, &run, &seen);
         let campaign = &*self.of.campaign;
+        let share = self.of.time_limit.mul_f64(SHRINKING_SHARE);
+        let mut unshrunk = shrinking::unshrunk(campaign).into_iter();
         self.has_unshrunk =
-            !campaign.worth_shrinking().is_empty() || !shrinking::unshrunk(campaign).is_empty();
+            !campaign.worth_shrinking().is_empty() || unshrunk.any(|failed| failed.fits(share));
         self.prune(&run);
         (self.of.watch)(self.of.campaign, &run)?;
         self.of.campaign.stopped = self.reason_to_stop(&run, attempt.is_repeat, at == 0);

@@ -20,6 +20,13 @@ pub(super) struct FailedRun {
     pub took: Duration,
 }
 
+impl FailedRun {
+    /// Whether it can be made again in this time.
+    pub fn fits(&self, time: Duration) -> bool {
+        2 * self.took < time
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Backlog {
     /// The smallest first.
@@ -37,9 +44,9 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Takes a run only if it can be made again in the time that is `left`.
+    /// Takes a run only if it fits into the time that is `left`.
     pub fn take_run(&mut self, left: Duration) -> Option<FailedRun> {
-        let mut fitting = self.runs.iter().filter(|run| 2 * run.took < left);
+        let mut fitting = self.runs.iter().filter(|run| run.fits(left));
         let next = fitting
             .find(|run| !self.symptoms_taken.contains(&run.symptom))?
             .clone();
@@ -91,12 +98,8 @@ impl Backlog {
         self.ended.push((failed, problem));
     }
 
-    /// The directory of a run that waits, unless shrinking has ever begun.
-    pub fn first_if_none_was_tried(&self) -> Option<&str> {
-        let has_shrunk = self.failures.iter().any(|own| own.shrunk.is_some());
-        if has_shrunk || !self.ended.is_empty() || !self.ended_runs.is_empty() {
-            return None;
-        }
+    /// The directory of the first run that is worth shrinking.
+    pub fn first_dir(&self) -> Option<&str> {
         let mut dirs = self.failures.iter().filter_map(|own| own.dir.as_deref());
         dirs.next().or(self.runs.first().map(|run| &*run.dir))
     }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::backlog::{Backlog, FailedRun};
 use crate::backend::RunError;
+use crate::series::campaign::outcome::findings::{Findings, Sighting};
 use crate::series::campaign::{Campaign, Finding, cores};
 use crate::series::shrink::of_run::ShrinkError;
 use crate::series::{Ending, signals};
@@ -131,34 +132,12 @@ impl Shrinker<'_> {
             }
             ending.unwrap_or_else(|panic| resume_unwind(panic))
         })?;
-        let backlog = backlog.into_inner();
-        if let Some(dir) = backlog.first_if_none_was_tried() {
-            let dir = typed_path(dir);
-            let note = format!("faultbench shrink {dir}: --time-limit left no time for shrinking");
-            campaign.notes.insert(note);
-        }
-        for (dir, problem) in backlog.ended_runs {
-            if let Some(problem) = problem {
-                campaign
-                    .notes
-                    .insert(format!("faultbench shrink {}: {problem}", typed_path(&dir)));
-            }
-        }
         for (run, account) in campaign.evidence.iter_mut().zip(&campaign.accounts) {
             run.is_shrunk = account.record.dir.as_deref().is_some_and(is_shrunk);
         }
         campaign.judge();
-        for (failed, problem) in backlog.ended {
-            let mut shown = campaign.findings.0.iter().map(|it| &it.runs[0]);
-            let is_shown =
-                shown.any(|it| it.dir == failed.dir && it.position == Some(failed.position));
-            if let Some((dir, problem)) = failed.dir.zip(problem).filter(|_| is_shown) {
-                let (dir, symptom) = (typed_path(&dir), quote(&failed.symptom.to_string()));
-                campaign.notes.insert(format!(
-                    "faultbench shrink {dir} --symptom {symptom}: {problem}"
-                ));
-            }
-        }
+        let notes = notes(&backlog.into_inner(), &campaign.findings);
+        campaign.notes.extend(notes);
         Ok(ending)
     }
 
@@ -167,6 +146,33 @@ impl Shrinker<'_> {
         // No search, no error.
         let _ = self.around(campaign, Box::new(|_, _| Ok(Ending::Finished)));
     }
+}
+
+/// Says why findings were not shrunk, and how to shrink them.
+fn notes(backlog: &Backlog, findings: &Findings) -> Vec<String> {
+    let note = |dir: &str, options: &str, problem: &str| {
+        format!("faultbench shrink {}{options}: {problem}", typed_path(dir))
+    };
+    let mut notes = Vec::new();
+    for (dir, problem) in &backlog.ended_runs {
+        notes.extend(problem.iter().map(|problem| note(dir, "", problem)));
+    }
+    let shown = Vec::from_iter(findings.0.iter().map(|finding| &finding.runs[0]));
+    for (failed, problem) in &backlog.ended {
+        let is_its =
+            |run: &&Sighting| run.dir == failed.dir && run.position == Some(failed.position);
+        if let (Some(dir), Some(problem)) = (&failed.dir, problem)
+            && shown.iter().any(is_its)
+        {
+            let option = format!(" --symptom {}", quote(&failed.symptom.to_string()));
+            notes.push(note(dir, &option, problem));
+        }
+    }
+    if notes.is_empty() && shown.iter().all(|run| run.smallest().is_none()) {
+        let problem = "--time-limit left too little time for shrinking";
+        notes.extend(backlog.first_dir().map(|dir| note(dir, "", problem)));
+    }
+    notes
 }
 
 fn is_shrunk(dir: &str) -> bool {
@@ -188,4 +194,35 @@ pub(super) fn unshrunk(campaign: &Campaign) -> Vec<FailedRun> {
         })
     };
     findings.into_iter().filter_map(failed_run).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::verdict::Symptom;
+
+    #[test]
+    fn a_campaign_that_shrinks_nothing_says_why() {
+        let mut backlog = Backlog::default();
+        let notes = |backlog: &Backlog| notes(backlog, &Findings::default());
+        assert_eq!(notes(&backlog), [""; 0]);
+
+        backlog.runs.push(FailedRun {
+            symptom: Symptom::NoRecovery,
+            dir: "store/slow".to_owned(),
+            took: Duration::from_secs(20),
+        });
+        assert!(backlog.take_run(Duration::from_secs(12)).is_none());
+        assert_eq!(
+            notes(&backlog),
+            ["faultbench shrink store/slow: --time-limit left too little time for shrinking"]
+        );
+
+        let problem = Some("it is too rare".to_owned());
+        backlog.ended_runs.push(("store/slow".to_owned(), problem));
+        assert_eq!(
+            notes(&backlog),
+            ["faultbench shrink store/slow: it is too rare"]
+        );
+    }
 }
