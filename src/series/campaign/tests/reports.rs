@@ -214,3 +214,13 @@ fn many_failures_without_a_fault_and_a_slow_recovery_are_told_from_the_journal()
         }
     }
 }
+
+#[test]
+fn one_symptom_is_one_finding_however_its_node_was_cut_off() {
+    let bugs = ["hold", "partition", "clock"].map(|fault| loss(&[fault]));
+    let campaign = search(&mut Night::new(3, &[]), &bugs);
+    assert_eq!(
+        causes(&campaign),
+        [vec!["clock"], vec!["hold", "partition"]]
+    );
+}

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{Finding, Findings};
+use crate::faults::effects::Effects;
 use crate::verdict::Exit;
 
 /// What a report shows as one finding.
@@ -31,6 +32,12 @@ impl<'a> Group<'a> {
 }
 
 impl Finding {
+    /// A store cannot tell the faults that cut a node off apart while they last.
+    fn needs_cut(&self) -> bool {
+        let mut faults = self.cause.iter();
+        faults.any(|fault| Effects::named(fault).cuts_off())
+    }
+
     /// The best evidence that both have decides: their shrunk operations, the flaws of their crash
     /// states, the store's own error, and lastly the symptom with its fault. `None` if nothing
     /// says that they have one cause, or two.
@@ -43,7 +50,8 @@ impl Finding {
             return Some(false);
         }
         let has_same_error = self.error.is_some() && self.error == other.error;
-        let is_blamed_alike = self.symptom == other.symptom && self.cause == other.cause;
+        let has_same_fault = self.cause == other.cause || self.needs_cut() && other.needs_cut();
+        let is_blamed_alike = self.symptom == other.symptom && has_same_fault;
         if has_same_error || is_blamed_alike { Some(true) } else { None }
     }
 }
