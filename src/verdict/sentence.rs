@@ -386,6 +386,9 @@ pub(super) fn faults_phrase(setting: &Setting, facts: &RunFacts, exit: Exit) -> 
     kinds.retain(|kind| named.insert(kind.clone()));
     if kinds.is_empty() {
         let run = if exit == Exit::Safety { "in a run " } else { "" };
+        if setting.final_restart.is_some() && cut_short.is_empty() {
+            return format!("{run}with no fault but the final restart");
+        }
         return format!("{run}without faults{cut_short}");
     }
     let is_violation = exit == Exit::Safety;
