@@ -75,6 +75,7 @@ fn general_workaround(errno: Errno) -> &'static str {
         Errno::EMFILE | Errno::ENFILE => "raise the open file limit (ulimit -n)",
         Errno::EAGAIN => "raise the process limit (ulimit -u, or the container's pids limit)",
         Errno::EMSGSIZE => "raise the socket buffer limit (net.core.wmem_max), or run as root",
+        Errno::EADDRNOTAVAIL => "all local ports are in use, so lower --rate or --concurrency",
         Errno::ENOMEM => "free memory or raise the container's memory limit",
         Errno::EPERM | Errno::EACCES => {
             "run as root, or on a host that allows unprivileged user namespaces"

@@ -23,7 +23,8 @@ static REFUSALS: Mutex<Refusals> = Mutex::new(Refusals {
 pub struct Refusals {
     /// faultbench could not start or control a process.
     pub to_harness: Option<Refused>,
-    /// A node could not start a program. It may have done without it.
+    /// A node could not start a program, or its client could not open a socket. The run may have
+    /// done without it.
     pub to_node: Option<Refused>,
 }
 
@@ -49,6 +50,16 @@ pub(super) fn note_failed_start(error: &io::Error) {
         _ => error.get_ref().and_then(|it| it.downcast_ref()).cloned(),
     };
     refused.into_iter().for_each(note);
+}
+
+/// Keeps the error of a client's connection, unless the server or the network may be the reason.
+pub(crate) fn note_failed_connection(error: &io::Error) {
+    use Errno::{EADDRNOTAVAIL, EMFILE, ENFILE, ENOMEM};
+    let errno = error.raw_os_error().map(Errno::from_raw);
+    if let Some(errno @ (EADDRNOTAVAIL | EMFILE | ENFILE | ENOMEM)) = errno {
+        let meaning = "faultbench's own client could not open a connection";
+        note_for_node(Refused::new("connect()", errno, meaning));
+    }
 }
 
 /// The refusals since the last call.

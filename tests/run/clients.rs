@@ -22,6 +22,7 @@ pub const TESTS: &[Test] = tests![
     lock_holder_never_acquires_a_second_lock,
     a_finding_names_the_node_that_the_client_reports,
     a_client_s_own_assertion_is_a_finding,
+    a_lack_of_local_ports_is_not_blamed_on_the_store,
     [nightly]
     a_client_that_never_answers_one_kind_of_call_is_reported,
 ];
@@ -368,5 +369,54 @@ fn lock_holder_never_acquires_a_second_lock() -> Outcome {
     assert_eq!(run.code, Some(0), "{run}");
     let history = fs::read_to_string(lab.latest().join("history.jsonl")).unwrap();
     assert!(history.contains("held by another"), "{run}");
+    Ok(())
+}
+
+/// After the first write, its clients have only the ports of its argument. Each request takes one.
+const FEW_PORTS: &str = r#"
+import socketserver, sys
+data = {}
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            key, *value = line.split()
+            if value and not data:
+                with open("/proc/sys/net/ipv4/ip_local_port_range", "w") as ports:
+                    ports.write(sys.argv[1])
+            if value:
+                data[key] = value[0]
+            self.wfile.write(b"OK\n" if value else data.get(key, b"NONE") + b"\n")
+socketserver.ThreadingTCPServer.request_queue_size = 128
+socketserver.ThreadingTCPServer(("", 7000), Handler).serve_forever()
+"#;
+
+fn a_lack_of_local_ports_is_not_blamed_on_the_store() -> Outcome {
+    let lab = crate::real::lab(&["python3"])?;
+    crate::faults::needs(&lab, "network-namespaces")?;
+    fs::write(lab.path("store.py"), FEW_PORTS).unwrap();
+    let run_with = |ports: &str, more: &[&str]| {
+        let file = lab.path("ports.toml");
+        let target = format!(
+            r#"
+            nodes = 1
+            port = 7000
+            workloads = ["register"]
+            clients = "beside"
+            client.text.ops = {{ read = "{{key}}", write = "{{key}} {{value}}" }}
+            responses.missing = {{ text = "^NONE$" }}
+            [[process]]
+            command = ["python3", "{{dir}}/store.py", "{ports}"]
+            ready.tcp = "{{ip}}:{{port}}"
+            "#
+        );
+        fs::write(&file, target).unwrap();
+        let args = ["run", file.to_str().unwrap(), "--seed=1", "--rate=100"];
+        lab.faultbench(&[&args, more].concat())
+    };
+    let reusing = run_with("40000 40599", &["--time-limit=8s"]);
+    assert_eq!(reusing.code, Some(0), "{reusing}");
+    // The server has the only port.
+    let starved = run_with("7000 7000", &["--time-limit=1s", "--recovery-deadline=5s"]);
+    expect(&starved, 255, "all local ports are in use");
     Ok(())
 }

@@ -13,6 +13,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use crate::host::fabric::Fabric;
 use crate::host::process::Spawn;
+use crate::host::shortage;
 use crate::targets::NodeCommand;
 use crate::targets::description::ClientPlacement;
 use crate::targets::location::{Network, Pipes};
@@ -33,19 +34,26 @@ pub struct Clients {
     pub env: Vec<(OsString, OsString)>,
 }
 
+impl Clients {
+    async fn connect(&self, node: NodeId, to: SocketAddr) -> io::Result<TcpStream> {
+        match self.placement {
+            _ if self.is_unrelayed => Fabric::connect_unrelayed(to).await,
+            // Connect directly: the runtime's threads are already in the clients' namespace.
+            ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
+            ClientPlacement::Beside => {
+                let to = self.fabric.route(node, to)?;
+                let socket = self.fabric.tcp_socket(node)?;
+                TcpSocket::from_std_stream(socket).connect(to).await
+            }
+        }
+    }
+}
+
 impl Network for Clients {
     fn dial(&self, node: NodeId, to: SocketAddr) -> BoxFuture<'_, io::Result<TcpStream>> {
         Box::pin(async move {
-            match self.placement {
-                _ if self.is_unrelayed => Fabric::connect_unrelayed(to).await,
-                // Connect directly: the runtime's threads are already in the clients' namespace.
-                ClientPlacement::Outside | ClientPlacement::Moving => TcpStream::connect(to).await,
-                ClientPlacement::Beside => {
-                    let to = self.fabric.route(node, to)?;
-                    let socket = self.fabric.tcp_socket(node)?;
-                    TcpSocket::from_std_stream(socket).connect(to).await
-                }
-            }
+            let connected = self.connect(node, to).await;
+            connected.inspect_err(shortage::note_failed_connection)
         })
     }
 

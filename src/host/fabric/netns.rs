@@ -36,6 +36,7 @@ impl Namespace {
             )
         })?;
         silence_ipv6()?;
+        reuse_ports();
         let namespace = Namespace {
             fd: fd.into(),
             netlink: netlink::socket(SockProtocol::NetlinkRoute)?,
@@ -80,4 +81,11 @@ fn silence_ipv6() -> Result<(), Refused> {
         )),
         _ => Ok(()),
     }
+}
+
+/// Lets a new connection take the port of one that was closed a second ago, as Linux does on
+/// loopback by default. Otherwise a few hundred short connections a second use up all ports.
+fn reuse_ports() {
+    // Most runs never need it, and one that does reports that its ports have run out.
+    let _ = std::fs::write("/proc/sys/net/ipv4/tcp_tw_reuse", "1");
 }
