@@ -9,6 +9,7 @@ use crate::faults::effects::{Effects, Links, Members};
 use crate::faults::request::Request;
 use crate::faults::{HOLD, PARTITION, RESTART};
 use crate::plan::burst::Burst;
+use crate::series::record::Record;
 
 /// An absence after which a node is far behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +21,20 @@ pub struct Absence {
 impl Absence {
     /// How long the node stays away after the burst, for the calls that are in progress.
     pub const REST_MS: u64 = 200;
+
+    /// The calls of the shortest absence that is worth a run.
+    pub const CALLS_MIN: u64 = 400;
+    /// How long an absence may take, unless it is known to lead to a snapshot.
+    const GUESSED_S_MAX: f64 = 15.0;
+
+    /// Shortens it to what the fastest of these runs would have served in good time.
+    pub fn at_pace_of<'a>(self, runs: impl Iterator<Item = &'a Record>) -> Absence {
+        let served = runs.map(|run| run.ok_ops as f64 / run.seconds.max(1.0));
+        let calls = (Absence::GUESSED_S_MAX * served.fold(0.0, f64::max)) as u64;
+        Absence {
+            calls: self.calls.min(calls.max(Absence::CALLS_MIN)),
+        }
+    }
 
     /// The fault that keeps the node away. After a partition, TCP may wait for as long again before
     /// it sends anything. Packets that were held arrive at once, if the fabric can hold them.

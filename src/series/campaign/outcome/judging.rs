@@ -4,10 +4,12 @@ use super::findings::Findings;
 use super::untested::Untested;
 use crate::plan::Plan;
 use crate::series::Ending;
+use crate::series::campaign::cases::crash_points::shown_name;
 use crate::series::campaign::{Answer, Campaign, Row, is_decided};
 use crate::series::judge::{Gap, Policy, Standing, judge};
 use crate::series::record::Record;
 use crate::series::unplanned::Unplanned;
+use crate::text::clip::escaped;
 use crate::text::names::{self, counted};
 use crate::verdict::Exit;
 
@@ -135,10 +137,13 @@ impl Campaign {
         };
         let why = self.stopped.get_or_insert_with(|| why.to_owned());
         self.notes.insert(format!("Stopped: {why}"));
-        if ending == Ending::TimeIsUp && !self.unfinished.is_empty() {
-            let note =
-                "The store may have hung in a run that did not finish. --resume repeats it first.";
-            self.notes.insert(note.to_owned());
+        if ending == Ending::TimeIsUp
+            && let Some(run) = self.unfinished.first()
+        {
+            self.notes.insert(format!(
+                "The store may have hung in a run that did not finish ({}). --resume repeats it first.",
+                escaped(&shown_name(&run.case))
+            ));
         }
         self.judge();
         self.learn_from_smallest_plans();

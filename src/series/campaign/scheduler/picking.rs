@@ -282,7 +282,7 @@ impl Search<'_> {
             absence: campaign
                 .crash_points
                 .phases
-                .absence(self.has(Strategy::CrashPoints)),
+                .absence(self.has(Strategy::CrashPoints), campaign.runs()),
         }
     }
 

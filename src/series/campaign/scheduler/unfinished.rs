@@ -17,7 +17,7 @@ use crate::text::json;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Unfinished {
     combination: Combination,
-    case: String,
+    pub case: String,
     args: Vec<String>,
     seed: u64,
     /// The user's options.

@@ -330,3 +330,19 @@ fn a_rare_expected_failure_gets_few_reruns_once_another_failure_counts() {
     let (alone, beside) = (share_of_reruns(&[]), share_of_reruns(&[crash]));
     assert!(beside < 0.15 && 0.2 < alone, "{beside} against {alone}");
 }
+
+#[test]
+fn an_absence_that_was_not_measured_fits_the_pace_of_the_store() {
+    let mut night = Night::new(3, &[]);
+    night.search(&correct(), super::runs(1));
+    let calls_at = |per_s: u64| {
+        let run = Record {
+            ok_ops: 10 * per_s,
+            seconds: 10.0,
+            ..night.journal[0].clone()
+        };
+        let phases = crate::series::campaign::cases::crash_points::CrashPoints::default().phases;
+        phases.absence(false, [&run].into_iter()).unwrap().calls
+    };
+    assert_eq!([0, 50, 5_000].map(calls_at), [400, 750, 12_800]);
+}

@@ -37,7 +37,9 @@ pub fn shown_name(stored: &str) -> String {
         .replace(BUSY_ABSENCE, "catch-up after maintenance")
 }
 
-const FIRST_ABSENCE: Absence = Absence { calls: 400 };
+const FIRST_ABSENCE: Absence = Absence {
+    calls: Absence::CALLS_MIN,
+};
 /// A run costs as much as a thousand calls or more, so smaller steps would save nothing.
 const GROWTH: u64 = 4;
 /// The search for a snapshot ends here. It is also the absence if there is no search.
@@ -124,10 +126,16 @@ impl Phases {
     }
 
     /// The longest absence that is worth its time; `None` while it is being measured.
-    pub fn absence(&self, is_measured: bool) -> Option<Absence> {
+    pub fn absence<'a>(
+        &self,
+        is_measured: bool,
+        runs: impl Iterator<Item = &'a Record>,
+    ) -> Option<Absence> {
         match self.search {
-            Search::Found(it) | Search::Ended(it) => Some(it),
-            Search::Waiting | Search::Trying(_) => (!is_measured).then_some(LONGEST_ABSENCE),
+            Search::Found(absence) => Some(absence),
+            Search::Ended(absence) => Some(absence.at_pace_of(runs)),
+            Search::Waiting | Search::Trying(_) if is_measured => None,
+            Search::Waiting | Search::Trying(_) => Some(LONGEST_ABSENCE.at_pace_of(runs)),
         }
     }
 
