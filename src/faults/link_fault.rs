@@ -138,6 +138,16 @@ struct ActiveFault {
 const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 const PROBE_POLL: Duration = Duration::from_millis(2);
 
+/// Stored results have no other sign that a fault met only probes.
+const NO_TRAFFIC: &str = "the nodes sent no traffic";
+
+impl Evidence {
+    /// Whether a fault on links has met faultbench's probes, and no packet of the store.
+    pub(crate) fn is_of_idle_links(&self) -> bool {
+        matches!(self, Evidence::Installed { observed } if observed.contains(NO_TRAFFIC))
+    }
+}
+
 impl ActiveFault {
     async fn heal(self) -> Evidence {
         let (affected, spares_none) = (self.effect.affected, self.effect.spares_none);
@@ -158,12 +168,12 @@ impl ActiveFault {
             return Evidence::installed(format!("{packets} {how}, on {links} of {all}"));
         }
         match probed {
-            Ok(()) if links == 1 && self.links.len() == 1 => Evidence::installed(format!(
-                "probe {how} on the only link (the nodes sent no traffic on it)"
-            )),
-            Ok(()) if links == self.links.len() => Evidence::installed(format!(
-                "probes {how} on all {all} (the nodes sent no traffic on them)"
-            )),
+            Ok(()) if links == 1 && self.links.len() == 1 => {
+                Evidence::installed(format!("probe {how} on the only link ({NO_TRAFFIC} on it)"))
+            }
+            Ok(()) if links == self.links.len() => {
+                Evidence::installed(format!("probes {how} on all {all} ({NO_TRAFFIC} on them)"))
+            }
             Ok(()) => Evidence::indeterminate(format!("{share} on {all} were {how}")),
             Err(error) => {
                 Evidence::indeterminate(format!("the nodes used none of the {all}, and {error}"))

@@ -6,7 +6,9 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use super::tolerance::Row;
 use crate::backend::cluster::log;
+use crate::series::campaign::cases::classes::known;
 use crate::series::record::Record;
 use crate::targets::description::LogPatterns;
 use crate::text::pattern::{message, occurs_in};
@@ -29,6 +31,11 @@ pub struct Exercised {
     #[serde(skip)]
     pub(crate) is_leaderless: bool,
     pub restarts: u64,
+    /// The faults that cut nodes off, and those of them that met no packet of the store.
+    #[serde(skip)]
+    cuts: u64,
+    #[serde(skip)]
+    idle_cuts: u64,
     /// TLS and streaming calls on watched links, in which no fault can pick a request.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) requests_hidden_by: BTreeSet<String>,
@@ -101,6 +108,10 @@ impl Exercised {
             if fault.observed() {
                 *self.faults.entry(fault.family).or_default() += 1;
             }
+            if fault.observed() && fault.effects().cuts_off() {
+                self.cuts += 1;
+                self.idle_cuts += u64::from(fault.evidence.is_of_idle_links());
+            }
             if fault.was_injected() && fault.effects().restarts() {
                 self.restarts += fault.nodes.len() as u64;
             }
@@ -119,6 +130,11 @@ impl Exercised {
             }
         }
         self.log_messages.push(self.messages.len());
+    }
+
+    /// Whether this is the row of partitions, and none of them has met a packet of the store.
+    pub(crate) fn has_cut_nothing(&self, row: &Row) -> bool {
+        row.name == known::PARTITION && self.cuts > 0 && self.idle_cuts == self.cuts
     }
 
     fn read(&mut self, line: &str, patterns: &LogPatterns) {

@@ -216,11 +216,32 @@ fn many_failures_without_a_fault_and_a_slow_recovery_are_told_from_the_journal()
 }
 
 #[test]
-fn one_symptom_is_one_finding_however_its_node_was_cut_off() {
+fn one_symptom_is_one_finding_however_its_node_was_cut_off_or_stopped() {
+    let mut night = Night::new(3, &[]);
+    night.selection.faults = vec!["kill".to_owned(), "restart".to_owned()];
+    let campaign = search(&mut night, &[loss(&["kill"]), loss(&["restart"])]);
+    assert_eq!(causes(&campaign), [["kill", "restart"]]);
     let bugs = ["hold", "partition", "clock"].map(|fault| loss(&[fault]));
     let campaign = search(&mut Night::new(3, &[]), &bugs);
     assert_eq!(
         causes(&campaign),
         [vec!["clock"], vec!["hold", "partition"]]
     );
+}
+
+#[test]
+fn partitions_that_meet_no_packet_prove_nothing() {
+    let mut night = Night::new(3, &[]);
+    let campaign = search(&mut night, &[]);
+    expect(&campaign, Exit::Valid, &["packet faults promised holds"]);
+    for note in night.journal.iter_mut().flat_map(|run| &mut run.campaign) {
+        for fault in note["results"]["faults"].as_array_mut().unwrap() {
+            fault["evidence"]["observed"] = "(the nodes sent no traffic on them)".into();
+        }
+    }
+    let texts = [
+        "packet faults promised proves nothing",
+        "restarts promised holds",
+    ];
+    expect(&night.merge_as_ended(), Exit::Valid, &texts);
 }

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 
 use super::{Finding, Findings};
+use crate::faults::crash_states::Flaw;
 use crate::faults::effects::Effects;
+use crate::faults::{KILL, RESTART};
 use crate::verdict::Exit;
 
 /// What a report shows as one finding.
@@ -32,10 +34,16 @@ impl<'a> Group<'a> {
 }
 
 impl Finding {
-    /// A store cannot tell the faults that cut a node off apart while they last.
-    fn needs_cut(&self) -> bool {
-        let mut faults = self.cause.iter();
-        faults.any(|fault| Effects::named(fault).cuts_off())
+    /// Faults count as one if both cut a node off, or if both only stop it and start it again.
+    fn has_same_fault(&self, other: &Finding) -> bool {
+        let kinds: [fn(&str) -> bool; 2] = [
+            |fault| Effects::named(fault).cuts_off(),
+            |fault| [KILL.name, RESTART.name].contains(&fault),
+        ];
+        let Some((own, others)) = self.cause.as_ref().zip(other.cause.as_ref()) else {
+            return self.cause == other.cause;
+        };
+        own == others || kinds.iter().any(|is_kind| is_kind(own) && is_kind(others))
     }
 
     /// The best evidence that both have decides: their shrunk operations, the flaws of their crash
@@ -50,9 +58,16 @@ impl Finding {
             return Some(false);
         }
         let has_same_error = self.error.is_some() && self.error == other.error;
-        let has_same_fault = self.cause == other.cause || self.needs_cut() && other.needs_cut();
-        let is_blamed_alike = self.symptom == other.symptom && has_same_fault;
-        if has_same_error || is_blamed_alike { Some(true) } else { None }
+        let is_blamed_alike = self.symptom == other.symptom && self.has_same_fault(other);
+        // The error says where the file was torn, which differs each time.
+        let refuses_same_file = matches!(flaws, Some((Flaw::Torn(_), _)))
+            && self.symptom.is_outage()
+            && other.symptom.is_outage();
+        if has_same_error || is_blamed_alike || refuses_same_file {
+            Some(true)
+        } else {
+            None
+        }
     }
 }
 
