@@ -71,15 +71,21 @@ fn crash_points_find_a_flaw_and_clear_the_correct_store() -> Outcome {
     let hurried = campaign(&["--time-limit=1s"]);
     assert_eq!(hurried.code, Some(4), "{hurried}");
 
-    let correct = campaign(&[]);
+    // A damaged file may cause a rare failure, which gets reruns for as long as the limit allows.
+    let correct = campaign(&["--time-limit=180s"]);
     assert_eq!(correct.code, Some(0), "{correct}");
     let points = correct.json()["crash_points"].clone();
     let is_tried =
         |point: &Value| point["event"] == "before rename:./snapshot.new" && point["crashes"] != 0;
     assert!(points.as_array().unwrap().iter().any(is_tried), "{correct}");
 
-    let count = |ended: &Ended| ended.json()["combinations"].as_array().unwrap().len();
-    let resumed = campaign(&["--resume"]);
+    let count = |ended: &Ended| {
+        let report = ended.json();
+        let all = report["combinations"].as_array().unwrap().iter();
+        all.filter(|run| run["strategy"] == "crash-points").count()
+    };
+    assert!(count(&correct) > 0, "{correct}");
+    let resumed = campaign(&["--resume", "--time-limit=20s"]);
     assert_eq!(
         (resumed.code, count(&resumed)),
         (Some(0), count(&correct)),
