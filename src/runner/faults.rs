@@ -321,7 +321,8 @@ fn conclude(
 fn contradicted(answered: &str, evidence: &Evidence) -> Evidence {
     Evidence::indeterminate(format!(
         "clients of {} got responses while the node was stopped: either a process of the node \
-         kept running, or the clients also use other nodes ({})",
+         kept running, or the clients also use other nodes, which `{{peers}}` in their command \
+         declares ({})",
         answered,
         evidence.reason()
     ))

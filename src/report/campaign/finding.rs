@@ -113,6 +113,10 @@ pub fn cause(finding: &Finding) -> String {
         return "none. The failure showed before any fault, or in a run without one.".to_owned();
     };
     let evidence = match finding.reruns {
+        Some(odds) if odds.failed_with_fault + odds.passed_with_fault == 0 => format!(
+            "The plan passed {} without this fault, and was not run again with it.",
+            counted(odds.passed_without_fault, "rerun")
+        ),
         Some(odds) => format!(
             "The plan failed in {} of {} with this fault, and in 0 of {} without it.",
             odds.failed_with_fault,

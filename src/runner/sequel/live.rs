@@ -375,6 +375,8 @@ impl Live<'_> {
     async fn restart(&mut self, node: NodeId) -> Result<(), String> {
         let restarts = self.testbed.restarts()?;
         let began_ns = self.context.time_ns(Instant::now());
+        let name = self.context.topology.name(node);
+        tracing::info!("after the recovery, {name} is restarted");
         blocking(|| restarts.stop(node))?;
         self.taken.was_unclean |= restarts.was_ended_by_signal(node);
         self.note_down(began_ns);

@@ -151,7 +151,10 @@ impl Shrinker<'_> {
 /// Says why findings were not shrunk, and how to shrink them.
 fn notes(backlog: &Backlog, findings: &Findings) -> Vec<String> {
     let note = |dir: &str, options: &str, problem: &str| {
-        format!("faultbench shrink {}{options}: {problem}", typed_path(dir))
+        format!(
+            "Not shrunk: {problem}.\n  faultbench shrink {}{options}",
+            typed_path(dir)
+        )
     };
     let mut notes = Vec::new();
     for (dir, problem) in &backlog.ended_runs {
@@ -215,14 +218,16 @@ mod tests {
         assert!(backlog.take_run(Duration::from_secs(12)).is_none());
         assert_eq!(
             notes(&backlog),
-            ["faultbench shrink store/slow: --time-limit left too little time for shrinking"]
+            [
+                "Not shrunk: --time-limit left too little time for shrinking.\n  faultbench shrink store/slow"
+            ]
         );
 
         let problem = Some("it is too rare".to_owned());
         backlog.ended_runs.push(("store/slow".to_owned(), problem));
         assert_eq!(
             notes(&backlog),
-            ["faultbench shrink store/slow: it is too rare"]
+            ["Not shrunk: it is too rare.\n  faultbench shrink store/slow"]
         );
     }
 }
