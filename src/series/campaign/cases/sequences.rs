@@ -102,10 +102,14 @@ impl Sequences<'_> {
         let mut schedule = Schedule::new(space, nodes, rng);
         schedule.at_ms *= u64::from(REPEAT_FACTOR.pow(tries_before));
         schedule.add(&episode);
-        let draft = Draft {
+        let mut draft = Draft {
             settings: space.full_stress(workload),
             ..Draft::new(Strategy::Swarm, workload, nodes)
         };
+        // A frugal store stays within its quota under a modest load.
+        if tries_before > 0 && space.classes[class].name == known::CPU {
+            draft.load = Load::Heavy;
+        }
         let choice = choice.with(episode.victim()).with(FIRST_CASE);
         Some(self.finish(draft, class, schedule, &choice))
     }

@@ -6,6 +6,7 @@ use crate::faults::trigger::START_UP;
 pub const LOAD: &str = "load";
 pub const MAINTENANCE: &str = "maintenance";
 pub const PARTITION: &str = "partition";
+pub const CPU: &str = "cpu";
 pub const KILL: &str = "kill";
 pub const REQUEST: &str = "request";
 pub const CLOCK: &str = "clock";
@@ -80,7 +81,7 @@ pub const KNOWN: &[Known] = &[
         "rolling-restart:all",
     ]),
     class(REQUEST, "one failed or late request").of(&[REQUEST]),
-    class("cpu", "slow CPU").of(&["cpu=2%", "cpu"]),
+    class(CPU, "slow CPU").of(&["cpu=2%", "cpu"]),
     class(CLOCK, "clock faults").of(&["clock:jump", "clock"]),
     class("disk:slow", "slow disk").of(&["disk:slow"]),
     class("memory", "no free memory").of(&["memory"]),

@@ -192,6 +192,8 @@ fn a_class_without_an_answer_is_tried_on_the_leader_too() {
         let second = sequences.first_case(id, &ledger.choice()).unwrap();
         assert_eq!(second.path[0], "leader", "{}", second.schedule);
         assert!(faults(&space, &second, 1).iter().any(|it| it.0 == id));
+        let is_of_cpu = space.classes[id].name == known::CPU;
+        assert_eq!(second.load != first.load, is_of_cpu);
     }
     assert!(of_followers > 0);
 }
