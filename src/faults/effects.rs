@@ -170,6 +170,15 @@ impl Effects {
         self.is_crash() && self.restarts() && !self.can_harm_data()
     }
 
+    /// Whether a node comes back as it was, with all its data, after a kill or a shutdown.
+    #[cfg(can_run)]
+    pub(crate) fn only_restarts(self) -> bool {
+        self.restarts()
+            && self.restart == Some(StartMode::Usual)
+            && self.data == Data::Nothing
+            && self.members == Members::Unchanged
+    }
+
     pub fn is_power_cut(self) -> bool {
         matches!(self.data, Data::Unsynced | Data::UnsyncedNames)
     }

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::tolerance::Row;
 use crate::backend::cluster::log;
+use crate::runner::faults::FaultRecord;
 use crate::series::campaign::cases::classes::known;
 use crate::series::record::Record;
 use crate::targets::description::LogPatterns;
@@ -31,11 +32,11 @@ pub struct Exercised {
     #[serde(skip)]
     pub(crate) is_leaderless: bool,
     pub restarts: u64,
-    /// The faults that cut nodes off, and those of them that met no packet of the store.
+    /// Whether a fault has cut nodes off, and whether one has met a packet of the store.
     #[serde(skip)]
-    cuts: u64,
+    has_cut: bool,
     #[serde(skip)]
-    idle_cuts: u64,
+    has_cut_traffic: bool,
     /// TLS and streaming calls on watched links, in which no fault can pick a request.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) requests_hidden_by: BTreeSet<String>,
@@ -91,6 +92,12 @@ impl OfGrammar {
     }
 }
 
+/// A fault on idle links sends probes, which each fault at that time takes for the store's packets.
+fn may_have_met_only_probes(fault: &FaultRecord, all: &[FaultRecord]) -> bool {
+    let mut idle = all.iter().filter(|other| other.evidence.is_of_idle_links());
+    idle.any(|other| fault.begin_ns <= other.end_ns && other.begin_ns <= fault.end_ns)
+}
+
 impl Exercised {
     pub(crate) fn add(&mut self, run: &Record, results: &Results, patterns: &LogPatterns) {
         self.calls += run.ok_ops;
@@ -109,8 +116,8 @@ impl Exercised {
                 *self.faults.entry(fault.family).or_default() += 1;
             }
             if fault.observed() && fault.effects().cuts_off() {
-                self.cuts += 1;
-                self.idle_cuts += u64::from(fault.evidence.is_of_idle_links());
+                self.has_cut = true;
+                self.has_cut_traffic |= !may_have_met_only_probes(fault, &results.faults);
             }
             if fault.was_injected() && fault.effects().restarts() {
                 self.restarts += fault.nodes.len() as u64;
@@ -134,7 +141,7 @@ impl Exercised {
 
     /// Whether this is the row of partitions, and none of them has met a packet of the store.
     pub(crate) fn has_cut_nothing(&self, row: &Row) -> bool {
-        row.name == known::PARTITION && self.cuts > 0 && self.idle_cuts == self.cuts
+        row.name == known::PARTITION && self.has_cut && !self.has_cut_traffic
     }
 
     fn read(&mut self, line: &str, patterns: &LogPatterns) {

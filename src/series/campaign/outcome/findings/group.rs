@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use super::{Finding, Findings};
 use crate::faults::crash_states::Flaw;
 use crate::faults::effects::Effects;
-use crate::faults::{KILL, RESTART};
 use crate::verdict::Exit;
 
 /// What a report shows as one finding.
@@ -36,14 +35,13 @@ impl<'a> Group<'a> {
 impl Finding {
     /// Faults count as one if both cut a node off, or if both only stop it and start it again.
     fn has_same_fault(&self, other: &Finding) -> bool {
-        let kinds: [fn(&str) -> bool; 2] = [
-            |fault| Effects::named(fault).cuts_off(),
-            |fault| [KILL.name, RESTART.name].contains(&fault),
-        ];
         let Some((own, others)) = self.cause.as_ref().zip(other.cause.as_ref()) else {
             return self.cause == other.cause;
         };
-        own == others || kinds.iter().any(|is_kind| is_kind(own) && is_kind(others))
+        let both = [own, others].map(|fault| Effects::named(fault));
+        own == others
+            || both.into_iter().all(Effects::cuts_off)
+            || both.into_iter().all(Effects::only_restarts)
     }
 
     /// The best evidence that both have decides: their shrunk operations, the flaws of their crash
