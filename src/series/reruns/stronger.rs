@@ -73,7 +73,8 @@ impl Shortfall {
             // A fixed store may refuse the few calls of a shrunk plan, and leave nothing to check.
             Lack::Data | Lack::Calls => (1, 1, before_ms),
             // A fault that has had no effect first gets another chance with the plan's own calls.
-            Lack::Fault if self.tries_before > 0 => (self.factor().into(), 1, 0),
+            // Then calls are added before it too, since a power cut needs a write to test.
+            Lack::Fault if self.tries_before > 0 => (self.factor().into(), 1, LOAD_BEFORE_MS),
             _ => return None,
         };
         Some(Stronger {
@@ -150,6 +151,12 @@ mod tests {
         };
         assert_eq!(extended("", Lack::Overload), None);
         assert_eq!(extended("", Lack::Fault), None);
+        let last_try = Shortfall {
+            tries_before: 1,
+            ..Shortfall::first(Lack::Fault)
+        };
+        let last = last_try.change(&shrunk, 1500).unwrap().applied_to(&shrunk);
+        assert!(last.ops[0].at_us < 1000 * last.faults[0].start_ms);
         assert_eq!(extended("", Lack::Data), Some((11, 1000..1100)));
         assert_eq!(extended("election = true", Lack::Fault), Some((0, 0..1500)));
         assert_eq!(
