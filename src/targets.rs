@@ -14,6 +14,7 @@ mod drained;
 mod driver;
 #[cfg(feature = "run")]
 pub mod embedded;
+mod encoding;
 mod etcd;
 pub mod grammars;
 mod grpc;

@@ -123,9 +123,11 @@ impl Target {
         let session = || self.shared.new_session();
         let rules = || Arc::clone(&self.shared.rules);
         Ok(match &self.description.client {
-            ClientKind::Command(argv) => {
-                Box::new(stdio::Program::new(location, self.command(argv, &place)?))
-            }
+            ClientKind::Command(argv) => Box::new(stdio::Program::new(
+                location,
+                self.command(argv, &place)?,
+                rules(),
+            )),
             ClientKind::Resp => {
                 Box::new(RespClient::new(location.server(), location).with_rules(rules()))
             }

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 
+use faultbench_checkers::expiring::NO_SUCH_KEY;
 use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::Value as Json;
 
 use super::json;
-use super::outcomes::declined;
+use super::outcomes::{declined, declined_by_condition};
 use crate::text::shell::excerpt;
 
 /// The JSON pointers within each row of a result. Without them, a scan's row is `[key, value]`.
@@ -117,7 +118,7 @@ pub fn may_be_missing(call: &Call) -> bool {
 /// The outcome of a response which says that there is no such key.
 pub fn missing(call: &Call) -> Result<Outcome, NoResult> {
     if call.as_key_value().is_some() && !call.is_read() {
-        return Ok(declined("there is no such key"));
+        return Ok(declined(NO_SUCH_KEY));
     }
     with_result(call, Some(&Json::Null))
 }
@@ -127,7 +128,7 @@ fn with_result(call: &Call, result: Option<&Json>) -> Result<Outcome, NoResult> 
     match value.map_or(Err("JSON"), |value| call.returned(Some(&value))) {
         Ok(value) => Ok(Outcome::Ok(value)),
         Err(_) if result == Some(&Json::Bool(false)) && !call.is_read() => {
-            Ok(declined("the store answered false"))
+            Ok(declined_by_condition(call, "the store answered false"))
         }
         Err(expected) => Err(NoResult { expected }),
     }

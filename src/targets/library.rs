@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::description::{Description, STOP};
+use super::encoding::Encoding;
 use super::location::Pipes;
 use super::outcomes::unavailable;
 use super::stdio::Running;
@@ -41,6 +42,7 @@ struct Turn {
 
 struct Process {
     running: Running,
+    encoding: Encoding,
     data: Json,
     requests: u64,
     sent: Arc<Mutex<Sent>>,
@@ -79,6 +81,7 @@ impl Library {
         *self.started.lock() = Some(Process {
             sent,
             running: Running::on(pipes),
+            encoding: Encoding::default(),
             data: data.to_string_lossy().into(),
             requests: 0,
             is_open: false,
@@ -159,7 +162,10 @@ impl Process {
     async fn ask(&mut self, call: &Call) -> Outcome {
         self.requests += 1;
         self.sent.lock().push(call);
-        self.running.ask(self.requests, call).await.0
+        self.running
+            .ask(self.requests, call, &self.encoding)
+            .await
+            .0
     }
 
     async fn tell(&mut self, f: &'static str, value: Json) -> Outcome {

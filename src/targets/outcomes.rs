@@ -1,6 +1,8 @@
 //! Outcome constructors shared by all drivers.
 
 use faultbench_checkers::Value;
+use faultbench_checkers::expiring::COMPARISON_FAILED;
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Failure, Outcome};
 
 /// The store was unreachable or unavailable. The operation definitely had no effect.
@@ -11,6 +13,16 @@ pub fn unavailable(reason: impl ToString) -> Outcome {
 /// The store processed the operation and rejected it.
 pub fn declined(reason: impl ToString) -> Outcome {
     Outcome::Fail(Failure::Declined(reason.to_string()))
+}
+
+/// The store has said that the call's condition was false. For a `cas`, that counts as a read.
+pub(crate) fn declined_by_condition(call: &Call, reason: impl ToString) -> Outcome {
+    match call.as_key_value() {
+        Some(KeyValueCall::Cas { .. }) => {
+            declined(format!("{COMPARISON_FAILED}: {}", reason.to_string()))
+        }
+        _ => declined(reason),
+    }
 }
 
 /// The request was sent but got no valid response. A read has no effects and counts as failed. Any

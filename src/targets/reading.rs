@@ -6,17 +6,21 @@ pub(crate) mod matching;
 pub(crate) mod response;
 mod short_forms;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use faultbench_checkers::Value;
+use faultbench_checkers::expiring::NO_SUCH_KEY;
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use serde_json::Value as Json;
 
 use super::description::grpc::StatusCode;
 use super::description::http::REQUESTS;
 use super::description::responses::{Responses, Rule, Selector};
+use super::encoding::Encoding;
 use super::json_calls::{self, Rows};
-use super::outcomes::{declined, in_doubt, unavailable};
+use super::outcomes::{declined, declined_by_condition, in_doubt, unavailable};
 use matching::NotFound;
 use response::{Ending, Response};
 
@@ -45,6 +49,7 @@ pub(crate) struct Rules {
     /// The fields that are unset in a successful response if there is no such key.
     found: Vec<Rule>,
     rows: BTreeMap<String, Rows>,
+    pub encoding: Encoding,
 }
 
 /// A response and the call that it answers.
@@ -110,7 +115,7 @@ impl Rules {
             };
         }
         if exchange.matches(&given.declined) {
-            return declined(response);
+            return declined_by_condition(call, response);
         }
         if self.says_missing(exchange) {
             return missing(call, response);
@@ -124,7 +129,7 @@ impl Rules {
         // A rule for all functions is about reads. Only now can it not be an update's success.
         let needs_key = json_calls::may_be_missing(call) || matches!(call, Call::Cas { .. });
         if needs_key && exchange.judged_strictly(given.missing.iter()) == Some(true) {
-            return declined("there is no such key");
+            return declined(NO_SUCH_KEY);
         }
         let with_status = given.error.iter().filter(|rule| rule.status.is_some());
         if had_no_effect.is_none() && is_rejected(response.ending) && !exchange.matches(with_status)
@@ -164,6 +169,27 @@ impl Rules {
         selectors.find(|selector| selector.applies_to(call.f()))
     }
 
+    /// If a whole body is one value of `key-value`, its quotes are a part of its encoding.
+    fn select<'a>(
+        &self,
+        Exchange { call, response }: Exchange<'a>,
+    ) -> Result<Cow<'a, Json>, NotFound> {
+        let whole = Selector::default();
+        let selector = self.selector(call).unwrap_or(&whole);
+        let is_value = matches!(call.as_key_value(), Some(KeyValueCall::Read { .. }))
+            && selector.field.as_deref().is_none_or(str::is_empty)
+            && selector.text.is_none()
+            && !selector.base64
+            && match &response.document {
+                Some(document) => document.is_string(),
+                None => response.is_whole && self.encoding.is_value(&response.text),
+            };
+        if is_value {
+            return Ok(Cow::Owned(response.text.clone().into()));
+        }
+        selector.select(call, response)
+    }
+
     /// The outcome of a successful response.
     fn result(&self, exchange: Exchange<'_>) -> Outcome {
         let Exchange { call, response } = exchange;
@@ -175,17 +201,17 @@ impl Rules {
         if selector.is_none() && !has_result(call) {
             return Outcome::Ok(None);
         }
-        let selected = match selector
-            .unwrap_or(&Selector::default())
-            .select(call, response)
-        {
+        let mut selected = match self.select(exchange) {
             Ok(selected) => Some(selected),
             Err(NotFound::Field) => None,
             Err(NotFound::Pattern) => return in_doubt(call, response),
         };
+        if let Some(selected) = selected.as_mut().filter(|_| call.as_key_value().is_some()) {
+            self.encoding.decode(call, selected.to_mut());
+        }
         let is_message = response.ending == Ending::Grpc(None);
         if is_message && call.contrary().is_some() && selected.as_deref() == Some(&Json::from(0)) {
-            return declined("the store answered 0");
+            return declined_by_condition(call, "the store answered 0");
         }
         let rows = self.rows.get(call.f()).cloned().unwrap_or_default();
         // Without a status, only its form tells a value from an error.

@@ -7,7 +7,7 @@
 
 use futures_util::future::BoxFuture;
 use std::io;
-use std::sync::Once;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use faultbench_workloads::{Call, Failure, Outcome};
@@ -15,9 +15,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
+use super::encoding::Encoding;
 use super::json_calls::plain;
 use super::location::{ClientLocation, Pipes};
 use super::outcomes::{declined, in_doubt, unavailable};
+use super::reading::Rules;
 use super::reading::response::{Ending, Response};
 use super::session::NodeClient;
 use super::{ANSWER_BYTES_MAX, NodeCommand, json};
@@ -27,6 +29,7 @@ use crate::topology::node::NodeId;
 pub struct Program {
     location: ClientLocation,
     command: NodeCommand,
+    rules: Arc<Rules>,
     running: Option<Running>,
     /// The node named in the last answer.
     contacted: Option<NodeId>,
@@ -100,8 +103,9 @@ const PIPE_BYTES: usize = 64 << 10;
 const QUOTED_CHARS_MAX: usize = 200;
 
 impl Program {
-    pub fn new(location: ClientLocation, command: NodeCommand) -> Program {
+    pub fn new(location: ClientLocation, command: NodeCommand, rules: Arc<Rules>) -> Program {
         Program {
+            rules,
             location,
             command,
             running: None,
@@ -132,7 +136,7 @@ impl Program {
         let id = self.next;
         self.next += 1;
         let running = self.running.insert(running);
-        let (outcome, nodes) = running.ask(id, call).await;
+        let (outcome, nodes) = running.ask(id, call, &self.rules.encoding).await;
         self.contacted = self.node_named(&nodes.contacted);
         self.refusal = nodes.leader.map(|leader| Response {
             redirect: Some(leader),
@@ -229,7 +233,12 @@ impl Running {
     }
 
     /// Returns the outcome, and the nodes that the answer names.
-    pub(super) async fn ask(&mut self, id: u64, call: &Call) -> (Outcome, Nodes) {
+    pub(super) async fn ask(
+        &mut self,
+        id: u64,
+        call: &Call,
+        encoding: &Encoding,
+    ) -> (Outcome, Nodes) {
         let request = request(id, call);
         if let Err(error) = self.send(&request).await {
             let how = format!("cannot write to the client's stdin: {error}");
@@ -257,7 +266,7 @@ impl Running {
         // Checking is much faster than the lossy conversion.
         let line =
             str::from_utf8(&line).map_or_else(|_| String::from_utf8_lossy(&line), Into::into);
-        parse_answer(id, call, &line).unwrap_or_else(|problem| {
+        parse_answer(id, call, &line, encoding).unwrap_or_else(|problem| {
             let [request, line] = [&request.to_string(), line.trim_end()]
                 .map(|it| String::from_iter(it.chars().take(QUOTED_CHARS_MAX)));
             let how = format!("the client answered {request} with {line}: {problem}");
@@ -317,8 +326,13 @@ fn says_lost(line: &[u8]) -> bool {
         && serde_json::from_slice::<Json>(line).is_ok_and(|output| output["type"] == "lost")
 }
 
-fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Nodes), String> {
-    let answer: Answer = serde_json::from_str(line).map_err(|error| {
+fn parse_answer(
+    id: u64,
+    call: &Call,
+    line: &str,
+    encoding: &Encoding,
+) -> Result<(Outcome, Nodes), String> {
+    let mut answer: Answer = serde_json::from_str(line).map_err(|error| {
         format!(
             "a valid response looks like {{\"id\":{id},\"type\":\"ok\"}} (parse error: {error})"
         )
@@ -329,6 +343,10 @@ fn parse_answer(id: u64, call: &Call, line: &str) -> Result<(Outcome, Nodes), St
     let mut leader = None;
     let outcome = match answer.kind {
         Kind::Ok => {
+            answer
+                .value
+                .iter_mut()
+                .for_each(|value| encoding.decode(call, value));
             let value = answer.value.as_ref().map(json::value);
             let returned = match value {
                 Some(None) => Err("a number that fits in 64 bits"),
@@ -363,7 +381,7 @@ mod tests {
     use super::*;
 
     fn outcome(call: &Call, line: &str) -> Outcome {
-        parse_answer(1, call, line).unwrap().0
+        parse_answer(1, call, line, &Encoding::default()).unwrap().0
     }
 
     #[test]
@@ -399,7 +417,7 @@ mod tests {
             has_lost_lock: false,
             _life: Box::new(()),
         };
-        let (answer, _) = program.ask(1, &Call::ReadSet).await;
+        let (answer, _) = program.ask(1, &Call::ReadSet, &Encoding::default()).await;
         assert!(matches!(answer, Outcome::ClientBroken(how) if how.contains("more than")));
     }
 
@@ -419,7 +437,9 @@ mod tests {
         output.1.write_all(lost).await.unwrap();
         let declined = b"{\"id\":1,\"type\":\"fail\",\"error\":\"not held\"}\n";
         output.1.write_all(declined).await.unwrap();
-        let (answer, _) = program.ask(1, &Call::Release { lock: 1 }).await;
+        let (answer, _) = program
+            .ask(1, &Call::Release { lock: 1 }, &Encoding::default())
+            .await;
         assert_eq!(answer, super::declined("not held"));
         program.until_lock_lost().await;
     }
@@ -436,7 +456,7 @@ mod tests {
                 "64 bits",
             ),
         ] {
-            let problem = parse_answer(1, &Call::ReadSet, line).unwrap_err();
+            let problem = parse_answer(1, &Call::ReadSet, line, &Encoding::default()).unwrap_err();
             assert!(problem.contains(expected), "{line}: {problem}");
         }
     }

@@ -36,6 +36,9 @@ use model::ExpiringKey;
 pub const NAME: &str = "expiring-kv";
 pub const PUT_IF_ABSENT: &str = "put-if-absent";
 pub const PUT_WITH_TTL: &str = "put-with-ttl";
+/// The reason for a declined `cas` begins with one of these if the key did not hold the old value.
+pub const COMPARISON_FAILED: &str = "the comparison was false";
+pub const NO_SUCH_KEY: &str = "there is no such key";
 pub(crate) const FUNCTIONS: &[&str] = &[
     "read",
     "write",

@@ -58,6 +58,6 @@ async fn read(
 async fn change_if(kv: &mut Kv, condition: Json, change: Json) -> Result<Outcome, GatewayError> {
     Ok(match kv.commit(vec![condition], vec![change]).await? {
         true => Outcome::Ok(None),
-        false => declined("the comparison was false"),
+        false => declined(faultbench_checkers::expiring::COMPARISON_FAILED),
     })
 }

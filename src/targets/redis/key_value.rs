@@ -64,7 +64,7 @@ pub async fn compare_and_set(
     let is_set = redis.ask(&[&"EVAL", &CAS, &1, &key, old, new]).await?;
     Ok(match is_set.int()? {
         Some(1) => Outcome::Ok(None),
-        _ => declined("the register holds another value"),
+        _ => declined(faultbench_checkers::expiring::COMPARISON_FAILED),
     })
 }
 

@@ -27,12 +27,7 @@ impl Payload {
 
 /// The number of the payload with this text, or else a description that equals no number.
 fn number_of(text: &str) -> Value {
-    // A store that keeps a request's body as it is also keeps the quotes of a JSON string.
-    let unquoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-    match unquoted.unwrap_or(text) {
-        "" => Payload::EMPTY.0.into(),
-        text => value_in(text),
-    }
+    if text.is_empty() { Payload::EMPTY.0.into() } else { value_in(text) }
 }
 
 /// Each write replaces the key's lifetime along with its value.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{PUT_IF_ABSENT, PUT_WITH_TTL};
+use super::{COMPARISON_FAILED, NO_SUCH_KEY, PUT_IF_ABSENT, PUT_WITH_TTL};
 use crate::check::OpError;
 use crate::check::budget::{Exhausted, Meter};
 use crate::check::words::Moment;
@@ -58,6 +58,8 @@ pub struct Call {
     pub key: String,
     pub action: Action,
     pub end: End,
+    /// The store has declined it, and said that the key did not hold the expected value.
+    pub has_failed_comparison: bool,
     pub invoked: Event,
     /// The invocation again, if the call has no completion.
     pub completed: Event,
@@ -136,11 +138,13 @@ impl Calls {
                 key: key.to_owned(),
                 action,
                 end: End::Unknown,
+                has_failed_comparison: false,
                 invoked: event,
                 completed: event,
             });
         } else if let Some(call) = self.all.get_mut(id.number) {
             call.end = completed(op, &mut call.action, &mut self.values)?;
+            call.has_failed_comparison = call.end == End::Declined && names_comparison(op);
             call.completed = event;
         }
         self.times_ns.push(event.ns);
@@ -228,6 +232,18 @@ fn invoked<'a>(op: &'a Op, values: &mut Interner) -> Result<(&'a str, Action), O
         Some(Value::Str(key)) => Ok((key, action)),
         Some(key) => Err(OpError::new(op, format!("the key is {key}"), "a string")),
     }
+}
+
+fn names_comparison(op: &Op) -> bool {
+    let reason = op
+        .error
+        .as_ref()
+        .and_then(|error| error.as_items()?.get(1)?.as_name());
+    reason.is_some_and(|reason| {
+        [COMPARISON_FAILED, NO_SUCH_KEY]
+            .iter()
+            .any(|start| reason.starts_with(start))
+    })
 }
 
 fn completed(op: &Op, action: &mut Action, values: &mut Interner) -> Result<End, OpError> {

@@ -144,6 +144,14 @@ impl<'a> Key<'a> {
     /// What a call says about the key, as a clause.
     fn claim(&self, call: &Call) -> String {
         let key = Value::str(self.name);
+        if let Action::Cas { old, .. } = call.action
+            && call.end == End::Declined
+        {
+            let (process, old) = (call.process, self.text(old));
+            return format!(
+                "a cas by process {process} was declined for lack of {old} in key {key}"
+            );
+        }
         let what = match call.seen(self.name) {
             None if call.end == End::Declined && call.written().is_some() => {
                 format!("key {key} present")
@@ -179,8 +187,10 @@ impl Case<'_> {
     /// `None` unless a few calls that follow each other in real time tell what happened.
     fn explained(&self) -> Option<Finding> {
         let key = self.key;
-        let Found::Present { value, clock_ns } = self.found else {
-            return self.vanished(self.write_of(self.held)?);
+        let (value, clock_ns) = match self.found {
+            Found::Present { value, clock_ns } => (value, clock_ns),
+            Found::Absent => return self.vanished(self.write_of(self.held)?),
+            Found::Without(_) => return None,
         };
         let last_value = || {
             key.known_before(self.wrong)

@@ -1,5 +1,7 @@
 //! Turns the calls on one key into the operations of its model.
 
+use rustc_hash::FxHashSet;
+
 use super::calls::{Action, Call, Calls, End};
 use super::lifetimes::Lifetimes;
 use super::model::{Found, KeyOp, NO_DEADLINE, Version};
@@ -19,6 +21,21 @@ pub(super) struct Key<'a> {
     pub lifetimes: &'a Lifetimes,
 }
 
+/// The numbers of the updates that overlap another in time. `calls` are in the order of invocation.
+fn overlapping_updates(calls: &[&Call]) -> FxHashSet<usize> {
+    let (mut found, mut longest) = (FxHashSet::default(), None::<&Call>);
+    let is_update = |call: &&Call| !matches!(call.action, Action::Read(_) | Action::Scan { .. });
+    for call in calls.iter().copied().filter(is_update) {
+        if let Some(open) = longest.filter(|open| open.completed.position > call.invoked.position) {
+            found.extend([open.number, call.number]);
+        }
+        if longest.is_none_or(|open| open.completed.position < call.completed.position) {
+            longest = Some(call);
+        }
+    }
+    found
+}
+
 impl<'a> Key<'a> {
     pub fn new(
         name: &'a str,
@@ -35,8 +52,9 @@ impl<'a> Key<'a> {
             lifetimes,
         };
         let mut ops = Vec::new();
+        let overlapping = overlapping_updates(&key.calls);
         for &call in &key.calls {
-            let Some(op) = key.operation(call) else {
+            let Some(op) = key.operation(call, overlapping.contains(&call.number)) else {
                 continue;
             };
             let start = call.invoked.position;
@@ -56,9 +74,9 @@ impl<'a> Key<'a> {
         key
     }
 
-    /// `None` if the call neither shows nor changes anything. As with registers, a declined `cas`
-    /// shows nothing, since many stores also decline it in a conflict.
-    fn operation(&self, call: &Call) -> Option<KeyOp> {
+    /// `None` if the call neither shows nor changes anything. Many stores also decline a `cas` in a
+    /// conflict, and not all say so. It shows something only if it has met no other update.
+    fn operation(&self, call: &Call, has_met_update: bool) -> Option<KeyOp> {
         let found = |value| match value {
             Some(NIL) => Found::Absent,
             value => Found::Present {
@@ -77,6 +95,9 @@ impl<'a> Key<'a> {
         Some(match call.action {
             Action::PutIfAbsent(_) if call.end == End::Declined => KeyOp::Read(found(None)),
             Action::Delete if call.end == End::Declined => KeyOp::Read(Found::Absent),
+            Action::Cas { old, .. } if call.has_failed_comparison && !has_met_update => {
+                KeyOp::Read(Found::Without(old))
+            }
             _ if !call.may_have_effect() => return None,
             Action::Read(_) | Action::Scan { .. } => {
                 KeyOp::Read(found(Some(call.seen(self.name)?)))

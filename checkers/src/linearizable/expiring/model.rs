@@ -20,6 +20,8 @@ pub struct Version {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Found {
     Absent,
+    /// The key is absent, or has another value than this.
+    Without(ValueId),
     /// `value` is `None` if any will do. No clock was before `clock_ns` during the operation.
     Present {
         value: Option<ValueId>,
@@ -47,7 +49,7 @@ impl KeyOp {
     pub fn found_value(self) -> Option<ValueId> {
         match self.found()? {
             Found::Present { value, .. } => value,
-            Found::Absent => None,
+            Found::Absent | Found::Without(_) => None,
         }
     }
 
@@ -63,6 +65,7 @@ impl Found {
     fn fits(self, state: Option<Version>) -> bool {
         match self {
             Found::Absent => state.is_none(),
+            Found::Without(value) => state.is_none_or(|held| held.value != value),
             Found::Present { value, clock_ns } => state.is_some_and(|held| {
                 value.is_none_or(|it| it == held.value) && clock_ns <= held.deadline_ns
             }),

@@ -267,3 +267,27 @@ fn there_is_no_verdict_without_a_budget_or_a_readable_tolerance() {
     let report = History::expiring("sometimes").read(9000, "1").report();
     assert_eq!(report.validity, Validity::Unknown);
 }
+
+#[test]
+fn a_declined_cas_counts_if_the_store_says_why_and_nothing_is_in_conflict() {
+    let declined = |reason: &str| format!("fail :error [:declined {reason:?}]");
+    for (reason, conflict_ms, is_wrong) in [
+        (COMPARISON_FAILED, 30, true),
+        (NO_SUCH_KEY, 30, true),
+        ("busy", 30, false),
+        (COMPARISON_FAILED, 15, false),
+    ] {
+        let history = History::default()
+            .ok(0, "write", "1")
+            .call((10, 20), &declined(reason), "cas", "[1 2]")
+            .call((conflict_ms, 40), DECLINED, PUT_IF_ABSENT, "3");
+        let report = history.report();
+        assert_eq!(report.validity == Validity::Invalid, is_wrong, "{reason}");
+        assert!(
+            report
+                .findings
+                .iter()
+                .all(|finding| finding.summary.contains("for lack of 1"))
+        );
+    }
+}

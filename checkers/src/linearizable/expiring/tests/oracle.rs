@@ -9,6 +9,7 @@ use proptest::test_runner::TestRunner;
 
 use super::*;
 
+const MISMATCHED: &str = r#"fail :error [:declined "the comparison was false"]"#;
 const CALLS_MAX: usize = 6;
 /// After every event and every lifetime. Times are in seconds.
 const END: i64 = 20;
@@ -45,7 +46,7 @@ impl Call {
     }
 
     fn must_happen(&self) -> bool {
-        self.outcome == "ok"
+        ["ok", MISMATCHED].contains(&self.outcome)
             || matches!((self.f, self.outcome), (PUT_IF_ABSENT | "delete", DECLINED))
     }
 }
@@ -77,6 +78,16 @@ impl Case {
             events.sort_unstable();
             for (time, (_, at)) in (1..).zip(events) {
                 (calls[at].begin, calls[at].end) = (calls[at].end, time);
+            }
+            for at in 0..calls.len() {
+                let own = calls[at];
+                let updates = calls
+                    .iter()
+                    .filter(|call| !["read", "scan"].contains(&call.f));
+                let overlaps = updates.filter(|call| call.begin < own.end && own.begin < call.end);
+                if own.f == "cas" && own.outcome == "fail" && overlaps.count() == 1 {
+                    calls[at].outcome = MISMATCHED;
+                }
             }
             Case { calls, early, late }
         })
@@ -132,6 +143,7 @@ impl Case {
         match (call.f, call.outcome) {
             (PUT_IF_ABSENT, DECLINED) => (held.0 != 0).then_some(held),
             ("delete", DECLINED) => (held.0 == 0).then_some(held),
+            (_, MISMATCHED) => (held.0 != call.old).then_some(held),
             (_, DECLINED | "fail") => None,
             ("read" | "scan", _) => (held.0 == call.old).then_some(held),
             ("delete", _) => Some(lasting(0)),
